@@ -107,15 +107,14 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
         5
     );
 
-    // The filter `repository` knows only the names under which repositories are stored.
+    // Where an image has the name, `--repository` means only that.
     assert_eq!(sequences(&json(&mesh, &["list", "--repository", "static/docs"])), [2]);
     assert_eq!(sequences(&json(&mesh, &["list", "--repository", "static/**"])), [2]);
     assert_eq!(
         json(&mesh, &["tail", "--repository", "static/**", "--after", "0", "--count", "1"])["sequence"],
         2
     );
-    let hinted = events(&mesh, &["list", "--repository", "static/docs-2"]);
-    assert!(String::from_utf8_lossy(&hinted.stderr).contains("--name 'static/docs-2'"), "{hinted:?}");
+    assert_eq!(sequences(&json(&mesh, &["list", "--repository", "static/docs-2"])), [5]);
     assert!(!events(&mesh, &["list", "--repository", "a", "--name", "a"]).status.success());
 
     let listed = json(&mesh, &["list"]);

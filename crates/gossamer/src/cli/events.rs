@@ -26,7 +26,7 @@ pub(crate) enum Events {
         /// The plugin, or `sink:NAME`.
         #[arg(long, alias = "subscriber", value_name = "NAME")]
         plugin: String,
-        /// The repository, as `events lanes` shows it.
+        /// The repository, such as `npm/shop`, or one part of it as `events lanes` shows it.
         #[arg(long, value_name = "NAME")]
         repository: String,
     },
@@ -54,10 +54,10 @@ pub(crate) struct Which {
     /// Only events for this plugin, or for a sink: `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: Option<String>,
-    /// Only events of this repository; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `team/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
-    /// Like --repository, but by the name that users write: `npm/shop` includes all parts of `artifacts/npm/shop`.
+    /// Like --repository, but `npm/shop` means both the image and the npm repository of that name.
     #[arg(long, value_name = "NAME", conflicts_with = "repository")]
     pub name: Option<String>,
     /// Leave out what formats keep for themselves, such as indexes and settings.
@@ -107,10 +107,10 @@ pub(crate) struct EventsReplay {
     /// The plugin, or `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: String,
-    /// Only events of this repository; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `team/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
-    /// Like --repository, but by the name that users write: `npm/shop` includes all parts of `artifacts/npm/shop`.
+    /// Like --repository, but `npm/shop` means both the image and the npm repository of that name.
     #[arg(long, value_name = "NAME", conflicts_with = "repository")]
     pub name: Option<String>,
     /// First sequence to deliver.
@@ -131,7 +131,7 @@ pub(crate) enum Dead {
         /// Only dead letters of this plugin, or of `sink:NAME`.
         #[arg(long, alias = "subscriber", value_name = "NAME")]
         plugin: Option<String>,
-        /// Only dead letters of this repository, as the list shows it.
+        /// Only dead letters of this repository, such as `npm/shop`, or of one part as the list shows it.
         #[arg(long, value_name = "NAME")]
         repository: Option<String>,
         /// Maximum number of results.
@@ -154,7 +154,7 @@ pub(crate) struct Letters {
     /// Dead letters of all plugins and sinks.
     #[arg(long)]
     pub all: bool,
-    /// Only dead letters of this repository.
+    /// Only dead letters of this repository, such as `npm/shop`, or of one part.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
     /// Only the dead letter of this event.

@@ -10,8 +10,8 @@ use gossamer_server::api::{
     self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
     Replayed, Subscriber,
 };
-use reqwest::Method;
-use serde_json::json;
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
 
 use super::answer::{cell, short};
 use super::policy::encoded;
@@ -19,7 +19,7 @@ use crate::api::Api;
 use crate::cli::{Events, EventsList, EventsReplay, Output};
 use crate::duration::moment;
 use crate::exit::Failure;
-use crate::print;
+use crate::{names, print};
 
 /// The parameters that cores before 0.3.0 refuse, and the flags that send them.
 const NEWER_FLAGS: [(&str, &str); 2] = [("derived", "--no-derived"), ("name", "--name")];
@@ -50,6 +50,34 @@ fn explain_older_core(mut error: anyhow::Error) -> anyhow::Error {
     error
 }
 
+/// Turns what was typed for `--repository` into the parameter that finds its events: `repository` or `name`.
+async fn resolve(
+    api: &Api,
+    repository: &mut Option<String>,
+    name: &mut Option<String>,
+) -> anyhow::Result<()> {
+    let Some(given) = repository.take() else { return Ok(()) };
+    let filter = names::filter(api, &given).await?;
+    if let Some(short) = filter.name
+        && takes_name(api, &short).await?
+    {
+        *name = Some(short);
+    } else {
+        *repository = Some(filter.repository);
+    }
+    Ok(())
+}
+
+/// Cores before 0.3.0 refuse the parameter `name`.
+async fn takes_name(api: &Api, name: &str) -> anyhow::Result<bool> {
+    let probe = api.request(Method::GET, "/api/v1/events").query(&[("name", name), ("limit", "1")]);
+    match api.send(probe).await {
+        Ok(_) => Ok(true),
+        Err(error) if Failure::status_of(&error) == Some(StatusCode::BAD_REQUEST) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
 // === list ===
 
 /// Reads pages of events until `limit` is reached.
@@ -59,6 +87,7 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     query.subscriber = which.plugin;
     query.repository = which.repository;
     query.name = which.name;
+    resolve(api, &mut query.repository, &mut query.name).await?;
     query.derived = which.no_derived.then_some(false);
     query.since = since.map(moment);
     query.until = until.map(moment);
@@ -78,22 +107,8 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     print::table(HEAD, &rows);
     if let Some(next) = next {
         println!("There are more events: continue with --after {next}");
-    } else if events.is_empty() {
-        query.after = after;
-        suggest_name(query, api).await;
     }
     Ok(())
-}
-
-/// Says so if `--name` finds events where `--repository` has found none. An older core refuses that, and nothing is said.
-async fn suggest_name(mut query: EventsQuery, api: &Api) {
-    let Some(name) = query.repository.take() else { return };
-    query.name = Some(name.clone());
-    query.limit = Some(1);
-    let answer = api.call::<api::Events>(api.request(Method::GET, "/api/v1/events").query(&query)).await;
-    if answer.is_ok_and(|answer| !answer.typed.events.is_empty()) {
-        eprintln!("gossamer: a plugin's repository has such events: list them with --name '{name}'");
-    }
 }
 
 const HEAD: [&str; 7] = ["SEQUENCE", "TIME", "ACTION", "REPOSITORY", "TAG", "DIGEST", "WHAT"];
@@ -108,7 +123,7 @@ fn row(event: &Event) -> [String; 7] {
         event.sequence.to_string(),
         second(&cell(&event.time)),
         action,
-        cell(&event.repository),
+        names::short(&cell(&event.repository)).to_owned(),
         cell(&event.tag),
         short(&cell(&digest)),
         what::describe(event),
@@ -126,6 +141,7 @@ fn show_details(EventDetails { log, event, manifest, subscribers, .. }: &EventDe
     let by =
         origin.and_then(|origin| origin.plugin.map(|plugin| format!("plugin {plugin}")).or(origin.principal));
     let what = Some(what::describe(event)).filter(|what| !what.is_empty());
+    let repository = event.repository.as_deref().map(|stored| names::short(stored).to_owned());
     let sequence = Some(event.sequence.to_string());
     let bytes = Some(event.bytes.to_string());
     let log = Some(log.clone());
@@ -139,7 +155,7 @@ fn show_details(EventDetails { log, event, manifest, subscribers, .. }: &EventDe
         ("version", &event.version),
         ("file", &event.file),
         ("user", &event.user),
-        ("repository", &event.repository),
+        ("repository", &repository),
         ("tag", &event.tag),
         ("digest", &event.digest),
         ("media_type", &event.media_type),
@@ -177,6 +193,7 @@ async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Res
     body.subscriber = plugin.clone();
     body.repository = repository;
     body.name = name;
+    resolve(api, &mut body.repository, &mut body.name).await?;
     body.since = since.map(moment);
     body.through = through;
     body.after = from.map(|from| from.saturating_sub(1));
@@ -225,17 +242,22 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) 
             println!("The last attempt to deliver to {subscriber} has failed: {error}");
         }
         for api::HeldLane { repository, sequence, reason, .. } in held {
+            let repository = names::short(repository);
             println!("{repository} is held at event {sequence} for {subscriber}: {reason}");
         }
         for api::Inbox { node, stuck, .. } in inboxes {
             for api::StuckEvent { repository, sequence, seconds, reason, .. } in stuck {
+                let repository = names::short(repository);
                 println!(
                     "{repository} is stuck at event {sequence} in {subscriber} on {node}, for {seconds} s: {reason}"
                 );
             }
         }
-        let rows: Vec<_> =
-            lanes.iter().flatten().map(|lane| [lane.repository.clone(), lane.cursor.to_string()]).collect();
+        let rows: Vec<_> = lanes
+            .iter()
+            .flatten()
+            .map(|lane| [names::short(&lane.repository).to_owned(), lane.cursor.to_string()])
+            .collect();
         if !rows.is_empty() {
             println!();
             print::table(["REPOSITORY", "RECEIVED UP TO"], &rows);
@@ -286,12 +308,42 @@ fn subscriber(one: &Subscriber) -> [String; 10] {
     ]
 }
 
+/// Gives up one event in each part of the repository that is held.
 async fn give_up(plugin: &str, repository: &str, api: &Api, output: Output) -> anyhow::Result<()> {
-    let mut lane = Lane::default();
-    (lane.subscriber, lane.repository) = (plugin.to_owned(), repository.to_owned());
-    let answer =
-        api.call::<GivenUp>(api.request(Method::POST, "/api/v1/events/lanes/give-up").json(&lane)).await?;
-    answer.print(output, |given_up| println!("{repository} continues without event {}", given_up.sequence))
+    let held = if names::may_have_parts(repository) { held(plugin, api).await? } else { Vec::new() };
+    let mut answers = Vec::new();
+    for part in names::parts(api, repository, &held).await? {
+        let mut lane = Lane::default();
+        lane.subscriber = plugin.to_owned();
+        lane.repository = part;
+        let request = api.request(Method::POST, "/api/v1/events/lanes/give-up").json(&lane);
+        let answer = api.call::<GivenUp>(request).await?;
+        if output == Output::Text {
+            println!("{} continues without event {}", names::short(&lane.repository), answer.typed.sequence);
+        }
+        answers.push(answer.json);
+    }
+    if output == Output::Json {
+        // Scripts expect the fields of one answer.
+        let mut fields = answers.first().and_then(Value::as_object).cloned().unwrap_or_default();
+        fields.insert("parts".to_owned(), Value::Array(answers));
+        print::json(&fields)?;
+    }
+    Ok(())
+}
+
+/// The OCI repositories whose events wait for `plugin`, at a core or in an inbox.
+async fn held(plugin: &str, api: &Api) -> anyhow::Result<Vec<String>> {
+    let mut query = LanesQuery::default();
+    query.subscriber = Some(plugin.to_owned());
+    let lanes = api.call::<Lanes>(api.request(Method::GET, "/api/v1/events/lanes").query(&query)).await?;
+    let mut held = Vec::new();
+    for subscriber in lanes.typed.subscribers {
+        held.extend(subscriber.held.into_iter().map(|lane| lane.repository));
+        let stuck = subscriber.inboxes.into_iter().flat_map(|inbox| inbox.stuck);
+        held.extend(stuck.map(|event| event.repository));
+    }
+    Ok(held)
 }
 
 async fn forget(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {

@@ -1,35 +1,70 @@
 //! `gossamer events dead`: events that a plugin or sink rejected.
 
 use gossamer_server::api::{self, ChosenLetters, Dropped, Letter, LettersQuery, Redriven};
-use reqwest::{Method, RequestBuilder};
+use reqwest::Method;
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use super::second;
 use crate::api::Api;
 use crate::cli::{Dead, Letters, Output};
-use crate::print;
+use crate::{names, print};
+
+/// How many letters are asked for at once, to see which repositories have some.
+const PAGE: usize = 1000;
 
 pub(super) async fn run(command: Dead, api: &Api, output: Output) -> anyhow::Result<()> {
-    match command {
+    let (count, done): (u64, &str) = match command {
         Dead::List { plugin, repository, limit } => {
-            let mut query = LettersQuery::default();
-            query.subscriber = plugin;
-            query.repository = repository;
-            query.limit = Some(limit);
-            api.call(api.request(Method::GET, "/api/v1/events/dead").query(&query)).await?.print(output, list)
+            return show(&list(api, plugin, repository, limit).await?, output);
         }
-        Dead::Redrive(letters) => api
-            .call(request(api, "redrive", letters))
-            .await?
-            .print(output, |done: &Redriven| println!("{} dead letters redriven", done.redriven)),
-        Dead::Drop(letters) => api
-            .call(request(api, "drop", letters))
-            .await?
-            .print(output, |done: &Dropped| println!("{} dead letters dropped", done.dropped)),
+        Dead::Redrive(letters) => {
+            let answers = change::<Redriven>(api, "redrive", letters).await?;
+            (answers.iter().map(|answer| answer.redriven).sum(), "redriven")
+        }
+        Dead::Drop(letters) => {
+            let answers = change::<Dropped>(api, "drop", letters).await?;
+            (answers.iter().map(|answer| answer.dropped).sum(), "dropped")
+        }
+    };
+    match output {
+        Output::Json => print::json(&json!({ done: count }))?,
+        Output::Text => println!("{count} dead letters {done}"),
     }
+    Ok(())
 }
 
-fn list(answer: &api::Letters) {
+async fn list(
+    api: &Api,
+    plugin: Option<String>,
+    repository: Option<String>,
+    limit: usize,
+) -> anyhow::Result<api::Letters> {
+    let mut query = LettersQuery::default();
+    query.subscriber = plugin.clone();
+    query.limit = Some(limit);
+    let mut all = api::Letters::default();
+    let mut has_more = false;
+    for part in parts(api, plugin, repository).await? {
+        query.repository = part;
+        let page = read(api, &query).await?;
+        has_more |= page.next.is_some();
+        all.letters.extend(page.letters);
+    }
+    all.letters.sort_by_key(|letter| (letter.subscriber.clone(), letter.sequence));
+    if has_more || all.letters.len() > limit {
+        all.letters.truncate(limit);
+        all.next = all.letters.last().map(|last| format!("{}/{}", last.subscriber, last.sequence));
+    }
+    Ok(all)
+}
+
+fn show(answer: &api::Letters, output: Output) -> anyhow::Result<()> {
+    if output == Output::Json {
+        return print::json(answer);
+    }
     let row = |Letter { subscriber, sequence, repository, cause, attempts, since, reason, .. }| {
+        let repository = names::short(&repository).to_owned();
         [subscriber, sequence.to_string(), repository, cause, attempts.to_string(), second(&since), reason]
     };
     let rows: Vec<_> = answer.letters.iter().cloned().map(row).collect();
@@ -37,10 +72,52 @@ fn list(answer: &api::Letters) {
     if answer.next.is_some() {
         println!("There are more: select a plugin or repository, or raise --limit.");
     }
+    Ok(())
 }
 
-fn request(api: &Api, verb: &str, Letters { plugin, all, repository, sequence }: Letters) -> RequestBuilder {
+/// Returns an answer for each part.
+async fn change<T: DeserializeOwned>(api: &Api, verb: &str, letters: Letters) -> anyhow::Result<Vec<T>> {
+    let Letters { plugin, all, repository, sequence } = letters;
     let mut chosen = ChosenLetters::default();
-    (chosen.subscriber, chosen.all, chosen.repository, chosen.sequence) = (plugin, all, repository, sequence);
-    api.request(Method::POST, &format!("/api/v1/events/dead/{verb}")).json(&chosen)
+    chosen.subscriber = plugin.clone();
+    chosen.all = all;
+    chosen.sequence = sequence;
+    let mut answers = Vec::new();
+    for part in parts(api, plugin, repository).await? {
+        chosen.repository = part;
+        let request = api.request(Method::POST, &format!("/api/v1/events/dead/{verb}")).json(&chosen);
+        answers.push(api.call::<T>(request).await?.typed);
+    }
+    Ok(answers)
+}
+
+/// The values for the parameter `repository`, which takes one part. `None` stands for all repositories.
+async fn parts(
+    api: &Api,
+    plugin: Option<String>,
+    repository: Option<String>,
+) -> anyhow::Result<Vec<Option<String>>> {
+    let Some(given) = repository.as_deref().filter(|given| names::may_have_parts(given)) else {
+        return Ok(vec![repository.clone()]);
+    };
+    // The letters tell the parts, and the registry does not: they outlive a deleted repository.
+    let mut query = LettersQuery::default();
+    query.subscriber = plugin;
+    query.limit = Some(PAGE);
+    let mut candidates = Vec::new();
+    loop {
+        let page = read(api, &query).await?;
+        candidates.extend(page.letters.into_iter().map(|letter| letter.repository));
+        query.after = page.next;
+        if query.after.is_none() {
+            break;
+        }
+    }
+    let parts = names::parts(api, given, &candidates).await?;
+    Ok(parts.into_iter().map(Some).collect())
+}
+
+async fn read(api: &Api, query: &LettersQuery) -> anyhow::Result<api::Letters> {
+    let request = api.request(Method::GET, "/api/v1/events/dead").query(query);
+    Ok(api.call::<api::Letters>(request).await?.typed)
 }

@@ -7,7 +7,7 @@ use gossamer_server::api::{Event, TailQuery};
 use reqwest::{Method, Response};
 use tokio::time::{sleep, timeout};
 
-use super::row;
+use super::{resolve, row};
 use crate::api::Api;
 use crate::cli::{EventsTail, Output};
 use crate::duration::moment;
@@ -49,7 +49,8 @@ struct Tail {
     printed: u64,
 }
 
-pub(super) async fn run(options: EventsTail, api: &Api, output: Output) -> anyhow::Result<()> {
+pub(super) async fn run(mut options: EventsTail, api: &Api, output: Output) -> anyhow::Result<()> {
+    resolve(api, &mut options.which.repository, &mut options.which.name).await?;
     let after = options.after;
     let mut tail = Tail { options, output, after, seen: Vec::new(), printed: 0 };
     // Only the first connection may fail. Later failures are retried, unless the credentials are refused.
