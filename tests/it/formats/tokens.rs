@@ -99,8 +99,8 @@ fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     let names = "gossamer repo list --output json | jq -c '[.repositories[].name]'";
     assert_eq!(world.sh(names), json!(["artifacts/pypi/team", "artifacts/yum/team", "team/app"]).to_string());
     world.refuses("gossamer repo delete team/app", "--yes");
-    world.refuses("gossamer repo delete -y yum/team", "Did you mean artifacts/yum/team?");
-    world.sh(&format!("gossamer repo delete -y artifacts/yum/team; for name in artifacts/pypi/team team/app; do {ADMIN} repo delete -y $name; done"));
+    world.refuses("gossamer repo delete -y yum/tea", "Did you mean yum/team?");
+    world.sh(&format!("gossamer repo delete -y yum/team; for name in artifacts/pypi/team team/app; do {ADMIN} repo delete -y $name; done"));
     assert_eq!(world.sh(names), "[]");
 }
 

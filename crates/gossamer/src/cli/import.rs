@@ -8,7 +8,7 @@ use clap::Args;
 pub(crate) struct Import {
     /// The registry to copy from: `https://beskar.example.org`.
     pub source: String,
-    /// Only these repositories and those below them. Default: all in the source's catalog.
+    /// Only these repositories, such as `team/app` or `yum/tools`, and those below them. Default: all in the source's catalog.
     pub repositories: Vec<String>,
     /// File with user:password or a token for the source. Default: the entry in the file that `GOSSAMER_NETRC` names.
     #[arg(long, value_name = "FILE")]

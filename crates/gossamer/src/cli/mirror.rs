@@ -8,26 +8,26 @@ pub(crate) enum Mirror {
     Set(MirrorSet),
     /// List what a sync would add and remove.
     Plan {
-        /// The mirror: `rocky`.
+        /// The mirror: `mirror/rocky`, or just `rocky`.
         repository: String,
     },
     /// Synchronise a mirror and wait for it. Only what has changed is downloaded.
     Sync {
-        /// The mirror: `rocky`.
+        /// The mirror: `mirror/rocky`, or just `rocky`.
         repository: String,
         #[command(flatten)]
         options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
-        /// The mirror: `rocky`.
+        /// The mirror: `mirror/rocky`, or just `rocky`.
         repository: String,
     },
 }
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct MirrorSet {
-    /// The mirror: `rocky`.
+    /// The mirror: `mirror/rocky`, or just `rocky`.
     pub repository: String,
     /// `rsync://HOST/MODULE/PATH`, an HTTP directory with index pages, or another mirror's `/artifacts/mirror/web/v1/NAME`.
     pub url: String,

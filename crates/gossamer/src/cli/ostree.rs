@@ -12,26 +12,26 @@ pub(crate) enum Ostree {
     Mirror(OstreeMirror),
     /// Repeat the last synchronisation and wait for it. Only what is missing is downloaded.
     Sync {
-        /// The repository: `os`.
+        /// The repository: `ostree/os`, or just `os`.
         repository: String,
         #[command(flatten)]
         options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
-        /// The repository: `os`.
+        /// The repository: `ostree/os`, or just `os`.
         repository: String,
     },
     /// List a repository's refs with their commits.
     Refs {
-        /// The repository: `os`.
+        /// The repository: `ostree/os`, or just `os`.
         repository: String,
     },
 }
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct OstreeMirror {
-    /// The repository: `os`.
+    /// The repository: `ostree/os`, or just `os`.
     pub repository: String,
     /// The URL of the upstream repository.
     pub url: String,

@@ -12,7 +12,7 @@ pub(crate) enum Pypi {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PypiUpstream {
-    /// The repository: `team`.
+    /// The repository: `pypi/team`, or just `team`.
     pub repository: String,
     /// The index to use from now on: `https://pypi.org/simple/`.
     #[arg(conflicts_with = "remove")]
@@ -24,7 +24,7 @@ pub(crate) struct PypiUpstream {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PypiYank {
-    /// The repository: `team`.
+    /// The repository: `pypi/team`, or just `team`.
     pub repository: String,
     /// The project: `demo`.
     pub project: String,

@@ -11,7 +11,7 @@ pub(crate) enum Repo {
     },
     /// Delete a repository with everything in it. Repositories below its name stay.
     Delete {
-        /// The repository, as `repo list` shows it: `team/app`, `artifacts/yum/testing`.
+        /// The repository, as `repo list` shows it: `team/app`, `yum/testing`.
         repository: String,
         /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]

@@ -15,21 +15,21 @@ pub(crate) enum Yum {
     Settings(YumSettings),
     /// Synchronise a mirror and wait for it. Only what is missing is downloaded.
     Sync {
-        /// The mirror: `epel/9`.
+        /// The mirror: `yum/epel/9`, or just `epel/9`.
         repository: String,
         #[command(flatten)]
         options: SyncOptions,
     },
     /// Show the progress of a running synchronisation, or the result of the last one.
     Status {
-        /// The mirror: `epel/9`.
+        /// The mirror: `yum/epel/9`, or just `epel/9`.
         repository: String,
     },
 }
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct YumMirror {
-    /// The repository: `epel/9`.
+    /// The repository: `yum/epel/9`, or just `epel/9`.
     pub repository: String,
     /// Upstream: base URLs, metalinks or mirror lists, tried in turn when others fail.
     #[arg(required = true)]
@@ -75,7 +75,7 @@ pub(crate) enum SignedMetadata {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct YumSettings {
-    /// The repository: `epel/9`. It need not have packages yet.
+    /// The repository: `yum/epel/9`, or just `epel/9`. It need not have packages yet.
     pub repository: String,
     #[command(flatten)]
     pub options: MirrorOptions,

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use crate::api::{Answer, Api};
 use crate::cli::{Gc, Output};
 use crate::exit::{Class, Failure};
+use crate::names;
 
 /// How often a long collection says that it is still running.
 const PROGRESS_EVERY: Duration = Duration::from_secs(15);
@@ -53,7 +54,9 @@ async fn patiently<T: DeserializeOwned>(api: &Api, path: &str, body: &Collect) -
 fn list(removals: &[Removal]) -> String {
     let items = removals.iter().flat_map(|removal| removal.item.iter().map(move |item| (removal, item)));
     items
-        .map(|(removal, (kind, name))| format!("{}: {kind} {name}: {}\n", removal.repository, removal.reason))
+        .map(|(removal, (kind, name))| {
+            format!("{}: {kind} {name}: {}\n", names::short(&removal.repository), removal.reason)
+        })
         .collect()
 }
 

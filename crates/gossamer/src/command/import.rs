@@ -18,7 +18,7 @@ use crate::api::{Api, is_loopback, scheme};
 use crate::cli::{Import, Output};
 use crate::command::repo::catalog::is_nested_repository;
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// How often the source is gone through. Only a pass that finds nothing new shows that all is here.
 const PASSES_MAX: usize = 4;
@@ -147,7 +147,8 @@ async fn repositories(
         return Ok(catalog.into_iter().map(|name| (name, true)).collect());
     }
     let below = |asked: &String| {
-        let asked = asked.trim_matches('/');
+        let asked = names::existing(asked.trim_matches('/'), |name| has_in_or_below(&catalog, name));
+        let asked = asked.as_str();
         let is_nested = is_nested_repository(asked, catalog.iter().map(String::as_str));
         let is_below = |name: &&String| {
             name.strip_prefix(asked)
@@ -157,6 +158,11 @@ async fn repositories(
         if found.is_empty() { vec![(asked.to_owned(), false)] } else { found }
     };
     Ok(asked.iter().flat_map(below).collect())
+}
+
+fn has_in_or_below(catalog: &[String], name: &str) -> bool {
+    let mut rests = catalog.iter().filter_map(|listed| listed.strip_prefix(name));
+    rests.any(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 fn list(works: &[Work], output: Output) -> anyhow::Result<()> {
@@ -171,7 +177,7 @@ fn list(works: &[Work], output: Output) -> anyhow::Result<()> {
             ["REPOSITORY", "TAGS"],
             &works
                 .iter()
-                .map(|work| [work.repository.clone(), work.items.len().to_string()])
+                .map(|work| [names::short(&work.repository).to_owned(), work.items.len().to_string()])
                 .collect::<Vec<_>>(),
         ),
     }

@@ -13,7 +13,7 @@ use super::answer::{items, text};
 use crate::api::Api;
 use crate::cli::{Output, SyncOptions, SyncSafeguards};
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// Interval between status requests while waiting for a sync.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -47,6 +47,12 @@ impl<'a> Managed<'a> {
             plugin,
             name: format!("{prefix}{}", repository.strip_prefix(&prefix).unwrap_or(repository)),
         }
+    }
+
+    /// From what a user has typed for a command of `plugin`: `docs`, `static/docs`, or the name in full.
+    pub(super) async fn resolve(api: &'a Api, plugin: &'a str, given: &str) -> anyhow::Result<Self> {
+        let repository = names::of_plugin(api, plugin, given).await?;
+        Ok(Self::new(api, plugin, &repository))
     }
 
     /// From `PLUGIN/REPOSITORY`, or the name in full.
@@ -139,7 +145,8 @@ impl<'a> Managed<'a> {
 
     /// Says that it is a mirror now, and what to do next.
     pub(super) fn announce(&self, sent: &Value, output: Output) -> anyhow::Result<()> {
-        let Self { plugin, name, .. } = self;
+        let plugin = self.plugin;
+        let name = names::short(&self.name);
         let is_scheduled = sent
             .pointer("/properties/sync_every_seconds")
             .and_then(Value::as_u64)
@@ -155,9 +162,10 @@ impl<'a> Managed<'a> {
     }
 }
 
+/// The short name, for people. Paths and the fields of JSON take `name`.
 impl fmt::Display for Managed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name)
+        f.write_str(names::short(&self.name))
     }
 }
 

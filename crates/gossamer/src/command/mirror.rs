@@ -10,23 +10,25 @@ use crate::duration::seconds;
 use crate::print;
 
 pub(super) async fn run(command: Mirror, api: &Api, output: Output) -> anyhow::Result<()> {
-    let syncs = |name: &str| Syncs {
-        repository: Managed::new(api, "mirror", name),
-        status: "/sync:status",
-        unit: "files",
-    };
     match command {
         Mirror::Set(options) => set(options, api, output).await,
-        Mirror::Plan { repository } => plan(&syncs(&repository).repository, output).await,
-        Mirror::Sync { repository, options } => syncs(&repository).run_with(options, output).await,
-        Mirror::Status { repository } => syncs(&repository).watch(true, output).await,
+        Mirror::Plan { repository } => plan(&syncs(api, &repository).await?.repository, output).await,
+        Mirror::Sync { repository, options } => {
+            syncs(api, &repository).await?.run_with(options, output).await
+        }
+        Mirror::Status { repository } => syncs(api, &repository).await?.watch(true, output).await,
     }
+}
+
+async fn syncs<'a>(api: &'a Api, given: &str) -> anyhow::Result<Syncs<'a>> {
+    let repository = Managed::resolve(api, "mirror", given).await?;
+    Ok(Syncs { repository, status: "/sync:status", unit: "files" })
 }
 
 async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()> {
     let MirrorSet { repository, url, http_url, destination, exclusions, every, safeguards, force } = options;
-    let (repository, destination) =
-        (Managed::new(api, "mirror", &repository), destination.unwrap_or_default());
+    let repository = Managed::resolve(api, "mirror", &repository).await?;
+    let destination = destination.unwrap_or_default();
     let present = repository
         .properties()
         .await

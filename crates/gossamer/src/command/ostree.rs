@@ -15,15 +15,13 @@ use crate::print;
 const REMOTE: &str = "origin";
 
 pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::Result<()> {
-    let syncs = |name: &str| Syncs {
-        repository: Managed::new(api, "ostree", name),
-        status: "/sync",
-        unit: "objects",
-    };
     match command {
-        Ostree::Mirror(options) => mirror(&syncs(&options.repository), options, output).await,
+        Ostree::Mirror(options) => {
+            let syncs = syncs(api, &options.repository).await?;
+            mirror(&syncs, options, output).await
+        }
         Ostree::Sync { repository, options: SyncOptions { detach, allow_deletions, skip_unreadable } } => {
-            let syncs = syncs(&repository);
+            let syncs = syncs(api, &repository).await?;
             let answer = syncs.repository.read("").await?;
             let Some(last) = answer.pointer("/properties/sync").filter(|last| last.is_object()) else {
                 let never =
@@ -43,12 +41,13 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
             warn(&syncs).await
         }
         Ostree::Status { repository } => {
-            let syncs = syncs(&repository);
+            let syncs = syncs(api, &repository).await?;
             syncs.watch(true, output).await?;
             warn(&syncs).await
         }
         Ostree::Refs { repository } => {
-            let answer = syncs(&repository).repository.read("/refs").await?;
+            let repository = Managed::resolve(api, "ostree", &repository).await?;
+            let answer = repository.read("/refs").await?;
             let refs: Vec<_> = items(&answer, "refs").collect();
             match output {
                 Output::Json => print::json(&refs)?,
@@ -60,6 +59,11 @@ pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::R
             Ok(())
         }
     }
+}
+
+async fn syncs<'a>(api: &'a Api, given: &str) -> anyhow::Result<Syncs<'a>> {
+    let repository = Managed::resolve(api, "ostree", given).await?;
+    Ok(Syncs { repository, status: "/sync", unit: "objects" })
 }
 
 async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> anyhow::Result<()> {

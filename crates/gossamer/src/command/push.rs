@@ -32,9 +32,9 @@ pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Res
     let mut pushed = Vec::new();
     let plugin_chooses_paths = matches!(command, Push::Apt { .. });
     let groups = match command {
-        Push::Static(files) => static_files(api, files)?,
-        Push::Yum { files, kind } => yum_files(api, files, kind.as_deref())?,
-        Push::Apt { files, suite, component } => apt_files(api, files, &suite, &component)?,
+        Push::Static(files) => static_files(api, files).await?,
+        Push::Yum { files, kind } => yum_files(api, files, kind.as_deref()).await?,
+        Push::Apt { files, suite, component } => apt_files(api, files, &suite, &component).await?,
         Push::Go { repo, version, directory } => {
             return go::push(api, &repo, &version, &directory, output).await;
         }
@@ -71,8 +71,9 @@ pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Res
 }
 
 /// The uploads for each argument.
-fn static_files(api: &Api, PushFiles { repo, files }: PushFiles) -> anyhow::Result<Vec<Vec<Upload>>> {
-    let place = format!("/{}/file", Managed::new(api, "static", &repo));
+async fn static_files(api: &Api, PushFiles { repo, files }: PushFiles) -> anyhow::Result<Vec<Vec<Upload>>> {
+    let repository = Managed::resolve(api, "static", &repo).await?;
+    let place = format!("/{}/file", repository.name);
     let uploads = |given: &PathBuf| {
         let found = walk::files(given)?;
         anyhow::ensure!(!found.is_empty(), "{} has no files", given.display());
@@ -81,12 +82,13 @@ fn static_files(api: &Api, PushFiles { repo, files }: PushFiles) -> anyhow::Resu
     files.iter().map(uploads).collect()
 }
 
-fn yum_files(
+async fn yum_files(
     api: &Api,
     PushFiles { repo, files }: PushFiles,
     kind: Option<&str>,
 ) -> anyhow::Result<Vec<Vec<Upload>>> {
-    let place = format!("/{}/repo", Managed::new(api, "yum", &repo));
+    let repository = Managed::resolve(api, "yum", &repo).await?;
+    let place = format!("/{}/repo", repository.name);
     let is_package = |name: &str| name.ends_with(".rpm") || name.ends_with(".srpm");
     let query = kind.map(|kind| format!("?type={}", escape::component(kind))).unwrap_or_default();
     let uploads = |given: &PathBuf| {
@@ -110,14 +112,15 @@ fn yum_files(
     files.iter().map(uploads).collect()
 }
 
-fn apt_files(
+async fn apt_files(
     api: &Api,
     PushFiles { repo, files }: PushFiles,
     suite: &str,
     component: &str,
 ) -> anyhow::Result<Vec<Vec<Upload>>> {
+    let repository = Managed::resolve(api, "apt", &repo).await?;
     let (suite, component) = (escape::component(suite), escape::component(component));
-    let path = format!("/{}/upload?suite={suite}&component={component}", Managed::new(api, "apt", &repo));
+    let path = format!("/{}/upload?suite={suite}&component={component}", repository.name);
     let is_package = |name: &str| [".deb", ".ddeb"].iter().any(|end| name.ends_with(end));
     let uploads = |given: &PathBuf| {
         let mut found = walk::files(given)?;

@@ -5,6 +5,7 @@ use gossamer_oci::escape;
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use super::managed::Managed;
 use crate::api::Api;
 use crate::cli::{Output, Pypi, PypiUpstream, PypiYank};
 use crate::print;
@@ -16,14 +17,10 @@ pub(super) async fn run(command: Pypi, api: &Api, output: Output) -> anyhow::Res
     }
 }
 
-/// The path of a repository.
-fn place(repository: &str) -> String {
-    format!("/artifacts/pypi/{}", repository.strip_prefix("artifacts/pypi/").unwrap_or(repository))
-}
-
 async fn upstream(options: PypiUpstream, api: &Api, output: Output) -> anyhow::Result<()> {
     let PypiUpstream { repository, url, remove } = options;
-    let path = format!("{}/upstream", place(&repository));
+    let repository = Managed::resolve(api, "pypi", &repository).await?;
+    let path = format!("/{}/upstream", repository.name);
     let setting = match url {
         Some(url) => {
             let setting = json!({ "url": url });
@@ -48,7 +45,8 @@ async fn yank(options: PypiYank, api: &Api, output: Output) -> anyhow::Result<()
     let PypiYank { repository, project, release: version, reason, undo } = options;
     let yanked = reason.map_or(json!(!undo), Value::from);
     let wish = json!({ "version": version, "yanked": yanked });
-    let path = format!("{}/simple/{}/", place(&repository), escape::component(&project));
+    let repository = Managed::resolve(api, "pypi", &repository).await?;
+    let path = format!("/{}/simple/{}/", repository.name, escape::component(&project));
     let sent = api.send(api.request(Method::PATCH, &path).json(&wish)).await;
     sent.with_context(|| format!("cannot change {project} {version}"))?;
     match output {

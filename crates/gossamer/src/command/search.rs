@@ -7,7 +7,7 @@ use super::answer::{cell, short};
 use crate::api::Api;
 use crate::cli::{Output, Search};
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 pub(super) async fn run(options: Search, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut query = SearchQuery::default();
@@ -50,7 +50,7 @@ fn row(found: &SearchMatch) -> [String; 4] {
         (_, Some(version)) => format!("{} {version}", found.name),
         (_, None) => found.name.clone(),
     };
-    let repository = found.repository.strip_prefix("artifacts/").unwrap_or(&found.repository);
+    let repository = names::short(&found.repository);
     [found.kind.clone(), repository.to_owned(), name, short(&cell(&found.digest))]
 }
 

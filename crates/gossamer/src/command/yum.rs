@@ -15,17 +15,17 @@ use crate::duration::seconds;
 use crate::print;
 
 pub(super) async fn run(command: Yum, api: &Api, output: Output) -> anyhow::Result<()> {
-    let syncs = |name: &str| Syncs {
-        repository: Managed::new(api, "yum", name),
-        status: "/sync:status",
-        unit: "packages",
-    };
     match command {
         Yum::Mirror(options) => mirror(options, api, output).await,
         Yum::Settings(options) => settings(options, api, output).await,
-        Yum::Sync { repository, options } => syncs(&repository).run_with(options, output).await,
-        Yum::Status { repository } => syncs(&repository).watch(true, output).await,
+        Yum::Sync { repository, options } => syncs(api, &repository).await?.run_with(options, output).await,
+        Yum::Status { repository } => syncs(api, &repository).await?.watch(true, output).await,
     }
+}
+
+async fn syncs<'a>(api: &'a Api, given: &str) -> anyhow::Result<Syncs<'a>> {
+    let repository = Managed::resolve(api, "yum", given).await?;
+    Ok(Syncs { repository, status: "/sync:status", unit: "packages" })
 }
 
 /// A file with keys, as `gpg_key` has it.
@@ -35,7 +35,8 @@ pub(super) fn keys(path: &Path) -> anyhow::Result<String> {
 
 async fn mirror(options: YumMirror, api: &Api, output: Output) -> anyhow::Result<()> {
     let YumMirror { repository, urls, options, force } = options;
-    let (repository, mut properties) = (Managed::new(api, "yum", &repository), changes(options)?);
+    let repository = Managed::resolve(api, "yum", &repository).await?;
+    let mut properties = changes(options)?;
     properties.insert("mirror".to_owned(), json!(true));
     properties.insert("mirror_urls".to_owned(), json!(urls));
     repository.announce(&repository.change(properties.into(), force).await?, output)
@@ -44,7 +45,7 @@ async fn mirror(options: YumMirror, api: &Api, output: Output) -> anyhow::Result
 /// Changes the given settings, then shows all of them.
 async fn settings(options: YumSettings, api: &Api, output: Output) -> anyhow::Result<()> {
     let YumSettings { repository, options, no_key, compression, no_mirror, force } = options;
-    let repository = Managed::new(api, "yum", &repository);
+    let repository = Managed::resolve(api, "yum", &repository).await?;
     let mut properties = changes(options)?;
     if no_key {
         properties.insert("gpg_key".to_owned(), "".into());

@@ -23,7 +23,7 @@ use crate::cli::{Output, Restore};
 use crate::command::repo::catalog::is_nested_repository;
 use crate::command::transfer::{push_blob, resolve};
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// Requests at a time: enough for the core to commit in groups.
 const AT_ONCE: usize = 8;
@@ -95,16 +95,19 @@ pub(super) async fn restore(
 // === impl Restorer ===
 
 impl Restorer {
-    async fn run(&self, name: &RepositoryName) -> anyhow::Result<Report> {
+    async fn run(&self, given: &RepositoryName) -> anyhow::Result<Report> {
         let number = self.snapshot.info().number;
-        let mut entries = self.snapshot.entries(name)?;
+        let name: RepositoryName = names::existing(given.as_str(), |name| self.may_have(name)).parse()?;
+        let mut entries = self.snapshot.entries(&name)?;
         if is_nested_repository(name.as_str(), entries.iter().map(|entry| entry.repository.as_str())) {
             entries.retain(|entry| entry.repository != name.as_str());
         }
         anyhow::ensure!(
             !entries.is_empty(),
-            Failure::new(Class::NotFound, format!("snapshot {number} has nothing in or below {name}"))
-                .advise("Choose an earlier one with --snapshot. A plugin's repository is named like artifacts/yum/tools.")
+            Failure::new(Class::NotFound, format!("snapshot {number} has nothing in or below {given}"))
+                .advise(
+                    "Choose an earlier one with --snapshot. A plugin's repository is named like yum/tools."
+                )
         );
         formats::check(&self.api, &entries).await?;
         let repositories = entries.iter().map(|entry| entry.repository.clone()).collect();
@@ -120,6 +123,12 @@ impl Restorer {
             }
         }
         Ok(report)
+    }
+
+    /// True also if the snapshot cannot be read, so that the failure is reported and does not change what a name means.
+    fn may_have(&self, name: &str) -> bool {
+        let Ok(name) = name.parse::<RepositoryName>() else { return false };
+        !self.snapshot.entries(&name).is_ok_and(|entries| entries.is_empty())
     }
 
     /// Compares everything before anything is changed.
@@ -303,13 +312,13 @@ impl Report {
             println!(
                 "{verb} {restored} tags and manifests of snapshot {snapshot} to {address}, which had {present} already."
             );
-            repositories.iter().for_each(|name| println!("repository: {name}"));
+            repositories.iter().for_each(|name| println!("repository: {}", names::short(name)));
         }
-        for (label, names) in
+        for (label, listed) in
             [("replaced", replaced), ("kept", kept), ("changed", conflicts), ("failed", failures)]
         {
-            for name in names {
-                println!("{label}: {name}");
+            for name in listed {
+                println!("{label}: {}", names::shortened(name));
                 files.get(name).iter().for_each(|file| println!("  the file {file:?}"));
             }
         }

@@ -12,7 +12,7 @@ use super::{Item, Work, beskar, retention};
 use crate::cli::Output;
 use crate::command::stages;
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// With this many failures, one of the registries is gone, or refuses everything.
 const FAILURES_MAX: usize = 100;
@@ -120,7 +120,7 @@ impl Report {
     }
 
     pub(super) fn fail(&mut self, name: &str, error: &anyhow::Error) {
-        eprintln!("Cannot import {name}: {error:#}");
+        eprintln!("Cannot import {}: {error:#}", names::shortened(name));
         self.failures.push(format!("{name}: {error:#}"));
     }
 
@@ -166,7 +166,9 @@ impl Report {
 
     pub(super) fn end(self) -> anyhow::Result<()> {
         self.warnings.iter().for_each(|warning| eprintln!("Warning: {warning}"));
-        self.kept().iter().for_each(|name| eprintln!("Kept {name}, which differs from the source's."));
+        for name in self.kept() {
+            eprintln!("Kept {}, which differs from the source's.", names::shortened(&name));
+        }
         let is_content = |(repository, name): &(&String, &String)| {
             !beskar::is_setting(repository, name.trim_start_matches(':'))
         };

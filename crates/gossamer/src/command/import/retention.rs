@@ -26,6 +26,8 @@ pub(super) async fn objection(copier: &Copier<'_>, part: &str) -> anyhow::Result
     let manifest = copier.fetch(part, TAG).await?.manifest;
     let setting = manifest.annotations().get("dev.gossamer.retention").map_or("{}", String::as_str);
     let deleted = surplus(&repository, &serde_json::from_str(setting)?).await?;
+    // Warnings are also a field of the JSON, whose values stay as they were released.
+    let repository = repository.name;
     Ok(deleted.first().map(|name| {
         format!("the source's `repo keep` for {repository} is left out, because it would delete {name} here")
     }))

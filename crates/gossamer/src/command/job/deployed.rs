@@ -21,7 +21,7 @@ use crate::api::Api;
 use crate::cli::{Deployed, InProject, Output};
 use crate::command::answer::items;
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// How long a log is followed while no instance of the plugin answers.
 const OWNER_CHANGE_MAX: Duration = Duration::from_secs(60);
@@ -305,7 +305,7 @@ fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
             run.state.to_string(),
             written(run.started_at),
             took.unwrap_or_default(),
-            pushed.unwrap_or_default(),
+            names::shortened(&pushed.unwrap_or_default()).to_owned(),
             run.reason.clone().unwrap_or_default(),
         ]
     };

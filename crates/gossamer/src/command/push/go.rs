@@ -32,7 +32,8 @@ pub(super) async fn push(
 ) -> anyhow::Result<()> {
     let (source, version) = (directory.to_owned(), version.to_owned());
     let (name, zip) = tokio::task::spawn_blocking(move || pack(&source, &version)).await??;
-    let path = format!("/{}/{}", Managed::new(api, "go", repository), escape::path(&name));
+    let repository = Managed::resolve(api, "go", repository).await?;
+    let path = format!("/{}/{}", repository.name, escape::path(&name));
     let size = zip.metadata()?.len();
     let progress = Progress::new(1, size);
     let request =

@@ -57,8 +57,8 @@ pub(super) async fn push(
             .is_some_and(|(key, mode)| key.trim() == "mode" && mode.trim().starts_with("archive"))),
         "only a repository in archive mode can be served: make one with `ostree init --mode=archive`, and fill it with `ostree pull-local`"
     );
-    let repository = Managed::new(api, "ostree", repository);
-    let place = format!("/{repository}/repo");
+    let repository = Managed::resolve(api, "ostree", repository).await?;
+    let place = format!("/{}/repo", repository.name);
     // Listed first, so that the objects of a build that ends meanwhile are not missed.
     let mut changes = files(directory, &CHANGING)?;
     let objects = files(directory, &["objects", "deltas"])?;
@@ -160,7 +160,7 @@ async fn publish(
     progress: &Progress,
 ) -> anyhow::Result<Value> {
     let id = format!("{:016x}", RandomState::new().hash_one(()));
-    let place = &format!("/{repository}/repo/incoming/{id}");
+    let place = &format!("/{}/repo/incoming/{id}", repository.name);
     let fields = json!({ "properties": { "id": id, "files": changes.len() + 1 } });
     api.send(api.request(Method::PUT, &below(place, "config")).body(config)).await?;
     let upload =
@@ -177,7 +177,7 @@ async fn publish_singly(
     mut changes: Vec<File>,
     progress: &Progress,
 ) -> anyhow::Result<Value> {
-    let place = format!("/{repository}/repo");
+    let place = format!("/{}/repo", repository.name);
     let has = async |name| {
         api.find(api.request(Method::HEAD, &below(&place, name))).await.map(|found| found.is_some())
     };

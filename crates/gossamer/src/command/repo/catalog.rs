@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
-use gossamer_server::api::{Repositories, RepositoriesQuery};
 use reqwest::Method;
 use serde_json::json;
 
@@ -15,7 +14,7 @@ use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 /// The plugins that have Beskar's call for deleting a repository. To another, that request could mean a file.
 const DELETING: [&str; 4] = ["static", "yum", "ostree", "mirror"];
@@ -28,21 +27,11 @@ pub(in crate::command) async fn search(
     api: &Api,
     words: &str,
 ) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
-    let mut query = RepositoriesQuery::default();
-    query.search = Some(words.to_owned());
     let mut found = BTreeMap::<_, Vec<_>>::new();
-    loop {
-        let page: Repositories =
-            api.call(api.request(Method::GET, "/api/v1/browse").query(&query)).await?.typed;
-        for name in page.repositories {
-            let part: RepositoryName = name.parse().context("the core has listed an invalid name")?;
-            found.entry(owner_key(&part).to_owned()).or_default().push(part);
-        }
-        query.offset = page.next;
-        if query.offset.is_none() {
-            return Ok(found);
-        }
+    for part in names::search(api, words).await? {
+        found.entry(owner_key(&part).to_owned()).or_default().push(part);
     }
+    Ok(found)
 }
 
 fn format(parts: &[RepositoryName]) -> String {
@@ -51,25 +40,33 @@ fn format(parts: &[RepositoryName]) -> String {
 
 pub(super) async fn list(api: &Api, words: &[String], output: Output) -> anyhow::Result<()> {
     let found = search(api, &words.join(" ")).await?;
-    let rows: Vec<_> = found.into_iter().map(|(name, parts)| [name, format(&parts)]).collect();
-    let described = rows.iter().map(|[name, format]| json!({ "name": name, "format": format }));
+    let mut described = Vec::new();
+    let mut rows = Vec::new();
+    for (name, parts) in &found {
+        // Where an image has the short name, only the long one leads to the format's repository.
+        let short = names::short(name);
+        let shown = if found.contains_key(short) { name.as_str() } else { short };
+        described.push(json!({ "name": name, "short_name": short, "format": format(parts) }));
+        rows.push([shown.to_owned(), format(parts)]);
+    }
+    rows.sort();
     match output {
-        Output::Json => print::json(&json!({ "repositories": described.collect::<Vec<_>>() }))?,
+        Output::Json => print::json(&json!({ "repositories": described }))?,
         Output::Text => print::table(["NAME", "FORMAT"], &rows),
     }
     Ok(())
 }
 
-pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
-    let mut found = search(api, name).await?;
+pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let mut found = search(api, given).await?;
+    let name = names::existing(given, |name| found.contains_key(name));
+    let name = name.as_str();
     let Some(mut parts) = found.remove(name) else {
         // `go/main` is also a part of `artifacts/cargo/main`.
         let is_alike = |like: &&String| format!("/{like}").contains(&format!("/{name}"));
-        let advice = found
-            .get_key_value(&format!("artifacts/{name}"))
-            .map(|(like, _)| like)
-            .or_else(|| found.keys().find(is_alike))
-            .map_or("See `gossamer repo list`.".to_owned(), |like| format!("Did you mean {like}?"));
+        let advice = found.keys().find(is_alike).map_or("See `gossamer repo list`.".to_owned(), |like| {
+            format!("Did you mean {}?", names::short(like))
+        });
         bail!(
             Failure::new(Class::NotFound, format!("there is no repository {name} that you may pull"))
                 .advise(advice)
@@ -77,12 +74,12 @@ pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow:
     };
     ensure!(
         format(&parts) != "jobs",
-        "{name} is a project, whose jobs would keep running: deploy it without them instead"
+        "{given} is a project, whose jobs would keep running: deploy it without them instead"
     );
     // Who may pull only some parts does not see the others, and would be told that all are deleted.
     api.find(api.request(Method::GET, &format!("/api/v1/browse/{name}"))).await?;
     if !is_confirmed {
-        confirm(name)?;
+        confirm(given)?;
     }
     let format = format(&parts);
     if DELETING.contains(&&*format) {
@@ -97,7 +94,7 @@ pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow:
         if is_of_format(&repository).await {
             let deleted = repository.call(Method::DELETE, "", json!({})).await;
             deleted
-                .with_context(|| format!("cannot delete all of {name}; check its packages and settings"))?;
+                .with_context(|| format!("cannot delete all of {given}; check its packages and settings"))?;
             return ensure_gone(api, name).await;
         }
     }
