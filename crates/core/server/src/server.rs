@@ -9,6 +9,7 @@ mod port;
 mod reload;
 mod services;
 mod setup;
+mod short_names;
 mod start;
 
 use std::net::SocketAddr;

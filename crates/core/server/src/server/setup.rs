@@ -9,8 +9,8 @@ use gossamer_access::WatchError;
 use gossamer_identity::{InvalidRoot, SuppliedRoot};
 use gossamer_node::Address;
 
-use super::Addresses;
 use super::reload::Reloadable;
+use super::{Addresses, short_names};
 use crate::access::Administrators;
 use crate::cache::{self, InvalidCache, Upstream};
 use crate::error::StartError;
@@ -166,7 +166,8 @@ impl Setup {
                 "one of gateway.mounts matches no request: give it a host, or a prefix that begins with /",
             ),
         ];
-        warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
+        let warnings = warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
+        warnings.chain(short_names::warnings(settings)).collect()
     }
 }
 

@@ -1,0 +1,126 @@
+//! Warns of settings that say `npm/shop`, which means images, where `artifacts/npm/shop` was probably meant.
+//!
+//! `gateway.subscriptions` needs no warning, because its patterns also match short names.
+
+use gossamer_events::RepositoryPattern;
+
+use crate::settings::Settings;
+
+pub(super) fn warnings(settings: &Settings) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for webhook in &settings.webhooks {
+        let key = format!("webhook {}", webhook.base.name);
+        warnings.extend(of_list(settings, &key, &texts(&webhook.base.repositories), long_pattern));
+    }
+    for nats in &settings.nats {
+        let key = format!("nats {}", nats.base.name);
+        warnings.extend(of_list(settings, &key, &texts(&nats.base.repositories), long_pattern));
+    }
+
+    let quotas = settings.registry.quotas.iter().filter_map(|quota| quota.below.as_ref());
+    let quotas: Vec<&str> = quotas.map(|below| below.as_str()).collect();
+    warnings.extend(of_list(settings, "registry.quotas", &quotas, long_name));
+
+    let rules = settings.registry.collection.rules.iter();
+    let rules: Vec<&str> = rules.map(|rule| as_written(rule.repositories.as_str())).collect();
+    for warning in of_list(settings, "registry.collection.rules", &rules, long_expression) {
+        // Even with the long spelling, a rule leaves the packages of most formats alone.
+        warnings.push(format!("{warning}, or use `gossamer repo keep`"));
+    }
+    warnings
+}
+
+/// `long` gives the spelling that works. Whoever has written that too means the images, and is not warned.
+fn of_list(settings: &Settings, key: &str, filters: &[&str], long: fn(&str) -> String) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for filter in filters {
+        let format = filter.split('/').next().unwrap_or_default();
+        let is_bundled = settings.program.bundled.keys().any(|plugin| plugin.as_str() == format);
+        let meant = long(filter);
+        if is_bundled && !filters.contains(&meant.as_str()) {
+            warnings.push(format!(
+                "{key}: `{filter}` matches only images; for the repositories of {format}, write `{meant}`"
+            ));
+        }
+    }
+    warnings
+}
+
+fn texts(patterns: &[RepositoryPattern]) -> Vec<&str> {
+    patterns.iter().map(RepositoryPattern::as_str).collect()
+}
+
+fn long_name(name: &str) -> String {
+    format!("artifacts/{name}")
+}
+
+/// Events name the parts, which are below the repository.
+fn long_pattern(pattern: &str) -> String {
+    format!("artifacts/{}/**", without_last_stars(pattern))
+}
+
+fn long_expression(expression: &str) -> String {
+    let repositories = without_last_stars(expression);
+    if repositories.contains('|') {
+        // The last component is optional, because an alternative that ends with `.*` matches the parts already.
+        format!("artifacts/({repositories})(/.*)?")
+    } else if repositories.ends_with(".*") || repositories.ends_with(".+") {
+        long_name(repositories)
+    } else {
+        format!("artifacts/{repositories}/.*")
+    }
+}
+
+fn without_last_stars(pattern: &str) -> &str {
+    pattern.trim_end_matches("/**").trim_end_matches("/*")
+}
+
+/// Without the anchors that the registry adds, and those that the author may have added.
+fn as_written(expression: &str) -> &str {
+    let inner = expression.strip_prefix("^(?:").and_then(|rest| rest.strip_suffix(")$"));
+    inner.unwrap_or(expression).trim_start_matches('^').trim_end_matches('$')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn webhook(repositories: &str) -> String {
+        let keys = "name = 'ci', url = 'https://ci.example.org/', secret_file = '/secret'";
+        format!("webhooks = [{{ {keys}, repositories = [{repositories}] }}]")
+    }
+
+    fn quota(below: &str) -> String {
+        format!("registry.quotas = [{{ below = '{below}', tags = 1 }}]")
+    }
+
+    fn rule(repositories: &str) -> String {
+        format!("registry.collection.rules = [{{ repositories = '{repositories}', keep_newest = 1 }}]")
+    }
+
+    #[test]
+    fn a_filter_that_begins_with_a_format_is_told_its_long_spelling() {
+        for (setting, expected) in [
+            (webhook("'npm/shop'"), Some("artifacts/npm/shop/**")),
+            (webhook("'npm/shop-*'"), Some("artifacts/npm/shop-*/**")),
+            (webhook("'team/**', 'npm/*'"), Some("artifacts/npm/**")),
+            (webhook("'npm/**', 'artifacts/npm/**'"), None),
+            (webhook("'npm-tools/**', 'team/npm/**'"), None),
+            (quota("npm/shop"), Some("artifacts/npm/shop")),
+            (quota("npm"), Some("artifacts/npm")),
+            (quota("artifacts/npm/shop"), None),
+            (rule("npm/shop"), Some("artifacts/npm/shop/.*")),
+            (rule("^npm/.*$"), Some("artifacts/npm/.*")),
+            (rule("npm/a|npm/b"), Some("artifacts/(npm/a|npm/b)(/.*)?")),
+            (rule(".*"), None),
+            ("gateway.subscriptions.scan.repositories = ['npm/shop']".to_owned(), None),
+        ] {
+            let text = format!("mesh = 'test'\ndata = '/data'\n{setting}");
+            let mut settings: Settings = toml::from_str(&text).unwrap();
+            settings.set_default_grant("npm".parse().unwrap(), Vec::new());
+            let warnings = warnings(&settings);
+            let advised: Vec<_> = warnings.iter().filter_map(|warning| warning.split('`').nth(3)).collect();
+            assert_eq!(advised, Vec::from_iter(expected), "{setting}: {warnings:?}");
+        }
+    }
+}
