@@ -49,6 +49,7 @@ mod lifecycle;
 mod logs;
 mod migrate;
 mod mounts;
+mod names;
 mod network;
 mod observability;
 mod ownership;
