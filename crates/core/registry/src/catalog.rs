@@ -26,8 +26,11 @@ mod events;
 mod fault;
 pub(crate) mod file_rows;
 mod files;
+pub(crate) mod history;
+mod management;
 mod postgres;
 mod relocation_state;
+pub(crate) mod resources;
 pub(crate) mod rows;
 mod search;
 pub(crate) mod snapshot;
@@ -54,7 +57,12 @@ pub(crate) use sql_catalog::open_to_move;
 /// All writes are [`Change`]s: each is atomic, and durable once it is answered. Reads see only committed data, and
 /// block the thread for as long as the database takes.
 pub(crate) trait Catalog:
-    EventCatalog + CollectionCatalog + FileCatalog + browse::BrowseCatalog + search::SearchCatalog
+    EventCatalog
+    + CollectionCatalog
+    + FileCatalog
+    + management::ManagementCatalog
+    + browse::BrowseCatalog
+    + search::SearchCatalog
 {
     /// Makes the change. Dropping the future does not undo it.
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>>;
@@ -271,6 +279,8 @@ pub(crate) enum Change {
     },
     Events(EventChange),
     Credential(CredentialChange),
+    Resources(resources::ResourceChange),
+    RecordEvents(history::RecordedEvents),
     AddDownloads(Vec<Counted>),
 }
 
@@ -402,6 +412,8 @@ impl Change {
             | Self::RemoveDeleted
             | Self::ListFiles { .. }
             | Self::Credential(_)
+            | Self::Resources(_)
+            | Self::RecordEvents(_)
             | Self::AddDownloads(_)
             | Self::Events(_) => None,
         }
@@ -411,7 +423,11 @@ impl Change {
     pub(crate) fn may_use_reserve(&self) -> bool {
         let puts_files =
             matches!(self, Self::CommitFiles(new) if new.writes.iter().any(|write| write.put.is_some()));
-        !puts_files && !matches!(self, Self::PutManifest(_) | Self::ListFiles { .. } | Self::AddDownloads(_))
+        !puts_files
+            && !matches!(
+                self,
+                Self::PutManifest(_) | Self::ListFiles { .. } | Self::AddDownloads(_) | Self::RecordEvents(_)
+            )
     }
 
     /// Whether the change must survive a power cut once it is answered, and not only the end of the process. An empty
@@ -427,6 +443,7 @@ impl Change {
                 | Self::RemoveDeleted
                 | Self::ListFiles { .. }
                 | Self::AddDownloads(_)
+                | Self::RecordEvents(_)
                 | Self::Events(
                     EventChange::TakeTurns { .. }
                         | EventChange::KeepReceipt { .. }

@@ -56,18 +56,18 @@ impl Registry {
         tags: Vec<(Tag, Arc<StoredManifest>)>,
         Check { counted, besides, growth, .. }: Check,
     ) -> Result<Growth, Error> {
-        let quotas: Vec<_> =
-            self.inner.quotas.iter().filter(|quota| quota.is_for(repository)).cloned().collect();
-        if quotas.is_empty() {
+        let limits = self.inner.quotas.of(repository);
+        if limits.is_empty() {
             return Ok(growth);
         }
         let repository = repository.clone();
         self.query(move |catalog| {
             let added = added_usage(catalog, &repository, &tags, counted)?.plus(besides);
             let mut grown = growth.clone();
-            for quota in quotas {
+            for limit in limits {
+                let quota = &limit.quota;
                 let total = added.plus(growth.get(&quota.label()).copied().unwrap_or_default());
-                let used = catalog.usage(quota.below.as_ref())?;
+                let used = catalog.limited_usage(&limit)?;
                 quota.check(&used, &used.plus(total))?;
                 grown.insert(quota.label(), total);
             }

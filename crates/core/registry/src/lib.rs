@@ -23,6 +23,8 @@ mod failpoint;
 pub mod files;
 mod index;
 mod listings;
+#[doc(hidden)]
+pub mod management;
 mod manifests;
 mod model;
 mod outage;

@@ -1,11 +1,16 @@
 //! Limits on what the repositories below a name may store. Pure: the catalog provides the usage before and after a
 //! change.
 
+pub(crate) mod teams;
+
+use std::sync::{Arc, PoisonError, RwLock};
+
 use gossamer_oci::RepositoryName;
 pub(crate) use gossamer_oci::files::check::Usage;
 use serde::Deserialize;
 
 use crate::Error;
+use teams::{TeamLimit, TeamShares};
 
 /// A joint limit for several repositories. Omitted values are unlimited.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -25,6 +30,51 @@ pub struct Quota {
     /// How many tags these repositories may hold. Example: `500`.
     #[serde(default)]
     pub tags: Option<u64>,
+}
+
+/// The quotas of the configuration and those of teams. All clones share the teams.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Quotas {
+    configured: Vec<Quota>,
+    teams: Arc<RwLock<Arc<TeamShares>>>,
+}
+
+/// A quota that applies to a repository.
+#[derive(Clone, Debug)]
+pub(crate) struct Limit {
+    pub(crate) quota: Quota,
+    /// If it is a team's, `below` only names the team.
+    pub(crate) team: Option<TeamLimit>,
+}
+
+/// What one repository stores, and how often that was downloaded.
+#[derive(Clone, Debug)]
+pub struct UsageRow {
+    pub name: RepositoryName,
+    pub bytes: u64,
+    pub downloads: u64,
+}
+
+// === impl Quotas ===
+
+impl Quotas {
+    pub(crate) fn new(configured: Vec<Quota>) -> Self {
+        Self { configured, teams: Arc::default() }
+    }
+
+    pub(crate) fn of(&self, repository: &RepositoryName) -> Vec<Limit> {
+        let configured = self.configured.iter().filter(|quota| quota.is_for(repository));
+        let limits = configured.map(|quota| Limit { quota: quota.clone(), team: None });
+        limits.chain(self.teams().limit(repository)).collect()
+    }
+
+    pub(crate) fn teams(&self) -> Arc<TeamShares> {
+        Arc::clone(&self.teams.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn set_teams(&self, teams: TeamShares) {
+        *self.teams.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(teams);
+    }
 }
 
 // === impl Quota ===

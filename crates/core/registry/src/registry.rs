@@ -20,7 +20,7 @@ use crate::config::Limits;
 use crate::index::Index;
 use crate::model::UploadId;
 use crate::outage::Outage;
-use crate::quota::Quota;
+use crate::quota::Quotas;
 use crate::retention::CollectionPolicy;
 use crate::store::{Store, lock};
 use crate::{Config, Error, blocking};
@@ -61,7 +61,7 @@ pub(crate) struct Inner {
     pub(crate) keeps_tags: OnceLock<KeepsTags>,
     /// Why this core's last collection removed nothing.
     pub(crate) needs_force: Mutex<Option<String>>,
-    pub(crate) quotas: Vec<Quota>,
+    pub(crate) quotas: Quotas,
     /// Identifies this core among those that share work.
     pub(crate) holder: String,
     pub(crate) guards: Arc<Guards>,
@@ -181,6 +181,7 @@ impl Inner {
         let lock = lock(&config.directory.join("lock"))?;
         let (catalog_id, catalog_file) = (store.claim(&config)?, config.catalog_file());
         let Config { directory, limits, sparse, postgres, objects: _, collection, quotas } = config;
+        let quotas = Quotas::new(quotas);
         let (files, objects) = (store.files.clone(), store.objects.clone());
         let index = Arc::new(Index::new(limits.index_bytes_max));
         let catalog = match &postgres {

@@ -116,7 +116,7 @@ impl Reserve {
         self.directory.join(file).metadata().map_or(0, |file| file.len())
     }
 
-    fn free(&self) -> u64 {
+    pub(crate) fn free(&self) -> u64 {
         statvfs(&self.directory).map_or(u64::MAX, |disk| free(&disk))
     }
 }

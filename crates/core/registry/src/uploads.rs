@@ -209,7 +209,8 @@ impl Registry {
         self.admit(0)?;
         let limit = self.inner.limits.blob_bytes_max;
         let mut free = Room { bytes: limit.saturating_sub(offset), refusal: Refusal::TooLarge { limit } };
-        for quota in self.inner.quotas.iter().filter(|quota| quota.is_for(repository)) {
+        for limited in self.inner.quotas.of(repository) {
+            let quota = limited.quota.clone();
             let Some(limit) = quota.bytes else { continue };
             if let Some(digest) = digest.copied() {
                 let repository = repository.clone();
@@ -217,11 +218,10 @@ impl Registry {
                     break;
                 }
             }
-            let below = quota.below.clone();
-            let used = self.query(move |catalog| catalog.usage(below.as_ref())).await?;
+            let used = self.query(move |catalog| catalog.limited_usage(&limited)).await?;
             let bytes = limit.saturating_sub(used.bytes).saturating_sub(offset);
             if bytes < free.bytes {
-                free = Room { bytes, refusal: Refusal::Quota { quota: quota.clone(), limit } };
+                free = Room { bytes, refusal: Refusal::Quota { quota, limit } };
             }
         }
         match span {

@@ -26,7 +26,7 @@ use crate::audit::Requester;
 use crate::config::SharedCatalog;
 use crate::index::Index;
 use crate::model::{TaggedManifest, UploadId};
-use crate::quota::{Quota, Usage};
+use crate::quota::{Quotas, Usage};
 use crate::{Error, Listing};
 
 mod apply;
@@ -35,6 +35,7 @@ mod collection;
 mod continuity;
 mod events;
 mod files;
+mod management;
 mod read;
 mod readers;
 mod search;
@@ -62,7 +63,7 @@ pub(crate) struct SqlCatalog {
 impl SqlCatalog {
     /// Opens or creates the catalog at `path` and starts its writer, which keeps `index` up to date and enforces the
     /// quotas.
-    pub(crate) fn open(path: &Path, index: Arc<Index>, quotas: Vec<Quota>) -> Result<Self, Error> {
+    pub(crate) fn open(path: &Path, index: Arc<Index>, quotas: Quotas) -> Result<Self, Error> {
         let mut connection = connect(path)?;
         let continuity = Continuity::of_file(migrate::version(&connection.connection)? == 0);
         migrate::migrate(&mut connection.connection)?;
@@ -75,7 +76,7 @@ impl SqlCatalog {
     }
 
     /// Connects to the shared catalog and starts this core's writer.
-    pub(crate) fn connect(shared: &SharedCatalog, quotas: Vec<Quota>) -> Result<Self, Error> {
+    pub(crate) fn connect(shared: &SharedCatalog, quotas: Quotas) -> Result<Self, Error> {
         let postgres = connect_postgres(shared)?;
         let writer = postgres.connection(Role::Writer);
         let is_new = postgres::version(&*writer).map_err(Fault::from)? == 0;

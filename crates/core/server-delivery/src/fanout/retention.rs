@@ -99,7 +99,9 @@ impl Trimmer {
                 let backlogs = self.registry.backlogs().await?.into_iter();
                 let handled: Vec<_> =
                     backlogs.map(|one| (one.subscriber, one.range.first.previous())).collect();
-                let outer = plan(*may_go.end(), &handled, (&extent, unpassed_events));
+                // The history of who did what is made from the log, a moment after each event.
+                let recorded = self.registry.history_cursor().await?.unwrap_or(*may_go.end());
+                let outer = plan(recorded.min(*may_go.end()), &handled, (&extent, unpassed_events));
                 let plan = plan(outer.through, &marks, (&extent, unpassed_events));
                 held_by = plan.held_by.clone().or(outer.held_by);
                 self.trim(plan, *may_go.start(), now).await?;

@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 12] = [
+const STEPS: [&str; 13] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -19,6 +19,7 @@ const STEPS: [&str; 12] = [
     include_str!("backlogs.sql"),
     include_str!("activity.sql"),
     include_str!("event_details.sql"),
+    include_str!("resources.sql"),
 ];
 
 /// The version that this program requires.

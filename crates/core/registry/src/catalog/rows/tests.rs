@@ -31,7 +31,7 @@ const LEFT_BEHIND: [&str; 14] = [
 async fn every_column_of_every_table_is_copied_or_omitted_on_purpose() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("catalog.db");
-    drop(SqlCatalog::open(&path, Arc::new(Index::new(0)), Vec::new()).unwrap());
+    drop(SqlCatalog::open(&path, Arc::new(Index::new(0)), Default::default()).unwrap());
     let connection = Connection::open(path).unwrap();
     let sql =
         "SELECT t.name, c.name FROM sqlite_master t, pragma_table_info(t.name) c WHERE t.type = 'table'";

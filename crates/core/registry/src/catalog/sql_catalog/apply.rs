@@ -9,7 +9,7 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change, activity, credentials};
+use crate::catalog::{Applied, Change, activity, credentials, history, resources};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -97,6 +97,8 @@ pub(super) fn apply(
         Change::CommitFiles(new) => files::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
+        Change::Resources(change) => Ok(resources::apply(connection, change)?),
+        Change::RecordEvents(recorded) => Ok(history::record(connection, recorded)?),
         Change::AddDownloads(batch) => {
             activity::add_downloads(connection, batch)?;
             Ok(Applied::default())

@@ -11,7 +11,7 @@ use crate::index::Index;
 use crate::testing::new_manifest;
 
 fn open(directory: &tempfile::TempDir) -> Result<SqlCatalog, Error> {
-    SqlCatalog::open(&directory.path().join("catalog.db"), Arc::new(Index::new(1 << 20)), Vec::new())
+    SqlCatalog::open(&directory.path().join("catalog.db"), Arc::new(Index::new(1 << 20)), Default::default())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11,6 +11,7 @@ use tracing::error;
 
 use super::apply::{Effects, apply, total};
 use super::continuity::{Continuity, begin_timeline};
+use super::management::team_usage;
 use crate::Error;
 use crate::audit::Requester;
 use crate::catalog::fault::Fault;
@@ -18,7 +19,7 @@ use crate::catalog::sql::{self, Database};
 use crate::catalog::{Applied, Change, RelocationState};
 use crate::failpoint::failpoint;
 use crate::index::Index;
-use crate::quota::Quota;
+use crate::quota::{Limit, Quotas};
 
 /// Changes per transaction. More would make the first wait for the last without saving much: at this size, the sync is
 /// already a small part.
@@ -45,7 +46,7 @@ pub(super) enum Message {
 pub(super) struct Writer {
     pub(super) connection: Box<dyn Database>,
     pub(super) index: Arc<Index>,
-    pub(super) quotas: Vec<Quota>,
+    pub(super) quotas: Quotas,
     pub(super) head: watch::Sender<Sequence>,
     pub(super) continuity: Continuity,
     pub(super) totals: Totals,
@@ -66,7 +67,7 @@ impl Writer {
         connection: Box<dyn Database>,
         continuity: Continuity,
         index: Arc<Index>,
-        quotas: Vec<Quota>,
+        quotas: Quotas,
         newest: Sequence,
     ) -> Self {
         let head = watch::Sender::new(newest);
@@ -226,17 +227,22 @@ impl Writer {
     fn apply(&self, change: &Change, effects: &mut Effects) -> Result<Applied, Fault> {
         self.continuity.admit(change)?;
         let connection = &*self.connection;
+        let usage = |limit: &Limit| match &limit.team {
+            Some(team) => team_usage(connection, team),
+            None => total(connection, limit.quota.below.as_ref()),
+        };
         let mut used = Vec::new();
-        if let Some(repository) = change.grows() {
-            for quota in self.quotas.iter().filter(|quota| quota.is_for(repository)) {
-                used.push((quota, total(connection, quota.below.as_ref())?));
-            }
+        for limit in change.grows().map(|repository| self.quotas.of(repository)).unwrap_or_default() {
+            used.push((usage(&limit)?, limit));
         }
         let applied = apply(connection, change, effects)?;
-        for (quota, before) in used {
-            let after = total(connection, quota.below.as_ref())?;
-            quota.check(&before, &after)?;
-            quota.measure(&after);
+        for (before, limit) in used {
+            let after = usage(&limit)?;
+            limit.quota.check(&before, &after)?;
+            // There can be thousands of teams, which is too many series.
+            if limit.team.is_none() {
+                limit.quota.measure(&after);
+            }
         }
         Ok(applied)
     }

@@ -29,7 +29,7 @@ fn writer_with(
     prepare(&mut connection.connection);
     let (head, seen) = watch::channel(Sequence::ZERO);
     let index = Arc::new(Index::new(1 << 20));
-    let (connection, quotas) = (Box::new(connection), Vec::new());
+    let (connection, quotas) = (Box::new(connection), Default::default());
     (
         Writer {
             connection,

@@ -1,0 +1,24 @@
+//! What the registry requires of the catalog for resources, their history, and the usage of teams.
+
+use gossamer_events::Sequence;
+
+use super::history::{HistoryOf, HistoryRow};
+use super::resources::{ResourceRow, ResourcesVersion};
+use crate::Error;
+use crate::quota::{Limit, Usage, UsageRow};
+
+pub(crate) trait ManagementCatalog {
+    fn resources_version(&self) -> Result<ResourcesVersion, Error>;
+
+    fn resources(&self) -> Result<Vec<ResourceRow>, Error>;
+
+    fn history_cursor(&self) -> Result<Option<Sequence>, Error>;
+
+    fn history_rows(&self, of: &HistoryOf, before: u64, limit: usize) -> Result<Vec<HistoryRow>, Error>;
+
+    /// What counts against the limit.
+    fn limited_usage(&self, limit: &Limit) -> Result<Usage, Error>;
+
+    /// One slice of all repositories, in the order of their names.
+    fn usage_rows(&self, after: &str) -> Result<Vec<UsageRow>, Error>;
+}

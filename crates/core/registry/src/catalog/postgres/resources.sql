@@ -1,0 +1,23 @@
+-- As SQLite's.
+
+CREATE TABLE resources (
+    kind     TEXT COLLATE "C" NOT NULL,
+    name     TEXT COLLATE "C" NOT NULL,
+    revision BIGINT NOT NULL,
+    record   TEXT NOT NULL,
+    PRIMARY KEY (kind, name)
+);
+CREATE INDEX resources_by_revision ON resources (revision);
+
+CREATE TABLE history (
+    id         BIGINT NOT NULL PRIMARY KEY,
+    team       TEXT COLLATE "C",
+    repository TEXT COLLATE "C",
+    item       TEXT COLLATE "C" NOT NULL,
+    record     TEXT NOT NULL
+);
+CREATE INDEX history_by_team ON history (team, id) WHERE team IS NOT NULL;
+CREATE INDEX history_by_repository ON history (repository, id) WHERE repository IS NOT NULL;
+CREATE INDEX history_by_item ON history (item, id);
+
+CREATE TABLE history_cursor (sequence BIGINT NOT NULL PRIMARY KEY);

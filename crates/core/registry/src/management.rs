@@ -1,0 +1,75 @@
+//! Stores resources such as users and teams with the registry, so that they are shared, moved and backed up like the
+//! rest. Also keeps the history of who did what, and tells what repositories use.
+
+use gossamer_events::Sequence;
+use tokio::sync::Mutex;
+
+use crate::catalog::Change;
+pub use crate::catalog::history::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
+pub use crate::catalog::resources::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
+pub use crate::quota::UsageRow;
+pub use crate::quota::teams::{InvalidOwnedNames, OwnedNames, TeamShare, TeamShares};
+use crate::{Error, Registry};
+
+/// Summing downloads reads much, so only one reader does it at a time.
+static USAGE_TURN: Mutex<()> = Mutex::const_new(());
+
+#[doc(hidden)]
+impl Registry {
+    pub async fn resources_version(&self) -> Result<ResourcesVersion, Error> {
+        self.query(|catalog| catalog.resources_version()).await
+    }
+
+    pub async fn resources(&self) -> Result<Vec<ResourceRow>, Error> {
+        self.query(|catalog| catalog.resources()).await
+    }
+
+    /// Returns false, and changes nothing, if another change came first.
+    pub async fn change_resources(&self, change: ResourceChange) -> Result<bool, Error> {
+        Ok(self.inner.catalog.apply(Change::Resources(change)).await?.count > 0)
+    }
+
+    /// The last event that was considered for the history; `None` before the first time.
+    pub async fn history_cursor(&self) -> Result<Option<Sequence>, Error> {
+        self.query(|catalog| catalog.history_cursor()).await
+    }
+
+    /// Returns false, and changes nothing, if another core has recorded these events.
+    pub async fn record_events(&self, recorded: RecordedEvents) -> Result<bool, Error> {
+        self.admit(0)?;
+        Ok(self.inner.catalog.apply(Change::RecordEvents(recorded)).await?.count > 0)
+    }
+
+    /// The newest entries whose ids are below `before`.
+    pub async fn history_rows(
+        &self,
+        of: HistoryOf,
+        before: u64,
+        limit: usize,
+    ) -> Result<Vec<HistoryRow>, Error> {
+        self.query(move |catalog| catalog.history_rows(&of, before, limit)).await
+    }
+
+    /// The next repositories in the order of their names; empty at the end.
+    pub async fn usage_rows(&self, after: String) -> Result<Vec<UsageRow>, Error> {
+        self.in_turn(&USAGE_TURN, move |catalog| catalog.usage_rows(&after)).await
+    }
+
+    /// The free space on the disk that has the blobs; `None` if they are in a bucket, or the disk does not tell.
+    pub fn free_bytes(&self) -> Option<u64> {
+        let free = self.inner.objects.is_none().then(|| self.inner.files.reserve().free());
+        free.filter(|free| *free != u64::MAX)
+    }
+
+    /// Enforces the quotas of these teams from now on.
+    pub fn share_among(&self, teams: TeamShares) {
+        self.inner.quotas.set_teams(teams);
+    }
+
+    pub fn team_shares(&self) -> std::sync::Arc<TeamShares> {
+        self.inner.quotas.teams()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,86 @@
+//! Resources, their history and the quotas of teams, in either database.
+
+use super::*;
+use crate::testing::{Fixture, author, name};
+
+fn entry(team: &str, item: &str, record: &str) -> HistoryEntry {
+    let repository = Some(format!("{team}/web"));
+    HistoryEntry { team: Some(team.to_owned()), repository, item: item.to_owned(), record: record.to_owned() }
+}
+
+fn change(expected: ResourcesVersion, name: &str, record: Option<&str>) -> ResourceChange {
+    let write = ResourceWrite { kind: "team", name: name.to_owned(), record: record.map(str::to_owned) };
+    ResourceChange { expected, writes: vec![write], history: vec![entry(name, name, "changed")] }
+}
+
+#[tokio::test]
+async fn a_change_of_resources_is_made_only_in_the_state_that_it_was_checked_against() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let mut seen = vec![registry.resources_version().await.unwrap()];
+    for (name, record) in [("a", Some("1")), ("b", Some("1")), ("a", Some("2")), ("b", None)] {
+        let (present, earlier) = seen.split_last().unwrap();
+        for outdated in earlier {
+            assert!(!registry.change_resources(change(*outdated, "c", Some("1"))).await.unwrap());
+        }
+        assert!(registry.change_resources(change(*present, name, record)).await.unwrap());
+        seen.push(registry.resources_version().await.unwrap());
+    }
+
+    let fixture = fixture.reopen().await;
+    let rows = fixture.registry.resources().await.unwrap();
+    assert_eq!(Some(&ResourcesVersion::of(&rows)), seen.last());
+    assert_eq!(rows.iter().map(|row| (&*row.name, &*row.record)).collect::<Vec<_>>(), [("a", "2")]);
+    assert_eq!(fixture.registry.history_rows(HistoryOf::All, u64::MAX, 10).await.unwrap().len(), 4);
+}
+
+#[tokio::test]
+async fn events_are_recorded_once_and_read_with_what_came_before() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let entries = vec![entry("a", "v1", "first"), entry("b", "v2", "other"), entry("a", "v1", "second")];
+    let recorded = RecordedEvents { after: None, through: Sequence::new(7), entries };
+    assert!(registry.record_events(recorded.clone()).await.unwrap());
+    assert!(!registry.record_events(recorded).await.unwrap());
+    assert_eq!(registry.history_cursor().await.unwrap(), Some(Sequence::new(7)));
+
+    let read = async |of, before| {
+        let rows = registry.history_rows(of, before, 10).await.unwrap();
+        rows.iter().map(|row| format!("{} {:?}", row.record, row.previous)).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        read(HistoryOf::Team("a".to_owned()), u64::MAX).await,
+        ["second Some(\"first\")", "first None"]
+    );
+    assert_eq!(read(HistoryOf::Repository("b/web".to_owned()), u64::MAX).await, ["other None"]);
+    assert_eq!(read(HistoryOf::All, 2).await, ["first None"]);
+}
+
+#[tokio::test]
+async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() {
+    let fixture = Fixture::new().await;
+    let share = |quota_bytes| {
+        let owned = ["shop/**", "artifacts/*/shop/**"].map(|pattern| pattern.parse().unwrap()).to_vec();
+        fixture.registry.share_among(TeamShares::new([TeamShare { team: name("shop"), owned, quota_bytes }]));
+    };
+    let owned = ["shop", "shop/web", "artifacts/go/shop/files", "artifacts/go-x/shop/files"];
+    for repository in owned.into_iter().chain(["shops", "artifacts/go", "artifacts/go/shops/files"]) {
+        fixture.image(repository, "v1", b"1").await;
+    }
+    let each = fixture.registry.usage_rows(String::new()).await.unwrap()[0].bytes;
+
+    share(Some(5 * each));
+    fixture.image("artifacts/npm/shop/files", "v1", b"1").await;
+    let exceeded = |error: Error| matches!(error, Error::QuotaExceeded { what: "bytes", .. });
+    let (digest, from) = (gossamer_oci::Digest::sha256(b"1"), name("shops"));
+    for repository in ["shop/api", "artifacts/apt/shop/files"] {
+        let mounted = fixture.registry.mount(&name(repository), &digest, &from).await;
+        assert!(mounted.is_err_and(exceeded), "{repository}");
+    }
+    fixture.image("shops", "v2", b"2").await;
+
+    fixture.registry.delete_repository(&name("shop/web"), author()).await.unwrap();
+    fixture.image("shop/api", "v1", b"1").await;
+    share(None);
+    fixture.image("shop/more", "v1", b"1").await;
+}

@@ -1,0 +1,202 @@
+//! The users, teams and rules of the catalog, as access control needs them, and how they go together with the files.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::{Arc, PoisonError};
+
+use gossamer_access::accounts::Account;
+use serde::{Deserialize, Serialize};
+
+use super::authz::{self, Question};
+use super::settings::{Rule, Settings};
+use super::teams::{Role, Teams};
+use super::{Access, Action, AuthzError, Principal, Refusal, UserKind, lint, user};
+
+/// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
+const HASH_END_BYTES: usize = 16;
+
+/// In [`Managed::ended`], for as long as a user is disabled.
+pub const DISABLED: u64 = u64::MAX;
+
+#[derive(Debug, Default)]
+pub struct Managed {
+    /// The users who have a password, by their names.
+    pub accounts: HashMap<String, Arc<Account>>,
+    /// The names of those whose password is temporary.
+    pub temporary: HashSet<String>,
+    /// By the names of their users.
+    pub moved: HashMap<String, MovedLine>,
+    /// For each principal that is or was disabled, the last second in which the ended sessions and tokens were issued.
+    pub ended: HashMap<String, u64>,
+    pub rules: Vec<Rule>,
+    pub teams: Teams,
+    /// The resources that cannot be read, one sentence each.
+    pub unreadable: Vec<String>,
+    /// Whether the catalog has any resources.
+    pub is_in_use: bool,
+}
+
+/// A line of the accounts file as it was when the catalog took its user over. Only later edits of that line count.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MovedLine {
+    hash_end: String,
+    groups: Vec<String>,
+    /// Whether removing the line removes the user, as it does for the one that `gossamer init` has written.
+    pub is_required: bool,
+}
+
+/// What the files define at one moment.
+#[derive(Clone, Debug, Default)]
+pub struct Files {
+    pub settings: Arc<Settings>,
+    pub accounts: HashMap<String, Arc<Account>>,
+    pub accepts_certificates: bool,
+}
+
+// === impl MovedLine ===
+
+impl MovedLine {
+    pub fn of(line: &Account, is_required: bool) -> Self {
+        let hash = line.hash.as_str();
+        let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned();
+        Self { hash_end, groups: line.groups.iter().map(ToString::to_string).collect(), is_required }
+    }
+}
+
+/// The account that is in force, of the file's `line` and the catalog's `stored` one for the same name.
+pub fn in_force(
+    line: Option<Arc<Account>>,
+    stored: Option<&Arc<Account>>,
+    moved: Option<&MovedLine>,
+    has_file: bool,
+) -> Option<Arc<Account>> {
+    let Some(moved) = moved else { return line.or_else(|| stored.cloned()) };
+    let Some(line) = line else { return stored.filter(|_| !(moved.is_required && has_file)).cloned() };
+    let has_new_password = !line.hash.as_str().ends_with(&moved.hash_end);
+    let has_new_groups =
+        !line.groups.iter().map(|group| group.as_str()).eq(moved.groups.iter().map(String::as_str));
+    let Some(stored) = stored else { return has_new_password.then_some(line) };
+    if !has_new_password && !has_new_groups {
+        return Some(Arc::clone(stored));
+    }
+    let hash = if has_new_password { &line.hash } else { &stored.hash };
+    let groups = if has_new_groups { &line.groups } else { &stored.groups };
+    Some(Arc::new(Account { name: line.name.clone(), hash: hash.clone(), groups: groups.clone() }))
+}
+
+// === impl Managed ===
+
+impl Managed {
+    pub(super) fn account(
+        &self,
+        name: &str,
+        line: Option<Arc<Account>>,
+        has_file: bool,
+    ) -> Option<Arc<Account>> {
+        in_force(line, self.accounts.get(name), self.moved.get(name), has_file)
+    }
+
+    pub(super) fn is_temporary(&self, account: &Account) -> bool {
+        let name = account.name.as_str();
+        self.temporary.contains(name)
+            && self.accounts.get(name).is_some_and(|stored| stored.hash == account.hash)
+    }
+
+    pub(super) fn is_disabled(&self, principal: &Principal) -> bool {
+        !self.ended.is_empty() && self.ended.get(&*principal.name()) == Some(&DISABLED)
+    }
+
+    /// Refuses a session or a token that was issued before its user was last disabled.
+    pub(super) fn check_issued(&self, principal: &str, issued: u64) -> Result<(), Refusal> {
+        match self.ended.get(principal) {
+            Some(&DISABLED) => Err(Refusal::ended("an administrator has disabled the user")),
+            Some(ended) if issued <= *ended => Err(Refusal::ended("it has ended when the user was disabled")),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+// === impl Files ===
+
+impl Files {
+    /// Why a rule would not do what it seems to, one sentence each.
+    pub fn mistakes(&self, rule: &Rule) -> Vec<String> {
+        lint::of_rule(&self.settings, self.accepts_certificates, rule)
+    }
+
+    /// Why nobody can have this name, if that is certain.
+    pub fn why_nobody(&self, principal: &str) -> Option<String> {
+        let rule = Rule { principals: vec![principal.to_owned()], ..Rule::default() };
+        lint::of_principals(&self.settings, self.accepts_certificates, &rule).pop()
+    }
+}
+
+/// One sentence for each pattern in `access.rules` that names images, and was probably meant for one of the `formats`.
+pub fn meant_for_formats(settings: &Settings, formats: &BTreeSet<String>) -> Vec<String> {
+    lint::meant_for_formats(settings, formats)
+}
+
+// === impl Access ===
+
+#[doc(hidden)]
+impl Access {
+    /// Decides by these resources from now on. Blocks while it compiles the policy.
+    pub fn adopt(&self, managed: Arc<Managed>) -> Result<(), AuthzError> {
+        let _alone = self.replacing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.rules.store(Arc::new(self.rules.load().with_managed(managed)?));
+        Ok(())
+    }
+
+    pub fn managed(&self) -> Arc<Managed> {
+        Arc::clone(&self.rules.load().managed)
+    }
+
+    pub fn settings(&self) -> Arc<Settings> {
+        Arc::clone(&self.rules.load().settings)
+    }
+
+    pub fn files(&self) -> Files {
+        let rules = self.rules.load();
+        rules.logins.reload_if_changed();
+        let named = |account: Arc<Account>| (account.name.to_string(), account);
+        Files {
+            settings: Arc::clone(&rules.settings),
+            accounts: rules.logins.accounts().into_iter().map(named).collect(),
+            accepts_certificates: rules.accepts_certificates,
+        }
+    }
+
+    /// Whether an operator's policy would let a developer change settings, because it does not know that right.
+    pub fn lets_developers_configure(&self) -> bool {
+        let rules = self.rules.load();
+        !rules.authz.knows_configure && !rules.managed.teams.rules().is_empty()
+    }
+
+    /// The role with which a request may read or manage the team itself.
+    pub fn role_in(&self, principal: &Principal, team: &str) -> Option<Role> {
+        let managed = self.managed();
+        managed.teams.role_of_request(principal, team).filter(|_| !managed.is_disabled(principal))
+    }
+
+    /// The role that gives a user rights in the team's repositories.
+    pub fn role_of(&self, principal: &Principal, team: &str) -> Option<Role> {
+        self.managed().teams.role_of(principal, team)
+    }
+
+    /// Whether `principal` could use the admin API if these were the resources.
+    pub async fn would_administer(&self, principal: &Principal, managed: Arc<Managed>) -> bool {
+        let present = self.rules.load_full();
+        let compiled = tokio::task::spawn_blocking(move || present.with_managed(managed)).await;
+        let Ok(Ok(rules)) = compiled else { return false };
+        let mut principal = principal.owner();
+        if let Principal::User(named) = &principal
+            && named.kind == UserKind::Password
+            && !named.is_robot()
+        {
+            let Some(known) = rules.find(&named.name) else { return false };
+            principal = Principal::User(user(&known));
+        }
+        let question = Question::of(&principal, Action::Administer, None);
+        !rules.managed.is_disabled(&principal)
+            && rules.authz.trail(&question).await.is_some_and(|trail| authz::is_allowed(&trail))
+    }
+}

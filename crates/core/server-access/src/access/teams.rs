@@ -1,0 +1,181 @@
+//! Teams, as far as rights depend on them: their roles as rules, and the limits of their robots. Pure.
+
+use std::collections::{BTreeMap, HashMap};
+
+use gossamer_registry::management::OwnedNames;
+use serde::{Deserialize, Serialize};
+
+use super::authz::Question;
+use super::principal::ROBOT;
+use super::settings::{Right, Rule};
+use super::{Action, Principal, Restrictions};
+
+/// What a member may do in a team. Each role includes the ones before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Role {
+    Reader,
+    Developer,
+    Maintainer,
+    Owner,
+}
+
+#[derive(Clone, Debug)]
+pub struct Team {
+    pub owned: Vec<OwnedNames>,
+    /// By principals, which have no wildcards.
+    pub members: BTreeMap<String, Role>,
+    /// For each of the team's own robots, what tells it from a later one with its name.
+    pub robot_stamps: BTreeMap<String, String>,
+    pub bindings: Vec<Binding>,
+}
+
+/// The OIDC tokens that can be exchanged for a token of one of the team's robots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Binding {
+    /// Its name within the team.
+    pub robot: String,
+    pub issuer: String,
+    /// Values may have wildcards.
+    pub claims: BTreeMap<String, String>,
+}
+
+/// The members of one team who have one role, as the policy reads them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct RoleRule {
+    #[serde(flatten)]
+    pub(super) rule: Rule,
+    team: String,
+    role: Role,
+}
+
+/// A robot that belongs to a team.
+#[derive(Debug)]
+pub(super) struct Robot {
+    pub(super) role: Role,
+    pub(super) stamp: String,
+    pub(super) bindings: Vec<Binding>,
+    confinement: Restrictions,
+}
+
+#[derive(Debug, Default)]
+pub struct Teams {
+    members: BTreeMap<String, BTreeMap<String, Role>>,
+    robots: HashMap<String, Robot>,
+    rules: Vec<RoleRule>,
+}
+
+// === impl Role ===
+
+impl Role {
+    pub const ALL: [Self; 4] = [Self::Reader, Self::Developer, Self::Maintainer, Self::Owner];
+
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Reader => "reader",
+            Self::Developer => "developer",
+            Self::Maintainer => "maintainer",
+            Self::Owner => "owner",
+        }
+    }
+
+    /// The lowest role in which a token with this right is of use. None if no role has the right.
+    pub fn needed_for(right: Right) -> Option<Self> {
+        match right {
+            Right::Pull | Right::List => Some(Self::Reader),
+            Right::Push | Right::Create | Right::Update => Some(Self::Developer),
+            Right::Delete | Right::Configure | Right::All => Some(Self::Maintainer),
+            Right::Administer => Some(Self::Owner),
+            Right::Deploy | Right::Observe => None,
+        }
+    }
+
+    /// In the team's repositories, where `administer` only allows deleting one as a whole.
+    pub(super) fn rights(self) -> &'static [Right] {
+        match self {
+            Self::Reader => &[Right::Pull],
+            Self::Developer => &[Right::Pull, Right::Push],
+            Self::Maintainer | Self::Owner => {
+                &[Right::Pull, Right::Push, Right::Delete, Right::Configure, Right::Administer]
+            }
+        }
+    }
+
+    pub(super) fn right_words(self) -> Vec<String> {
+        self.rights().iter().map(|right| right.word().to_owned()).collect()
+    }
+}
+
+// === impl Teams ===
+
+impl Teams {
+    pub fn new(all: impl IntoIterator<Item = (String, Team)>) -> Self {
+        let mut teams = Self::default();
+        // A rule without repositories would be one for the whole registry.
+        for (name, team) in all.into_iter().filter(|(_, team)| !team.owned.is_empty()) {
+            teams.add(name, team);
+        }
+        teams
+    }
+
+    fn add(&mut self, name: String, Team { owned, members, robot_stamps, bindings }: Team) {
+        let repositories: Vec<String> = owned.iter().flat_map(OwnedNames::patterns).collect();
+        for role in Role::ALL {
+            let having = members.iter().filter(|(_, has)| **has == role);
+            let principals: Vec<String> = having.map(|(principal, _)| principal.clone()).collect();
+            if !principals.is_empty() {
+                let rule =
+                    Rule { principals, repositories: repositories.clone(), actions: role.rights().to_vec() };
+                self.rules.push(RoleRule { rule, team: name.clone(), role });
+            }
+        }
+        for (principal, stamp) in robot_stamps {
+            let Some(&role) = members.get(&principal) else { continue };
+            let is_its = |binding: &&Binding| principal == format!("{ROBOT}{name}/{}", binding.robot);
+            let bindings = bindings.iter().filter(is_its).cloned().collect();
+            let confinement = Restrictions::new("", &repositories, &role.right_words());
+            self.robots.insert(principal, Robot { role, stamp, bindings, confinement });
+        }
+        self.members.insert(name, members);
+    }
+
+    pub(super) fn rules(&self) -> &[RoleRule] {
+        &self.rules
+    }
+
+    pub(super) fn robot(&self, principal: &str) -> Option<&Robot> {
+        self.robots.get(principal)
+    }
+
+    /// False if a team's robot asks for more than its role gives it in that team, whatever other rules grant.
+    pub(super) fn confine(&self, question: &Question<'_>) -> bool {
+        match &question.principal {
+            Principal::User(user) if user.team().is_some() => {
+                self.robots.get(&user.name).is_some_and(|robot| robot.confinement.covers(question))
+            }
+            Principal::User(_)
+            | Principal::Anonymous
+            | Principal::Admin
+            | Principal::Plugin(_)
+            | Principal::Core
+            | Principal::Scoped(_) => true,
+        }
+    }
+
+    /// The highest role of a user, by their name or their groups, whatever token they have come with.
+    pub(super) fn role_of(&self, principal: &Principal, team: &str) -> Option<Role> {
+        let members = self.members.get(team)?;
+        super::index::names(&principal.owner()).iter().filter_map(|name| members.get(name)).max().copied()
+    }
+
+    /// The role with which a request may read or manage the team itself. A token for only some repositories has none.
+    pub(super) fn role_of_request(&self, principal: &Principal, team: &str) -> Option<Role> {
+        let role = self.role_of(principal, team).filter(|_| !principal.is_of_token_server())?;
+        match principal.restrictions() {
+            Some(token) if !token.grants_everywhere(Action::Administer) => {
+                token.grants_everywhere(Action::Pull).then_some(Role::Reader)
+            }
+            Some(_) | None => Some(role),
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! Users, teams and rules, which are changed while the registry runs, and what teams use and do.
+//!
+//! A resource is read and replaced whole. What is read can be written back unchanged.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+requests! {
+    #[serde(default)]
+    struct UserResource {
+        /// That of an account, or a principal such as `oidc/ISSUER/SUBJECT`, which can only be disabled.
+        name: String,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        groups: Vec<String>,
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        disabled: bool,
+        /// Never read. Without it and `password_hash`, the password stays.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        password: Option<String>,
+        /// Never read. A bcrypt or argon2id hash. `apply` uses it only for a user who has no password yet.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        password_hash: Option<String>,
+        /// Whether the user must change the password before logging in. It is written only together with one.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        password_is_temporary: bool,
+        /// Only read.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        has_password: Option<bool>,
+        /// A write that has it is made only if the resource still has it. Empty for one that must not exist yet.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        revision: Option<String>,
+        /// Only read: `catalog` or `file`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
+    }
+
+    #[serde(default)]
+    struct TeamResource {
+        name: String,
+        /// Patterns that end in `/**`. By default the team's name, for images and in every format.
+        repositories: Vec<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        quota_bytes: Option<u64>,
+        /// The role of each principal: `reader`, `developer`, `maintainer` or `owner`.
+        members: BTreeMap<String, String>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        bindings: Vec<RobotBinding>,
+        /// As for a user.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        revision: Option<String>,
+        /// Only read.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
+    }
+
+    /// The OIDC tokens that can be exchanged for a token of one of the team's robots.
+    struct RobotBinding {
+        /// Its name within the team.
+        robot: String,
+        /// The name of an entry in `access.issuers`.
+        issuer: String,
+        /// What a token must have. Values may contain `*` and `**`.
+        claims: BTreeMap<String, String>,
+    }
+
+    /// What an entry of `access.rules` can say.
+    #[serde(default)]
+    struct RuleResource {
+        /// Those of the configuration are called `file:NUMBER`.
+        name: String,
+        principals: Vec<String>,
+        repositories: Vec<String>,
+        actions: Vec<String>,
+        /// As for a user.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        revision: Option<String>,
+        /// Only read: `catalog` or `file`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
+    }
+
+    #[serde(default)]
+    struct Resources {
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        users: Vec<UserResource>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        teams: Vec<TeamResource>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        rules: Vec<RuleResource>,
+    }
+
+    #[serde(default)]
+    struct ApplyResources {
+        resources: Resources,
+        /// Also deletes the catalog's resources that are not named.
+        prune: bool,
+        dry_run: bool,
+    }
+
+    #[serde(default)]
+    struct ImportUsers {
+        /// The text of an accounts file. By default the core reads its own.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        accounts: Option<String>,
+        dry_run: bool,
+    }
+
+    struct ChangePassword {
+        name: String,
+        password: String,
+        new_password: String,
+    }
+
+    struct ExchangeToken {
+        /// `TEAM/NAME`.
+        robot: String,
+        /// The OIDC token.
+        token: String,
+        /// An hour, which is also the most.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ttl_seconds: Option<u64>,
+    }
+
+    struct UsageQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
+    }
+
+    /// Without a team and a repository, everything.
+    struct ActivityQuery {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
+        /// Such as `shop/web` or `artifacts/npm/shop`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        /// The `next` of the previous page.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        before: Option<u64>,
+        /// 50 by default, and at most 1 000.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limit: Option<usize>,
+    }
+}
+
+answers! {
+    /// What a call has changed, or would change in a dry run.
+    struct ResourceChanges {
+        changes: Vec<ResourceChange>,
+        /// What the caller should know besides.
+        notes: Vec<String>,
+    }
+
+    struct ResourceChange {
+        /// `create`, `change` or `delete`.
+        action: String,
+        /// `user`, `team` or `rule`.
+        kind: String,
+        name: String,
+        before: Option<Value>,
+        after: Option<Value>,
+    }
+
+    struct Usage {
+        teams: Vec<TeamUsage>,
+        repositories: Vec<RepositoryUsage>,
+        /// Of the disk with the blobs. None for a bucket.
+        free_bytes: Option<u64>,
+    }
+
+    struct TeamUsage {
+        name: String,
+        bytes: u64,
+        quota_bytes: Option<u64>,
+        downloads: u64,
+    }
+
+    struct RepositoryUsage {
+        repository: String,
+        team: Option<String>,
+        /// A blob that is in several repositories counts in each.
+        bytes: u64,
+        /// Of what it still has.
+        downloads: u64,
+    }
+
+    struct Activity {
+        /// The newest first.
+        entries: Vec<ActivityEntry>,
+        next: Option<u64>,
+        /// Whether the latest changes are still missing.
+        is_behind: bool,
+    }
+
+    struct ActivityEntry {
+        /// In seconds since 1970.
+        time: u64,
+        /// A principal.
+        user: String,
+        /// `publish`, `attach`, `configure`, `create`, `change` or `delete`.
+        action: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
+        /// `KIND/NAME`, if the entry is about a resource.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        resource: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        package: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        version: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        file: Option<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tag: Option<String>,
+        /// A resource, a repository's settings, or the digest of a manifest.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        before: Option<Value>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<Value>,
+    }
+}

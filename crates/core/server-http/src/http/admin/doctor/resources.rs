@@ -1,0 +1,50 @@
+//! Finds what keeps users, teams and rules from having the effect that they seem to have.
+
+use gossamer_server_access::access::managed::meant_for_formats;
+use gossamer_server_api::api;
+use gossamer_server_resources::resources::Resources;
+
+use super::{Admin, cores, finding_of};
+
+pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
+    let access = &admin.gateway.access;
+    let managed = access.managed();
+    let here = [admin.cluster.node()];
+    let mut faults = Vec::new();
+    let older = if managed.is_in_use { cores::older(&admin.cluster).await } else { Vec::new() };
+    if !older.is_empty() {
+        let evidence = "these cores refuse the catalog's users, admit disabled ones, and know no teams, rules or quotas of it";
+        // Fault `resources-unknown`: A core before 0.3.0 is in the mesh, and knows nothing of the catalog's users,
+        // teams and rules.
+        faults.push(finding_of(&older, "resources-unknown", &[evidence.to_owned()], "Upgrade them."));
+    }
+    if !managed.unreadable.is_empty() {
+        let advice = "Upgrade this core if a later release has written it. Otherwise replace or delete it.";
+        // Fault `resource-unreadable`: The core cannot read a user, team or rule of the catalog. It grants nothing,
+        // and such a user is disabled.
+        faults.push(finding_of(&here, "resource-unreadable", &managed.unreadable, advice));
+    }
+    faults
+}
+
+pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api::Finding> {
+    let access = &admin.gateway.access;
+    let here = [admin.cluster.node()];
+    let mut warnings = Vec::new();
+    let short = resources.map(|it| meant_for_formats(&access.settings(), &it.formats())).unwrap_or_default();
+    if !short.is_empty() {
+        let advice = "If the rule is meant for the format, correct it, and send the core SIGHUP.";
+        // Warning `short-name`: An access rule names `npm/shop`, which there means an image and not the repository of
+        // that format.
+        warnings.push(finding_of(&here, "short-name", &short, advice));
+    }
+    if access.lets_developers_configure() {
+        let evidence =
+            "access.policy is never asked about `configure`, so a team's developers can change settings";
+        let advice = "Take the lines about `configure` and `included_in` over from policies/authz.rego.";
+        // Warning `policy-lacks-configure`: There are teams, and the operator's access policy does not know the right
+        // `configure`.
+        warnings.push(finding_of(&here, "policy-lacks-configure", &[evidence.to_owned()], advice));
+    }
+    warnings
+}

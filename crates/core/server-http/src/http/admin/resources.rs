@@ -1,0 +1,182 @@
+//! `/api/v1/users`, `teams` and `rules`, and the calls that change several of them or have credentials in their body.
+
+use std::sync::Arc;
+
+use axum::extract::{DefaultBodyLimit, Path, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
+use gossamer_node::Chain;
+use gossamer_server_access::access::{Access, Action, Missing, Principal, Refusal};
+use gossamer_server_api::api;
+use gossamer_server_base::error;
+use gossamer_server_resources::resources::{Document, Error, Kind, Resources};
+use http::{Extensions, StatusCode};
+use serde_json::{Value, json};
+
+use super::access_tokens;
+use super::input::{BodyOf, body};
+use crate::http::handler::boxed;
+use crate::http::logs::{self, Actor, Change};
+use crate::http::problem::Problem;
+
+/// A hundred thousand users with their hashes.
+const FILE_BYTES_MAX: usize = 32 << 20;
+
+/// What the calls without a login may send.
+const OPEN_BYTES_MAX: usize = 64 << 10;
+
+type Changes = Result<Json<api::ResourceChanges>, Problem>;
+type OfKind = State<(Arc<Resources>, Kind)>;
+type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
+
+pub(in crate::http) fn router(resources: &Arc<Resources>, access: &Arc<Access>) -> Router {
+    let mut router = Router::new();
+    for kind in Kind::ALL {
+        let state = (Arc::clone(resources), kind);
+        let one = get(boxed(&state, show)).put(boxed(&state, put)).delete(boxed(&state, delete));
+        router = router
+            .route(&format!("/api/v1/{}s", kind.word()), get(boxed(&state, list)))
+            .route(&format!("/api/v1/{}s/{{*name}}", kind.word()), one);
+    }
+    let large = DefaultBodyLimit::max(FILE_BYTES_MAX);
+    let small = DefaultBodyLimit::max(OPEN_BYTES_MAX);
+    let both = (Arc::clone(resources), Arc::clone(access));
+    router
+        .route("/api/v1/export", get(boxed(resources, export)))
+        .route("/api/v1/apply", post(boxed(resources, apply)).layer(large))
+        .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
+        .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
+        .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
+        .route("/api/v1/exchange", post(boxed(&both, exchange)).layer(small))
+        .with_state(())
+}
+
+/// Before a body is read.
+async fn refuse_visitors(State(access): State<Arc<Access>>, request: Request, next: Next) -> Response {
+    let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
+    if principal.is_anonymous() && !access.may_everywhere(&principal, Action::Administer).await {
+        return Problem::lacking(&principal, Missing::new(&principal, Action::Administer, None))
+            .into_response();
+    }
+    next.run(request).await
+}
+
+async fn list(
+    State((resources, kind)): OfKind,
+    Extension(by): Extension<Principal>,
+) -> Result<Json<Value>, Problem> {
+    let documents = resources.list(&by, kind).await.map_err(|error| problem(&by, error))?;
+    Ok(Json(json!({ format!("{}s", kind.word()): documents.iter().map(Document::json).collect::<Vec<_>>() })))
+}
+
+async fn show(
+    State((resources, kind)): OfKind,
+    Extension(by): Extension<Principal>,
+    Path(name): Path<String>,
+) -> Result<Json<Value>, Problem> {
+    let document = resources.get(&by, kind, &name).await.map_err(|error| problem(&by, error))?;
+    Ok(Json(document.json()))
+}
+
+async fn put(
+    State((resources, kind)): OfKind,
+    Extension(by): Extension<Principal>,
+    Path(name): Path<String>,
+    wanted: BodyOf<Value>,
+) -> Result<Json<Value>, Problem> {
+    let wanted = Document::parse(kind, &name, body(wanted)?).map_err(|error| problem(&by, error))?;
+    let document = resources.put(&by, wanted).await.map_err(|error| problem(&by, error))?;
+    Ok(Json(document.json()))
+}
+
+async fn delete(
+    State((resources, kind)): OfKind,
+    Extension(by): Extension<Principal>,
+    Path(name): Path<String>,
+) -> Changes {
+    resources.delete(&by, kind, &name).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+async fn export(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+) -> Result<Json<Value>, Problem> {
+    resources.export(&by).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+async fn apply(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+    call: BodyOf<api::ApplyResources>,
+) -> Changes {
+    resources.apply(&by, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+async fn import(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+    call: BodyOf<api::ImportUsers>,
+) -> Changes {
+    resources.import(&by, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+/// It needs no login, because a temporary password gives none.
+async fn change_password(
+    State((resources, access)): WithAccess,
+    extensions: Extensions,
+    call: BodyOf<api::ChangePassword>,
+) -> Result<Response, Problem> {
+    let call = body(call)?;
+    let client = logs::client(&extensions).map(|client| client.ip());
+    let checked = access.check_password(&call.name, &call.password, client).await;
+    let known = checked.map_err(|refusal| refused(&refusal, &extensions))?;
+    let actor = Actor(access.account(&call.name));
+    let changed =
+        resources.change_password(&known, call).await.map_err(|error| problem(&Principal::Core, error))?;
+    Ok((Extension(actor), Json(changed)).into_response())
+}
+
+async fn exchange(
+    State((_, access)): WithAccess,
+    extensions: Extensions,
+    call: BodyOf<api::ExchangeToken>,
+) -> Result<Response, Problem> {
+    let call = body(call)?;
+    let workload = access.workload(&call.token).await.map_err(|refusal| refused(&refusal, &extensions))?;
+    let exchanged = access.exchange(&workload, &call.robot, call.ttl_seconds).await;
+    let (listed, text) = exchanged.map_err(|error| access_tokens::problem(&workload.principal, &error))?;
+    let mut answer = access_tokens::describe(listed);
+    let change = Change::of(&answer);
+    answer.token = Some(text);
+    let actor = Actor(Some(workload.principal));
+    Ok((StatusCode::CREATED, Extension(actor), Extension(change), Json(answer)).into_response())
+}
+
+fn refused(refusal: &Refusal, extensions: &Extensions) -> Problem {
+    refusal.log(logs::client(extensions));
+    Problem::new(crate::http::authenticate::status(refusal), refusal.detail())
+}
+
+pub(super) fn problem(principal: &Principal, error: Error) -> Problem {
+    let status = match &error {
+        Error::Forbidden(reason) => return Problem::lacking(principal, reason),
+        Error::Invalid(_) => StatusCode::BAD_REQUEST,
+        Error::Unknown(_) => StatusCode::NOT_FOUND,
+        Error::Conflict(_) => StatusCode::CONFLICT,
+        Error::Outdated(_) => StatusCode::PRECONDITION_FAILED,
+        Error::Registry(gossamer_registry::Error::StorageFull) => {
+            return Problem::new(
+                StatusCode::INSUFFICIENT_STORAGE,
+                "the catalog's disk is full: free some space",
+            );
+        }
+        Error::Registry(error) => {
+            error!(error = %Chain(error), "Cannot use the catalog for users, teams and rules");
+            return Problem::of_registry(error, "cannot use the catalog");
+        }
+        Error::Policy(_) | Error::Stopping => StatusCode::SERVICE_UNAVAILABLE,
+    };
+    Problem::new(status, Chain(&error).to_string())
+}

@@ -1,0 +1,133 @@
+//! `/api/v1/usage` and `/api/v1/activity`: what teams store, and who did what. Members see their teams.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::routing::get;
+use axum::{Extension, Json, Router};
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::management::{HistoryOf, UsageRow};
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_resources::resources::{Document, Kind, Resources};
+
+use super::input::{QueryOf, bad, field, query};
+use super::resources::problem;
+use crate::activity::Activity;
+use crate::content::failed;
+use crate::http::handler::boxed;
+use crate::http::problem::Problem;
+
+const ENTRIES: usize = 50;
+const ENTRIES_MAX: usize = 1_000;
+
+#[derive(Clone)]
+pub(in crate::http) struct Reports {
+    pub(in crate::http) gateway: Arc<Gateway>,
+    pub(in crate::http) resources: Arc<Resources>,
+    pub(in crate::http) activity: Arc<Activity>,
+}
+
+pub(in crate::http) fn router(reports: &Reports) -> Router {
+    Router::new()
+        .route("/api/v1/usage", get(boxed(reports, usage)))
+        .route("/api/v1/activity", get(boxed(reports, activity)))
+        .with_state(())
+}
+
+async fn usage(
+    State(Reports { gateway, resources, .. }): State<Reports>,
+    Extension(by): Extension<Principal>,
+    wanted: QueryOf<api::UsageQuery>,
+) -> Result<Json<api::Usage>, Problem> {
+    let only = query(wanted)?.team;
+    let teams = match &only {
+        Some(team) => resources.get(&by, Kind::Team, team).await.map(|team| vec![team]),
+        None => resources.list(&by, Kind::Team).await,
+    };
+    let mut teams: BTreeMap<_, _> =
+        teams.map_err(|error| problem(&by, error))?.into_iter().filter_map(unused).collect();
+    let is_observer = gateway.access.may_observe(&by).await;
+    let sees_all = is_observer && only.is_none();
+    if !sees_all && teams.is_empty() {
+        return Ok(Json(api::Usage::default()));
+    }
+    let shares = gateway.registry.team_shares();
+    let mut repositories = BTreeMap::<String, api::RepositoryUsage>::new();
+    let mut after = String::new();
+    loop {
+        let rows = gateway.registry.usage_rows(after).await.map_err(|error| failed(&error))?;
+        let Some(last) = rows.last() else { break };
+        after = last.name.to_string();
+        for UsageRow { name, bytes, downloads } in rows {
+            let mut team = shares.owner(name.as_str()).and_then(|share| teams.get_mut(share.team.as_str()));
+            if let Some(team) = &mut team {
+                team.bytes += bytes;
+                team.downloads += downloads;
+            }
+            if bytes > 0 && (sees_all || team.is_some()) {
+                let repository = repositories.entry(owner_key(&name).to_owned()).or_default();
+                repository.repository = owner_key(&name).to_owned();
+                repository.team = team.map(|team| team.name.clone());
+                repository.bytes += bytes;
+                repository.downloads += downloads;
+            }
+        }
+    }
+    let usage = Fields::<api::Usage> {
+        teams: teams.into_values().collect(),
+        repositories: repositories.into_values().collect(),
+        free_bytes: gateway.registry.free_bytes().filter(|_| is_observer),
+    };
+    Ok(Json(usage.build()))
+}
+
+fn unused(document: Document) -> Option<(String, api::TeamUsage)> {
+    let Document::Team(team) = document else { return None };
+    let usage = Fields::<api::TeamUsage> {
+        name: team.name.clone(),
+        bytes: 0,
+        quota_bytes: team.quota_bytes,
+        downloads: 0,
+    };
+    Some((team.name, usage.build()))
+}
+
+async fn activity(
+    State(Reports { gateway, resources, activity }): State<Reports>,
+    Extension(by): Extension<Principal>,
+    wanted: QueryOf<api::ActivityQuery>,
+) -> Result<Json<api::Activity>, Problem> {
+    let Fields::<api::ActivityQuery> { team, repository, before, limit } = query(wanted)?.into();
+    let access = &gateway.access;
+    let is_observer = access.may_observe(&by).await;
+    let of = match (team, repository) {
+        (Some(_), Some(_)) => return Err(bad("name a team or a repository, not both")),
+        (Some(team), None) => {
+            resources.get(&by, Kind::Team, &team).await.map_err(|error| problem(&by, error))?;
+            HistoryOf::Team(team)
+        }
+        (None, Some(repository)) => {
+            let name: RepositoryName = field("repository", &repository)?;
+            let team = gateway.registry.team_shares().owner(name.as_str()).map(|share| share.team.clone());
+            if !is_observer && team.is_none_or(|team| access.role_in(&by, team.as_str()).is_none()) {
+                let missing = Missing::new(&by, Action::Administer, None);
+                return Err(Problem::lacking(
+                    &by,
+                    missing.needed_to("see the activity of what none of their teams owns"),
+                ));
+            }
+            HistoryOf::Repository(repository)
+        }
+        (None, None) if is_observer => HistoryOf::All,
+        (None, None) => {
+            let missing = Missing::new(&by, Action::Administer, None);
+            return Err(Problem::lacking(&by, missing.needed_to("see all activity; name a team")));
+        }
+    };
+    let limit = limit.unwrap_or(ENTRIES).clamp(1, ENTRIES_MAX);
+    activity.read(of, before, limit).await.map(Json).map_err(|error| failed(&error))
+}

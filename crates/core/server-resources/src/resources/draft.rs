@@ -1,0 +1,257 @@
+//! A change of resources while it is made: who may make each edit, and what follows from all of them. Pure.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gossamer_registry::management::ResourceWrite;
+use gossamer_server_access::access::managed::Files;
+use gossamer_server_access::access::teams::Role;
+use gossamer_server_api::{Fields, api};
+
+use super::state::{Entry, Key, Kind, Record, State};
+use super::users::{self, Passwords};
+use super::view::{Document, View};
+use super::{Error, rules};
+
+/// The moment of a change.
+#[derive(Clone, Debug)]
+pub(super) struct Now {
+    /// Since 1970.
+    pub(super) seconds: u64,
+    /// No other change has it.
+    pub(super) stamp: String,
+}
+
+/// Who makes a change.
+pub(super) struct Caller<'a> {
+    pub(super) name: &'a str,
+    pub(super) is_administrator: bool,
+    pub(super) role_in: &'a dyn Fn(&str) -> Option<Role>,
+}
+
+pub(super) struct Draft<'a> {
+    pub(super) files: &'a Files,
+    /// The names that no team can have.
+    pub(super) formats: &'a BTreeSet<String>,
+    pub(super) now: Now,
+    pub(super) notes: Vec<String>,
+    before: &'a State,
+    after: State,
+    edited: BTreeSet<Key>,
+}
+
+/// A draft that has passed all checks.
+pub(super) struct Outcome {
+    pub(super) state: State,
+    pub(super) writes: Vec<ResourceWrite>,
+    pub(super) report: api::ResourceChanges,
+    /// Whether it ends what was issued to a user up to and including this very second.
+    pub(super) ends_this_second: bool,
+}
+
+impl Caller<'_> {
+    pub(super) fn require_administrator(&self, purpose: &str) -> Result<(), Error> {
+        if self.is_administrator {
+            return Ok(());
+        }
+        Err(Error::Forbidden(format!("{} lacks the right `administer`, needed to {purpose}", self.name)))
+    }
+
+    pub(super) fn require_owner(&self, team: &str) -> Result<(), Error> {
+        if self.is_administrator || (self.role_in)(team) == Some(Role::Owner) {
+            return Ok(());
+        }
+        Err(Error::Forbidden(format!(
+            "{} is neither an administrator nor an owner of a team {team:.80}, or has come with an access token that \
+             lacks `administer` on **",
+            self.name
+        )))
+    }
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(before: &'a State, files: &'a Files, formats: &'a BTreeSet<String>, now: Now) -> Self {
+        Self {
+            files,
+            formats,
+            now,
+            notes: Vec::new(),
+            before,
+            after: before.clone(),
+            edited: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn before(&self) -> View<'_> {
+        View { state: self.before, files: self.files }
+    }
+
+    /// With the edits so far.
+    pub(super) fn view(&self) -> View<'_> {
+        View { state: &self.after, files: self.files }
+    }
+
+    pub(super) fn is_edited(&self, kind: Kind, name: &str) -> bool {
+        self.edited.contains(&(kind, name.to_owned()))
+    }
+
+    pub(super) fn set(&mut self, kind: Kind, name: &str, record: Option<Record>) {
+        let key = (kind, name.to_owned());
+        if self.after.entries.get(&key).map(|entry| &*entry.record) == record.as_ref() {
+            return;
+        }
+        match record {
+            // The catalog gives it its revision.
+            Some(record) => {
+                self.after.entries.insert(key.clone(), Entry { revision: 0, record: Arc::new(record) })
+            }
+            None => self.after.entries.remove(&key),
+        };
+        self.edited.insert(key);
+    }
+
+    /// Creates or replaces a resource.
+    pub(super) fn put(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &Document,
+        passwords: Passwords,
+    ) -> Result<(), Error> {
+        let (kind, name) = (wanted.kind(), wanted.name());
+        match kind {
+            Kind::Team => caller.require_owner(name)?,
+            Kind::User | Kind::Rule => caller.require_administrator("change users and rules")?,
+        }
+        self.check_revision(kind, name, wanted.revision())?;
+        let put = match wanted {
+            Document::User(user) => self.put_user(user, passwords),
+            Document::Team(team) => self.put_team(team, caller.is_administrator),
+            Document::Rule(rule) => self.put_rule(rule),
+        };
+        put.map_err(|error| error.about(kind, name))
+    }
+
+    fn check_revision(&self, kind: Kind, name: &str, expected: Option<&str>) -> Result<(), Error> {
+        let Some(expected) = expected else { return Ok(()) };
+        match self.before().document(kind, name) {
+            Some(_) if expected.is_empty() => {
+                Err(Error::Conflict(format!("the {} {name} exists already", kind.word())))
+            }
+            Some(present) if present.revision() == Some(expected) => Ok(()),
+            None if expected.is_empty() => Ok(()),
+            Some(_) | None => {
+                Err(Error::Outdated(format!("the {} {name:.80} has changed: read it again", kind.word())))
+            }
+        }
+    }
+
+    /// A user leaves their teams. A team's repositories stay.
+    pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
+        caller.require_administrator("delete users, teams and rules")?;
+        if kind == Kind::User && self.view().is_of_file(name) {
+            // Deleting the catalog's record would enable the user.
+            return Err(users::defined_by_file().about(kind, name));
+        }
+        self.remove(kind, name)?;
+        if kind == Kind::User && !name.contains('/') {
+            self.remove_from_teams(&users::principal(name));
+        }
+        Ok(())
+    }
+
+    fn remove(&mut self, kind: Kind, name: &str) -> Result<(), Error> {
+        let stored = self.after.entry(kind, name).map(|entry| Arc::clone(&entry.record));
+        match (stored.as_deref(), self.view().document(kind, name)) {
+            (_, Some(Document::User(_))) => self.delete_user(name),
+            (Some(Record::User(_)) | None, None) => return Err(Error::unknown(kind, name)),
+            (None, Some(_)) => return Err(rules::defined_by_file()),
+            (Some(_), _) => self.set(kind, name, None),
+        }
+        Ok(())
+    }
+
+    /// Puts all of them, and with `prune` deletes the catalog's other resources.
+    pub(super) fn apply(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &[Document],
+        prune: bool,
+    ) -> Result<(), Error> {
+        let mut named = BTreeSet::new();
+        for document in wanted {
+            if !named.insert((document.kind(), document.name())) {
+                return Err(Error::invalid("it is named twice").about(document.kind(), document.name()));
+            }
+            self.put(caller, document, Passwords::OnlyFirst)?;
+        }
+        if !prune {
+            return Ok(());
+        }
+        caller.require_administrator("delete what a file does not name")?;
+        for kind in Kind::ALL {
+            for document in self.before().catalog_documents(kind) {
+                if !named.contains(&(kind, document.name())) {
+                    self.remove(kind, document.name())?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> Result<Outcome, Error> {
+        let teams = self.edited.iter().filter(|(kind, _)| *kind == Kind::Team);
+        self.check_among_others(&teams.map(|(_, name)| name.as_str()).collect::<Vec<_>>())?;
+        self.check_members_exist()?;
+        for kind in Kind::ALL {
+            let count = self.after.of_kind(kind).count();
+            if count > kind.count_max() && count > self.before.of_kind(kind).count() {
+                return Err(Error::Conflict(format!(
+                    "there can be {} {}s at most",
+                    kind.count_max(),
+                    kind.word()
+                )));
+            }
+        }
+        let write = |(kind, name): &Key| {
+            let record = self.after.entry(*kind, name).map(|entry| entry.record.text());
+            ResourceWrite { kind: kind.word(), name: name.clone(), record }
+        };
+        let writes = self.edited.iter().map(write).collect();
+        let changes = self.edited.iter().filter_map(|(kind, name)| self.change(*kind, name)).collect();
+        let mut users = self.edited.iter().filter_map(|(_, name)| self.after.user(name));
+        let ends_this_second = users.any(|user| user.enabled_at == Some(self.now.seconds));
+        let report = Fields::<api::ResourceChanges> { changes, notes: self.notes }.build();
+        Ok(Outcome { state: self.after, writes, report, ends_this_second })
+    }
+
+    /// None if only the record differs, and nothing that it means.
+    fn change(&self, kind: Kind, name: &str) -> Option<api::ResourceChange> {
+        let views = [self.before(), self.view()];
+        let [before, mut after] = views.map(|view| view.document(kind, name).as_ref().map(Document::written));
+        if let (Kind::User, Some(fields)) = (kind, after.as_mut().and_then(|after| after.as_object_mut())) {
+            let [old, new] = views.map(|view| view.account(name).map(|account| account.hash.clone()));
+            let is_moved = self.before().is_of_file(name) && !self.view().is_of_file(name);
+            fields.extend((old != new).then(|| ("password".to_owned(), "(set)".into())));
+            fields.extend(is_moved.then(|| ("source".to_owned(), "catalog".into())));
+        }
+        let action = match (&before, &after) {
+            (None, Some(_)) => "create",
+            (Some(_), None) => "delete",
+            (None, None)
+                if self.before.entry(kind, name).is_some_and(|it| *it.record == Record::Unreadable) =>
+            {
+                "delete"
+            }
+            (before, after) if before == after => return None,
+            (_, _) => "change",
+        };
+        let change = Fields::<api::ResourceChange> {
+            action: action.to_owned(),
+            kind: kind.word().to_owned(),
+            name: name.to_owned(),
+            before,
+            after,
+        };
+        Some(change.build())
+    }
+}

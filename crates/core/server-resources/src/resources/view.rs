@@ -1,0 +1,136 @@
+//! Resources as they are shown: those of the catalog together with what the files define. Pure.
+
+use std::collections::BTreeSet;
+
+use gossamer_server_access::access::managed::Files;
+use gossamer_server_api::api;
+use serde_json::{Value, json};
+
+use super::state::{Kind, Record, State};
+use super::{Error, rules};
+
+/// The fields that say how a resource stands, and not what it should be.
+const ONLY_READ: [&str; 4] = ["revision", "source", "has_password", "password_is_temporary"];
+
+/// A resource of any kind, as the API has it.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Document {
+    User(api::UserResource),
+    Team(api::TeamResource),
+    Rule(api::RuleResource),
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct View<'a> {
+    pub(super) state: &'a State,
+    pub(super) files: &'a Files,
+}
+
+// === impl Document ===
+
+impl Document {
+    /// The name in the body may be left out.
+    pub fn parse(kind: Kind, name: &str, mut body: Value) -> Result<Self, Error> {
+        let fields = body.as_object_mut().ok_or_else(|| Error::invalid("the body must be a JSON object"))?;
+        if fields.insert("name".to_owned(), name.into()).is_some_and(|written| written != name) {
+            return Err(Error::invalid(
+                "the body has another name than the path; a resource cannot be renamed",
+            ));
+        }
+        let parsed = match kind {
+            Kind::User => serde_json::from_value(body).map(Self::User),
+            Kind::Team => serde_json::from_value(body).map(Self::Team),
+            Kind::Rule => serde_json::from_value(body).map(Self::Rule),
+        };
+        parsed.map_err(Error::invalid)
+    }
+
+    /// Users come first, since teams name them.
+    pub(super) fn all(resources: api::Resources) -> Vec<Self> {
+        let users = resources.users.into_iter().map(Self::User);
+        let teams = resources.teams.into_iter().map(Self::Team);
+        users.chain(teams).chain(resources.rules.into_iter().map(Self::Rule)).collect()
+    }
+
+    pub(super) fn kind(&self) -> Kind {
+        match self {
+            Self::User(_) => Kind::User,
+            Self::Team(_) => Kind::Team,
+            Self::Rule(_) => Kind::Rule,
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Self::User(user) => &user.name,
+            Self::Team(team) => &team.name,
+            Self::Rule(rule) => &rule.name,
+        }
+    }
+
+    pub(super) fn revision(&self) -> Option<&str> {
+        match self {
+            Self::User(user) => user.revision.as_deref(),
+            Self::Team(team) => team.revision.as_deref(),
+            Self::Rule(rule) => rule.revision.as_deref(),
+        }
+    }
+
+    pub fn json(&self) -> Value {
+        match self {
+            Self::User(user) => json!(user),
+            Self::Team(team) => json!(team),
+            Self::Rule(rule) => json!(rule),
+        }
+    }
+
+    /// What it says, as a file for `apply` has it.
+    pub(super) fn written(&self) -> Value {
+        let mut json = self.json();
+        if let Some(fields) = json.as_object_mut() {
+            fields.retain(|key, _| !ONLY_READ.contains(&key.as_str()));
+        }
+        json
+    }
+}
+
+// === impl View ===
+
+impl View<'_> {
+    pub(super) fn document(&self, kind: Kind, name: &str) -> Option<Document> {
+        let entry = self.state.entry(kind, name);
+        let revision = Some(entry.map_or("file".to_owned(), |entry| entry.revision.to_string()));
+        match (kind, entry.map(|entry| &*entry.record)) {
+            (_, Some(Record::Unreadable)) | (Kind::Team, None) => None,
+            (_, Some(Record::User(_))) | (Kind::User, None) => {
+                let mut user = self.user_document(name)?;
+                user.revision = revision;
+                Some(Document::User(user))
+            }
+            (_, Some(Record::Team(team))) => Some(Document::Team(team.document(name, revision))),
+            (_, Some(Record::Rule(rule))) => Some(Document::Rule(rule.document(name, revision))),
+            (Kind::Rule, None) => rules::of_file(&self.files.settings.rules, name).map(Document::Rule),
+        }
+    }
+
+    /// Those of the files and of the catalog.
+    pub(super) fn documents(&self, kind: Kind) -> Vec<Document> {
+        let mut names: Vec<String> = self.state.of_kind(kind).map(|(name, _)| name.to_owned()).collect();
+        match kind {
+            Kind::User => {
+                let all: BTreeSet<_> = names.into_iter().chain(self.files.accounts.keys().cloned()).collect();
+                names = all.into_iter().collect();
+            }
+            Kind::Rule => names = rules::names_in_file(&self.files.settings.rules).chain(names).collect(),
+            Kind::Team => {}
+        }
+        names.iter().filter_map(|name| self.document(kind, name)).collect()
+    }
+
+    /// What `export` writes and `--prune` deletes. Of a file's user, the catalog says only that they are disabled.
+    pub(super) fn catalog_documents(&self, kind: Kind) -> Vec<Document> {
+        let stored = self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name));
+        let is_only_in_file = |document: &Document| matches!(document, Document::User(user) if self.is_of_file(&user.name) && !user.disabled);
+        stored.filter(|document| !is_only_in_file(document)).collect()
+    }
+}
