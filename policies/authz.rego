@@ -6,7 +6,9 @@
 #     groups  <group> of the accounts file, <issuer>/<group>, certificate/<unit>
 # input.access.action     pull; push (content without a tag, a plugin's management API); create (a new tag);
 #                         update (a tag moves to another manifest); delete; list; administer; deploy (what a
-#                         plugin runs as code); observe (reading the admin API; asked only if a rule grants it)
+#                         plugin runs as code); observe (reading the admin API; asked only if a rule grants it);
+#                         configure (changing a repository's settings, and promoting into it)
+# input.access.included_in for configure: the action that also allows it, unless a team's role gives that action
 # input.access.repository undefined for the mesh as a whole: the catalog, the admin API, and pull of /v2/ itself
 # input.access.tag        for create, update, and delete of a tag. Undefined for these where a request to a plugin, such
 #                         as a sync of a mirror, may change any tag of the repository
@@ -16,12 +18,16 @@
 # input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
 # data.anonymous_pull     access.anonymous_pull
-# data.rules              access.rules: [{principals, repositories, actions}]
+# data.rules              access.rules, then the rules of the catalog: [{principals, repositories, actions}]. Last come
+#                         the roles of teams, as rules that also have team and role
 #
 # The action "forward" lets the request through; "deny" has the status and the reason for the client.
 package authz
 
 import rego.v1
+
+# A policy without this line is never asked about configure, but about create or update.
+gossamer_configure := true
 
 default output := {"action": "deny", "status": 403, "reason": "not allowed for this principal"}
 
@@ -73,6 +79,16 @@ allow if {
 	is_meant(rule)
 	some given in rule.actions
 	action in implied[given]
+	is_there(rule)
+}
+
+allow if {
+	input.access.included_in
+	some rule in rules
+	not rule.team
+	is_meant(rule)
+	some given in rule.actions
+	input.access.included_in in implied[given]
 	is_there(rule)
 }
 
@@ -172,5 +188,6 @@ implied := {
 	"administer": {"administer"},
 	"observe": {"observe"},
 	"deploy": {"deploy"},
-	"*": {"pull", "push", "create", "update", "delete", "list"},
+	"configure": {"configure"},
+	"*": {"pull", "push", "create", "update", "delete", "list", "configure"},
 }

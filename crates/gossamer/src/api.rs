@@ -84,13 +84,18 @@ impl Api {
 
     /// A request for `path`, which begins with a slash, with this client's credentials.
     pub(crate) fn request(&self, method: Method, path: &str) -> RequestBuilder {
-        let request = self.http.request(method, format!("{}{path}", self.address));
+        let request = self.unauthenticated(method, path);
         let Some(token) = &self.token else { return request };
         // A token never has a colon (RFC 6750).
         match token.split_once(':') {
             Some((user, password)) => request.basic_auth(user, Some(password)),
             None => request.bearer_auth(token),
         }
+    }
+
+    /// For a call that has its credentials in its body.
+    pub(crate) fn unauthenticated(&self, method: Method, path: &str) -> RequestBuilder {
+        self.http.request(method, format!("{}{path}", self.address))
     }
 
     /// The request for a step of a push, which still needs its body.
@@ -202,7 +207,7 @@ impl<T> Answer<T> {
     }
 }
 
-fn builder(url: &str) -> ClientBuilder {
+pub(crate) fn builder(url: &str) -> ClientBuilder {
     let builder = reqwest::Client::builder()
         .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(CONNECT_TIMEOUT)
@@ -228,7 +233,10 @@ async fn refusal(response: Response) -> Failure {
     let failure = Failure { status: Some(status), ..Failure::new(class, format!("{status}: {reason}")) };
     match class {
         // Other credentials do not help.
-        Class::Refused if reason.contains("the quota of ") => failure,
+        Class::Refused if ["the quota of ", "has disabled", "is temporary", "no binding of "].iter().any(|it| reason.contains(it)) => failure,
+        Class::Refused if status == StatusCode::FORBIDDEN && reason.contains("with this access token") => {
+            failure.advise("Use a token that has this right; `gossamer whoami` shows what yours has.")
+        }
         Class::Refused if reason.contains("the admission policy") => {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }

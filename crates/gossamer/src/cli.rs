@@ -18,6 +18,7 @@ mod pypi;
 mod repo;
 mod search;
 mod setup;
+mod team;
 mod user;
 mod yum;
 
@@ -28,7 +29,7 @@ use clap::parser::ValueSource;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
-pub(crate) use access_token::{AccessToken, AccessTokenCreate};
+pub(crate) use access_token::{AccessToken, AccessTokenCreate, AccessTokenExchange};
 pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which as WhichProcess};
 pub(crate) use backup::{Adopt, Backup, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
@@ -48,6 +49,7 @@ pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
 pub(crate) use repo::{Repo, RepoSet};
 pub(crate) use search::Search;
 pub(crate) use setup::{Config, Init, Login};
+pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
 
@@ -212,8 +214,25 @@ pub(crate) enum Command {
     Package(Package),
     /// Copy the content of a running Beskar or any other OCI registry. Run it again to continue or to catch up.
     Import(Import),
-    /// Manage the users in a core's accounts file.
+    /// Manage users and passwords, at a running core or in an accounts file.
     User(User),
+    /// Manage teams: the repositories that they own, their quotas, members and robots.
+    #[command(subcommand)]
+    Team(Team),
+    /// Manage access rules, for what teams cannot say.
+    #[command(subcommand)]
+    Rule(Rule),
+    /// Show what teams and repositories store, their downloads, and the free space.
+    Usage {
+        /// Only this team.
+        team: Option<String>,
+    },
+    /// Show who has published, deleted or changed what.
+    Activity(Activity),
+    /// Print the users, teams and rules of the catalog, without passwords, as a file for `apply`.
+    Export,
+    /// Create and change users, teams and rules so that they are as a file says. Makes all changes, or none.
+    Apply(Apply),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
     Completions {
         /// The shell that will read the script.
@@ -485,7 +504,7 @@ pub(crate) enum Push {
     /// Publish a directory as a version of a Go module.
     #[command(disable_version_flag = true)]
     Go {
-        /// Repository: `team`, or in full `artifacts/go/team`.
+        /// Repository: `go/team`, or just `team`.
         #[arg(long)]
         repo: String,
         /// The version, such as `v1.2.0`; `MODULE@VERSION` for a directory without `go.mod`.
@@ -496,7 +515,7 @@ pub(crate) enum Push {
     },
     /// Upload an OSTree repository in archive mode: the objects that are missing, then the refs.
     Ostree {
-        /// Repository: `os`, or in full `artifacts/ostree/os`.
+        /// Repository: `ostree/os`, or just `os`.
         #[arg(long)]
         repo: String,
         /// The directory that has `config` and `objects`.
@@ -506,7 +525,7 @@ pub(crate) enum Push {
 
 #[derive(Debug, Args)]
 pub(crate) struct PushFiles {
-    /// Repository: `docs`, or in full `artifacts/PLUGIN/docs`.
+    /// Repository: `PLUGIN/docs`, or just `docs`.
     #[arg(long)]
     pub repo: String,
     /// Files to upload; each keeps its name. The files in a directory keep their paths below it; yum and apt take its packages.

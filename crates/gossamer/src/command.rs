@@ -5,6 +5,7 @@ mod admin;
 mod adopt;
 mod agent;
 mod answer;
+mod apply;
 mod backup;
 mod ca;
 mod config;
@@ -34,12 +35,16 @@ mod push;
 mod pypi;
 mod reference;
 mod repo;
+mod resource;
+mod rule;
 mod run;
 mod search;
 mod sidecar;
 mod stages;
+mod team;
 mod token;
 mod transfer;
+mod usage;
 mod user;
 mod yum;
 
@@ -73,7 +78,13 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Manifest(command) => manifest::run(command, output),
         Command::Job(command) => finish(job::run(command, &address, output)),
         Command::Plugin(command) => plugin::run(command, &address, output),
-        Command::User(options) => user::run(options, output),
+        Command::User(options) => block_on(user::run(options, &address, output)),
+        Command::Team(command) => block_on(team::run(command, &Api::new(&address)?, output)),
+        Command::Rule(command) => block_on(rule::run(command, &Api::new(&address)?, output)),
+        Command::Usage { team } => block_on(usage::usage(team, &Api::new(&address)?, output)),
+        Command::Activity(options) => block_on(usage::activity(options, &Api::new(&address)?, output)),
+        Command::Export => block_on(apply::export(&Api::new(&address)?, output)),
+        Command::Apply(options) => block_on(apply::apply(options, &Api::new(&address)?, output)),
         Command::Completions { shell } => reference::completions(shell),
         Command::Man { directory } => reference::manual(&directory),
         Command::Version => version(output),

@@ -20,6 +20,7 @@ mod names;
 mod program;
 #[cfg(test)]
 mod reference_tests;
+mod size;
 
 use std::process::ExitCode;
 

@@ -55,6 +55,23 @@ pub(crate) async fn patterns(api: &Api, given: &[String]) -> anyhow::Result<Vec<
     Ok(expanded)
 }
 
+/// Like [`patterns`]. A released script may make a token for images before it pushes the first, so a pattern also stays as
+/// it was typed unless the format has such a repository.
+pub(crate) async fn of_token(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
+    let mut all = patterns(api, given).await?;
+    let expanded: Vec<_> = given.iter().zip(all.clone()).filter(|(typed, long)| *typed != long).collect();
+    for (typed, long) in expanded {
+        let stored = visible(api, long.split('*').next().unwrap_or_default()).await?;
+        if stored.is_empty() {
+            eprintln!(
+                "gossamer: no such repository exists yet, so the token also covers images called {typed}"
+            );
+            all.push(typed.clone());
+        }
+    }
+    Ok(all)
+}
+
 /// For a command of one plugin, which takes `docs`, `static/docs` and `artifacts/static/docs`. Returns the first or the
 /// last of these.
 pub(crate) async fn of_plugin(api: &Api, plugin: &str, given: &str) -> anyhow::Result<String> {

@@ -56,7 +56,17 @@ pub struct TooBusy;
 impl Logins {
     /// Reads the file, which must exist. It is read again whenever it changes.
     pub fn open(path: PathBuf) -> Result<Self, WatchError> {
-        let index = Watched::open(vec![path], |contents| AccountIndex::parse(&contents.concat()))?;
+        Self::of_files(vec![path])
+    }
+
+    /// For a core whose accounts are all kept elsewhere.
+    #[doc(hidden)]
+    pub fn without_file() -> Result<Self, WatchError> {
+        Self::of_files(Vec::new())
+    }
+
+    fn of_files(paths: Vec<PathBuf>) -> Result<Self, WatchError> {
+        let index = Watched::open(paths, |contents| AccountIndex::parse(&contents.concat()))?;
         // Half of the processors, so that a flood of wrong passwords leaves the other half to requests.
         let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let hashing = Arc::new(Semaphore::new((processors / 2).max(1)));
@@ -68,11 +78,22 @@ impl Logins {
     /// # Errors
     /// [`TooBusy`] if the password cannot be checked at the moment.
     pub async fn check(&self, name: &str, password: &str) -> Result<Option<KnownUser>, TooBusy> {
+        self.check_against(name, self.find(name), password).await
+    }
+
+    /// Like [`check`](Self::check), for the user that the caller has found under this name.
+    #[doc(hidden)]
+    pub async fn check_against(
+        &self,
+        name: &str,
+        known: Option<KnownUser>,
+        password: &str,
+    ) -> Result<Option<KnownUser>, TooBusy> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Ok(None);
         }
         let index = self.index.get();
-        let account = index.accounts.get(name).cloned();
+        let account = known.map(|known| known.account);
         let hash = account.as_ref().map_or(&index.stand_in, |account| &account.hash).clone();
         let key = self.cache.key([name, hash.as_str(), password]);
         let right = match self.cache.get(&key, Instant::now()) {
@@ -87,6 +108,12 @@ impl Logins {
     /// Returns the user with this name, as currently in the file.
     pub fn find(&self, name: &str) -> Option<KnownUser> {
         self.index.get().accounts.get(name).cloned().map(|account| KnownUser { account })
+    }
+
+    /// The accounts that are currently in the file.
+    #[doc(hidden)]
+    pub fn accounts(&self) -> Vec<Arc<Account>> {
+        self.index.get().accounts.values().cloned().collect()
     }
 
     /// Reads the file immediately if it has changed.

@@ -145,6 +145,12 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
     holder(&claims, issuer, expires)
 }
 
+/// The claim with this name or dotted path, as text. A list or an object has none.
+#[doc(hidden)]
+pub fn claim(claims: &Map<String, Value>, path: &str) -> Option<String> {
+    find(claims, path).and_then(claims::scalar)
+}
+
 /// The claims of a token, if `issuer` has signed it.
 fn signed_claims(
     token: &Unverified<'_>,

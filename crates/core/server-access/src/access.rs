@@ -11,6 +11,7 @@ mod blocking;
 #[doc(hidden)]
 pub mod compat;
 mod config;
+mod configure;
 mod credentials;
 pub mod deferred;
 mod delegation;
@@ -18,6 +19,7 @@ mod index;
 mod last_login;
 mod lint;
 mod login;
+pub mod managed;
 mod memo;
 mod missing;
 mod parts;
@@ -29,12 +31,13 @@ mod sessions;
 pub mod settings;
 pub mod sso;
 mod store;
+pub mod teams;
 #[cfg(test)]
 mod tests;
 mod throttle;
 mod tokens;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
 use gossamer_access::oidc::InvalidIssuer;
@@ -146,6 +149,8 @@ pub struct Proofs {
 #[derive(Debug)]
 pub struct Access {
     rules: ArcSwap<Rules>,
+    /// A reload and a change of resources each replace `rules` with a changed copy.
+    replacing: Mutex<()>,
     first_policy: Arc<Policy>,
     administrators: Administrators,
     tokens: Option<Tokens>,
@@ -196,6 +201,7 @@ impl Access {
         Self {
             first_policy: Arc::clone(rules.authz.policy()),
             rules: ArcSwap::from_pointee(rules),
+            replacing: Mutex::default(),
             administrators,
             tokens: identity.map(|identity| Tokens::new(tokens, identity)),
             large_users: LargeUsers::default(),
@@ -221,11 +227,14 @@ impl Access {
         tokio::join!(closing.run_until_cancelled(self.record_uses()), self.recheck_users(&closing));
     }
 
-    /// Decides by `rules` from now on.
+    /// Decides by `rules` from now on, together with the resources of the catalog.
     #[doc(hidden)]
-    pub fn replace(&self, mut rules: Rules) {
-        rules.authz.lookups = Arc::clone(&self.rules.load().authz.lookups);
-        self.rules.store(Arc::new(rules));
+    pub fn replace(&self, rules: Rules) -> Result<(), AuthzError> {
+        let _alone = self.replacing.lock().unwrap_or_else(PoisonError::into_inner);
+        let earlier = self.rules.load_full();
+        rules.authz.lookups.share(&earlier.authz.lookups);
+        self.rules.store(Arc::new(rules.with_managed(Arc::clone(&earlier.managed))?));
+        Ok(())
     }
 
     #[doc(hidden)]
@@ -240,13 +249,16 @@ impl Access {
         robot.or_else(|| Some(Principal::User(user(&self.rules.load().find(name)?))))
     }
 
-    /// A principal of an earlier request as they are now. None if their account or their issuer is gone.
+    /// A principal of an earlier request as they are now. None if they are disabled, or their account or issuer is gone.
     #[doc(hidden)]
     pub fn current(&self, principal: &Principal) -> Option<Principal> {
         if let Some(restrictions) = principal.restrictions() {
             return self.current(&principal.owner())?.restricted_to(Some(restrictions.clone()));
         }
         let Principal::User(user) = principal else { return Some(principal.clone()) };
+        if self.rules.load().managed.is_disabled(principal) {
+            return None;
+        }
         let has_issuer = |(issuer, _): &(&str, &str)| self.rules.load().issuers.contains(issuer);
         match user.kind {
             UserKind::Password => self.account(&user.name),
@@ -357,7 +369,8 @@ impl Access {
             .authz
             .trail(&Question {
                 tag: missing.tag.as_ref(),
-                right: missing.is_deploy.then_some(Right::Deploy),
+                right: missing.right,
+                is_included: missing.is_included,
                 ..question
             })
             .await
@@ -408,7 +421,8 @@ impl Access {
 
     async fn try_answer(&self, principal: &Principal, question: Question<'_>) -> Option<bool> {
         // A client has one login for a host, so a token's scope does not keep it from what visitors may pull.
-        if !principal.covers(&question) && !Box::pin(self.is_public_pull(&question)).await? {
+        let is_covered = principal.covers(&question) && self.rules.load().managed.teams.confine(&question);
+        if !is_covered && !Box::pin(self.is_public_pull(&question)).await? {
             return Some(false);
         }
         self.decide(question).await
@@ -424,6 +438,10 @@ impl Access {
     /// The policy's answer, whatever the scope of a token is.
     async fn decide(&self, question: Question<'_>) -> Option<bool> {
         let rules = self.rules.load();
+        // Jobs and plugins act for users without their credentials, so refusing those is not enough.
+        if rules.managed.is_disabled(&question.principal) {
+            return Some(false);
+        }
         // The policy that ships with the core asks only whether there is a tag, so one answer serves for all of them.
         let tag = question.tag.map(|tag| ANY_TAG.as_ref().filter(|_| !rules.has_own_policy).unwrap_or(tag));
         let question = Question { tag, ..question };

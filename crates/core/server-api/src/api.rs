@@ -39,6 +39,7 @@ mod mesh;
 mod openapi;
 mod policies;
 mod registry;
+mod resources;
 mod search;
 
 pub use access::*;
@@ -52,4 +53,6 @@ pub use mesh::*;
 pub use openapi::openapi;
 pub use policies::*;
 pub use registry::*;
+#[doc(hidden)]
+pub use resources::*;
 pub use search::*;

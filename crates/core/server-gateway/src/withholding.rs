@@ -48,11 +48,11 @@ impl<'a> Withholding<'a> {
         }
         let Some(part) = access.part(stored).filter(Part::is_fetched) else { return Ok(None) };
         let holder = user.holder();
-        if access.may_on_whole(&holder, Action::Update, &part.repository).await {
+        let Err(missing) = access.require_configure(&holder, Action::Update, &part.repository).await else {
             return Ok(None);
-        }
+        };
         let Some(age) = Box::pin(minimum_age(registry, &part)).await? else { return Ok(None) };
-        let missing = Missing::new(&holder, Action::Update, Some(&part.repository)).needed_to(
+        let missing = missing.needed_to(
             "ask for a file that is younger than the repository's minimum age, or was never fetched",
         );
         Ok(Some(Self { registry, stored, age, missing }))

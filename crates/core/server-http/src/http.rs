@@ -30,6 +30,7 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use axum::{Extension, Router};
 
+use crate::activity::Activity;
 use crate::health::Health;
 use crate::search::Search;
 use gossamer_server_cache::cache::Caches;
@@ -37,6 +38,7 @@ use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::sandbox;
 pub use gossamer_server_gateway::responses::{content, problem, ranges};
+use gossamer_server_resources::resources::Resources;
 
 /// In the extensions of a request that `explain` made up: it must change nothing, and is not recorded.
 #[derive(Clone, Copy, Debug)]
@@ -51,10 +53,18 @@ pub struct AppState {
     pub health: Health,
 }
 
+/// What the admin API uses besides the [`AppState`], which was released and cannot gain a field.
+#[doc(hidden)]
+pub struct Subsystems {
+    pub search: Arc<Search>,
+    pub resources: Arc<Resources>,
+    pub activity: Arc<Activity>,
+}
+
 /// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
 pub fn routers(
     state: AppState,
-    search: &Arc<Search>,
+    subsystems: &Subsystems,
     admission: Option<&Admission>,
     caches: Option<&Caches>,
     are_metrics_public: bool,
@@ -67,8 +77,11 @@ pub fn routers(
         None => router,
     };
     let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
-    let routers =
-        [for_users(state.clone(), search).merge(open), for_nodes(state.clone()), for_cores(state, search)];
+    let routers = [
+        for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
+        for_nodes(state.clone()),
+        for_cores(state, &subsystems.search),
+    ];
     routers.map(admitting).map(caching)
 }
 
@@ -84,17 +97,27 @@ fn for_cores(state: AppState, search: &Arc<Search>) -> Router {
     admin::router(state.admin, search).merge(compared)
 }
 
-fn for_users(state: AppState, search: &Arc<Search>) -> Router {
+/// A router that an embedding program has put together has no `subsystems`, and so no calls about resources.
+fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsystems>) -> Router {
     let AppState { v2, gateway, admin, health } = state;
     let certificate = Extension(health.certificate);
     let entrance = entrance(&v2, &gateway);
+    let mut api =
+        admin::router(admin, search).route_layer(certificate).route_layer(Extension(health.configuration));
+    if let Some(Subsystems { resources, activity, .. }) = subsystems {
+        let reports = admin::usage::Reports {
+            gateway: Arc::clone(&gateway),
+            resources: Arc::clone(resources),
+            activity: Arc::clone(activity),
+        };
+        api = api
+            .route_layer(Extension(Arc::clone(resources)))
+            .merge(admin::resources::router(resources, &gateway.access))
+            .merge(admin::usage::router(&reports));
+    }
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
-        .merge(
-            admin::router(admin, search)
-                .route_layer(certificate)
-                .route_layer(Extension(health.configuration)),
-        )
+        .merge(api)
         .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))

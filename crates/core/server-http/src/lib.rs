@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+#[doc(hidden)]
+pub mod activity;
 mod artifact;
 mod content;
 mod deployers;

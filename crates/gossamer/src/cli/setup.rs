@@ -55,12 +55,15 @@ pub(crate) enum Config {
 pub(crate) struct Login {
     /// The core, such as `https://registry.example.org`. Default: that of `--address`.
     pub url: Option<String>,
-    /// Your name in the core's accounts file.
+    /// Your name as a user of the core.
     #[arg(short, long, required_unless_present_any = ["token_file", "sso"])]
     pub user: Option<String>,
     /// File whose first line is the password; `-` reads standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "FILE", requires = "user")]
     pub password_file: Option<PathBuf>,
+    /// Change your password to the first line of this file, as a temporary one demands. Default: prompt if it does.
+    #[arg(long, value_name = "FILE", requires = "user")]
+    pub new_password_file: Option<PathBuf>,
     /// Sign in with a browser, which `BROWSER` may name, instead of with a password.
     #[arg(long, conflicts_with_all = ["user", "token_file"])]
     pub sso: bool,

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Args)]
 pub(crate) struct User {
-    /// The accounts file: `access.accounts` of the core's configuration.
+    /// Edit this accounts file, instead of the users of a running core.
     #[arg(long, global = true, env = "GOSSAMER_ACCOUNTS")]
     pub accounts: Option<PathBuf>,
     #[command(subcommand)]
@@ -15,9 +15,9 @@ pub(crate) struct User {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
-    /// Add a user; creates the file if needed.
+    /// Add a user.
     Add(UserAdd),
-    /// Change a user's password. Tokens issued for the old one become invalid at once.
+    /// Change your password, or as an administrator anybody's. Tokens issued for the old one become invalid at once.
     Passwd(UserPassword),
     /// Set a user's groups. Name no group to remove them all.
     Groups(UserGroups),
@@ -25,6 +25,22 @@ pub(crate) enum UserCommand {
     Remove {
         /// Name of the user.
         name: String,
+    },
+    /// Lock out any user, also one of a file or a provider. Their sessions and tokens end, and their jobs stop.
+    Disable {
+        /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `robot/NAME`.
+        name: String,
+    },
+    /// Let a disabled user log in again. Earlier sessions and tokens stay ended.
+    Enable {
+        /// Name of the user, as `user list` shows it.
+        name: String,
+    },
+    /// Move the users of the core's accounts file, or of `--accounts`, into the catalog. Passwords and tokens keep working.
+    Import {
+        /// Only show what would change.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// List the users and their groups.
     List,
@@ -39,14 +55,23 @@ pub(crate) struct UserAdd {
     pub groups: Vec<String>,
     #[command(flatten)]
     pub password: Password,
+    /// The user must choose another password at the first login.
+    #[arg(long)]
+    pub temporary: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct UserPassword {
-    /// Name of the user.
-    pub name: String,
+    /// Name of the user. Default: you.
+    pub name: Option<String>,
     #[command(flatten)]
     pub password: Password,
+    /// The user must choose another password at the next login.
+    #[arg(long)]
+    pub temporary: bool,
+    /// File whose first line is your present password, if you have not logged in with it.
+    #[arg(long, value_name = "FILE", conflicts_with = "temporary")]
+    pub old_password_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -1,5 +1,7 @@
 //! `gossamer access-token`: creates, lists and revokes the tokens of people and robots.
 
+mod exchange;
+
 use gossamer_server::api::{self, AccessTokens, AccessTokensQuery, NewAccessToken};
 use reqwest::Method;
 use serde_json::json;
@@ -9,7 +11,7 @@ use crate::api::Api;
 use crate::cli::{AccessToken, AccessTokenCreate, Output};
 use crate::duration::seconds;
 use crate::exit::{Class, Failure};
-use crate::print;
+use crate::{names, print};
 
 const PATH: &str = "/api/v1/access-tokens";
 const ID_LENGTH: usize = 16;
@@ -17,6 +19,7 @@ const ID_LENGTH: usize = 16;
 pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         AccessToken::Create(options) => create(options, api, output).await,
+        AccessToken::Exchange(options) => exchange::run(options, api, output).await,
         AccessToken::List { owner, all } => {
             list(&read(api, owner.or(all.then(|| "*".to_owned()))).await?, output)
         }
@@ -33,7 +36,8 @@ async fn create(options: AccessTokenCreate, api: &Api, output: Output) -> anyhow
     let mut wanted = NewAccessToken::default();
     wanted.name = options.name;
     wanted.robot = options.robot.map(|name| name.trim_start_matches("robot/").to_owned());
-    wanted.repositories = options.repositories;
+    wanted.team = options.team;
+    wanted.repositories = names::of_token(api, &options.repositories).await?;
     wanted.rights = options.rights;
     wanted.ttl_seconds = options.ttl.as_deref().map(seconds).transpose()?;
     let created = api.call(api.request(Method::POST, PATH).json(&wanted)).await?;
@@ -46,7 +50,7 @@ async fn create(options: AccessTokenCreate, api: &Api, output: Output) -> anyhow
     })
 }
 
-async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec<api::AccessToken>> {
+pub(super) async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec<api::AccessToken>> {
     let mut query = AccessTokensQuery::default();
     query.owner = owner;
     let mut all = Vec::new();

@@ -68,6 +68,8 @@ fn describe(record: &Explanation) -> String {
     page.head(&format!("{} {}", record.method, record.target));
     record.why_not.iter().for_each(|why_not| page.why_not(why_not));
     page.field("user", &record.principal);
+    page.field("team", &cell(&record.team));
+    page.field("role", record.team.as_ref().map_or("", |_| record.role.as_deref().unwrap_or("none")));
     // A plugin's answer to a request that was never sent is not known.
     let is_open = record.handler.is_some()
         && record.status == 200

@@ -49,7 +49,7 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     plugins.dedup_by_key(|plugin| plugin.name);
     refuse_to_replace(&whole, &plugins)?;
     let layout = Layout::choose(&whole, systemd)?;
-    let core = core(&layout, &mesh, port, !hosts.is_empty());
+    let core = core(&layout, &mesh, &user, port, !hosts.is_empty());
     let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     let administrator = Account {
         name: user::parse(&user)?,
@@ -152,11 +152,11 @@ fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
     directory.join(format!("{}.json", plugin.name))
 }
 
-fn core(layout: &Layout, mesh: &str, port: u16, is_public: bool) -> String {
+fn core(layout: &Layout, mesh: &str, user: &str, port: u16, is_public: bool) -> String {
     let [data, accounts, certificate, key] =
         [layout.core_data(), layout.accounts(), layout.certificate(), layout.key()]
             .map(|path| toml::Value::from(path.display().to_string()));
-    let mesh = toml::Value::from(mesh);
+    let [mesh, user] = [mesh, user].map(toml::Value::from);
     let ip = if is_public { "0.0.0.0" } else { "127.0.0.1" };
     let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
     let tls = if is_public {
@@ -168,7 +168,9 @@ fn core(layout: &Layout, mesh: &str, port: u16, is_public: bool) -> String {
         "# A core. docs/reference/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{tls}\n\
-         [access]\n# Add users with `gossamer user --accounts FILE add NAME`.\naccounts = {accounts}\n\
+         [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
+         # If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
+         accounts = {accounts}\nfirst_user = {user}\nupdate_includes_configure = false\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
 }

@@ -2,15 +2,16 @@
 
 mod sso;
 
+use std::io::IsTerminal as _;
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use gossamer_server::api::Session;
 use reqwest::Method;
 use serde_json::json;
 
 use super::answer::date;
-use super::user::password;
+use super::user::{catalog, password};
 use crate::api::{self, Api, scheme};
 use crate::cli::{self, Output};
 use crate::exit::{Class, Failure};
@@ -19,7 +20,7 @@ use crate::print;
 
 /// Remembers nothing that the core has not accepted.
 pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -> anyhow::Result<()> {
-    let cli::Login { url, user, password_file, token_file, ca, sso, issuer } = options;
+    let cli::Login { url, user, password_file, new_password_file, token_file, ca, sso, issuer } = options;
     let logins = Logins::read()?;
     let read = |path: &Path| {
         gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
@@ -38,8 +39,7 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
     if sso {
         login.token = Some(sso::sign_in(&Api::with(&address, login.clone())?, issuer).await?);
     }
-    let api = Api::with(&address, login.clone())?;
-    api.send(api.request(Method::GET, "/api/v1/version")).await?;
+    check(&address, &mut login, new_password_file.as_deref()).await?;
     let mut logins = Logins::read()?; // a sign-in can take minutes
     let earlier = logins.cores.insert(address.clone(), login);
     logins.current = Some(address.clone());
@@ -51,6 +51,32 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
         Output::Text => println!("Logged in to {address}. The credentials are in {}.", file.display()),
         Output::Json => print::json(&json!({ "address": address, "file": file }))?,
     }
+    Ok(())
+}
+
+/// Changes the password first if that is asked for, or if it is temporary.
+async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path>) -> anyhow::Result<()> {
+    let api = Api::with(address, login.clone())?;
+    let checked = api.send(api.request(Method::GET, "/api/v1/version")).await;
+    let is_temporary =
+        checked.as_ref().is_err_and(|error| error.to_string().contains("the password is temporary"));
+    let account = api.token().and_then(|token| token.split_once(':'));
+    let Some((name, old)) =
+        account.filter(|_| is_temporary || (checked.is_ok() && new_password_file.is_some()))
+    else {
+        return checked.map(drop);
+    };
+    if new_password_file.is_none() {
+        let failure = Failure::new(Class::Refused, "the password is temporary");
+        ensure!(
+            std::io::stdin().is_terminal(),
+            failure.advise("Choose your own with --new-password-file FILE.")
+        );
+        eprintln!("This password is temporary. Choose your own.");
+    }
+    let new = password::read(new_password_file)?;
+    catalog::change_own(&api, name, old, &new).await?;
+    login.token = Some(format!("{name}:{new}"));
     Ok(())
 }
 

@@ -1,41 +1,44 @@
-//! `gossamer user`: edits a core's accounts file, on the same machine.
+//! `gossamer user`: edits a core's accounts file on the same machine, or else the users of a running core.
 
+pub(super) mod catalog;
 pub(super) mod password;
 
-use std::path::PathBuf;
-use std::process::ExitCode;
+use std::fmt::Display;
 
+use anyhow::{Context as _, bail, ensure};
 use gossamer_access::accounts::{Account, Accounts, AccountsFile, Name};
 use gossamer_access::password::{HashedPassword, Scheme};
 use serde_json::json;
 
+use crate::api::Api;
 use crate::cli::{self, Output, User, UserAdd, UserCommand, UserGroups, UserPassword};
 use crate::exit::{Class, Failure};
 use crate::print;
 
-pub(super) fn run(user: User, output: Output) -> anyhow::Result<ExitCode> {
+const ONLY_AT_CORE: &str =
+    "an accounts file cannot say that: leave out --accounts and GOSSAMER_ACCOUNTS, to ask the core";
+
+pub(super) async fn run(user: User, address: &str, output: Output) -> anyhow::Result<()> {
     let User { accounts, command } = user;
-    let file = AccountsFile::new(path(accounts)?);
+    let file = match accounts {
+        Some(path) if !matches!(command, UserCommand::Import { .. }) => AccountsFile::new(path),
+        accounts => return catalog::run(command, accounts.as_deref(), &Api::new(address)?, output).await,
+    };
     match command {
         UserCommand::Add(options) => add(&file, options, output),
         UserCommand::Passwd(options) => passwd(&file, options, output),
         UserCommand::Groups(options) => groups(&file, options, output),
         UserCommand::Remove { name } => remove(&file, &name, output),
         UserCommand::List => list(&file, output),
-    }?;
-    Ok(ExitCode::SUCCESS)
-}
-
-fn path(accounts: Option<PathBuf>) -> Result<PathBuf, Failure> {
-    accounts.ok_or_else(|| {
-        Failure::new(Class::Failed, "no accounts file given").advise(
-            "Set --accounts or GOSSAMER_ACCOUNTS to the file in access.accounts of the core's configuration.",
-        )
-    })
+        UserCommand::Disable { .. } | UserCommand::Enable { .. } | UserCommand::Import { .. } => {
+            bail!(ONLY_AT_CORE)
+        }
+    }
 }
 
 fn add(file: &AccountsFile, options: UserAdd, output: Output) -> anyhow::Result<()> {
-    let UserAdd { name, groups, password } = options;
+    let UserAdd { name, groups, password, temporary } = options;
+    ensure!(!temporary, ONLY_AT_CORE);
     let (name, groups) = (parse(&name)?, parse_all(&groups)?);
     // Checked before asking for a password, and again while the file is locked.
     let is_there = |accounts: &Accounts| match accounts.get(name.as_str()) {
@@ -54,8 +57,9 @@ fn add(file: &AccountsFile, options: UserAdd, output: Output) -> anyhow::Result<
 }
 
 fn passwd(file: &AccountsFile, options: UserPassword, output: Output) -> anyhow::Result<()> {
-    let UserPassword { name, password } = options;
-    let name = parse(&name)?;
+    let UserPassword { name, password, temporary, old_password_file } = options;
+    ensure!(!temporary && old_password_file.is_none(), ONLY_AT_CORE);
+    let name = parse(&name.context("name the user whose password is to change")?)?;
     found(&file.read()?, &name)?;
     let hash = hash(password)?;
     file.update(|accounts| -> anyhow::Result<()> {
@@ -132,10 +136,10 @@ fn parse_all(names: &[String]) -> Result<Vec<Name>, Failure> {
     names.iter().map(|name| parse(name)).collect()
 }
 
-fn say(name: &Name, what: &str, output: Output) -> anyhow::Result<()> {
+fn say(name: &impl Display, what: &str, output: Output) -> anyhow::Result<()> {
     match output {
         Output::Text => println!("{what} {name}"),
-        Output::Json => print::json(&json!({ "name": name, "outcome": what }))?,
+        Output::Json => print::json(&json!({ "name": name.to_string(), "outcome": what }))?,
     }
     Ok(())
 }

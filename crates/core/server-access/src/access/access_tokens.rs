@@ -1,5 +1,6 @@
 //! Access tokens: their form, their record, and the check of one that is sent.
 
+mod exchange;
 mod management;
 mod package_login;
 
@@ -12,6 +13,7 @@ use gossamer_oci::Digest;
 use gossamer_server_base::random;
 use serde::{Deserialize, Serialize};
 
+pub use exchange::Workload;
 pub use management::{Listed, NewToken, Owners, TokenError};
 
 use super::store::Record;
@@ -46,11 +48,14 @@ pub struct AccessToken {
     pub last_used: Option<u64>,
     /// Of the whole text. That is random, so a slow hash would add nothing.
     hash: Digest,
-    /// Tells the owner from a later one with the same name. Empty for a robot.
+    /// Tells the owner from a later one with the same name. Empty for a robot that belongs to no team.
     stamp: String,
     /// Whether a package client's login has made it, so that its logout revokes it.
     #[serde(default)]
     is_of_login: bool,
+    /// Whether it was given for an OIDC token. Every build makes one, so it is not listed after its end.
+    #[serde(default)]
+    is_exchanged: bool,
 }
 
 /// A text in the form of an access token.
@@ -71,7 +76,7 @@ impl Record for AccessToken {
     }
 
     fn kept_until(&self) -> u64 {
-        self.expires.saturating_add(EXPIRED_KEPT_SECONDS)
+        self.expires.saturating_add(if self.is_exchanged { 0 } else { EXPIRED_KEPT_SECONDS })
     }
 }
 
@@ -141,8 +146,17 @@ impl Access {
             let reason = format!("the access token {} has expired", token.name);
             return Err(Refusal::new(RefusalKind::Ended, Refused::Expired.word(), reason));
         }
+        let rules = self.rules.load_full();
+        rules.managed.check_issued(&token.owner, token.created)?;
         match token.owner.parse() {
             Ok(Principal::Admin) => self.stamped_administrator(&token.stamp),
+            Ok(Principal::User(user)) if user.team().is_some() => {
+                let is_member =
+                    rules.managed.teams.robot(&user.name).is_some_and(|it| it.stamp == token.stamp);
+                is_member
+                    .then_some(Principal::User(user))
+                    .ok_or_else(|| Refusal::ended("the robot has left its team"))
+            }
             Ok(Principal::User(user)) if user.is_robot() => Ok(Principal::User(user)),
             Ok(Principal::User(user)) if user.kind == UserKind::Password => {
                 self.stamped_account(&user.name, Some(&token.stamp))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gossamer_access::accounts::Name;
 use gossamer_access::jws::{Refused, TOKEN_BYTES_MAX, Unverified};
 use gossamer_access::oidc::Issuer;
-use gossamer_access::{TooBusy, WatchError, Watched, token};
+use gossamer_access::{KnownUser, TooBusy, WatchError, Watched, token};
 use tokio::time::{Instant, sleep_until};
 
 use super::access_tokens::Secret;
@@ -18,6 +18,9 @@ use super::{
     Access, AdminToken, Administrators, Authenticated, AuthenticationError, Credentials, Login, Principal,
     Refusal, RefusalKind, Rules, TOKEN_USER, User, UserKind, now, user,
 };
+
+/// The command line recognises the beginning.
+const TEMPORARY: &str = "the password is temporary: choose your own with `gossamer login --user NAME`";
 
 impl Access {
     /// The principal for the value of an `Authorization` header. This is `Principal::Admin` if the admin token was
@@ -35,14 +38,14 @@ impl Access {
     #[doc(hidden)]
     pub async fn identify(&self, authorization: &str, client: Option<IpAddr>) -> Result<Login, Refusal> {
         match Credentials::parse(authorization) {
-            Some(Credentials::Bearer(token)) => self.by_token(&token).await,
+            Some(Credentials::Bearer(token)) => self.admit(self.by_token(&token).await?),
             // This is how podman and skopeo answer a basic challenge if they have no credentials.
             Some(Credentials::Basic { name, password }) if name.is_empty() && password.is_empty() => {
                 Ok(Login::stamped(Principal::Anonymous, None))
             }
             Some(Credentials::Basic { name, password }) => self.by_password(&name, &password, client).await,
             // cargo and gem send a token without a scheme.
-            None if !authorization.contains(' ') => self.by_token(authorization).await,
+            None if !authorization.contains(' ') => self.admit(self.by_token(authorization).await?),
             None => Err(Refusal::wrong(
                 "scheme",
                 "Authorization is malformed, too long, or neither Basic nor Bearer",
@@ -61,21 +64,44 @@ impl Access {
         if self.administrators.accept(password) {
             return Ok(administrator(password));
         } else if let Some(secret) = Secret::parse(if password.is_empty() { name } else { password }) {
-            return self.by_access_token(&secret).await;
+            return self.admit(self.by_access_token(&secret).await?);
         } else if name == TOKEN_USER && !rules.issuers.is_empty() {
-            return self.by_issuer(&parse(password)?).await;
+            return self.admit(self.by_issuer(&parse(password)?).await?);
         }
-        let checked = self.by_account(&rules, Attempt::new(name, password, client)).await;
-        checked.map_err(|refusal| refusal.of_account(loggable(&rules, name, password)))
+        let known = self.check_password(name, password, client).await?;
+        if rules.managed.is_temporary(&known.account) {
+            return Err(Refusal::ended(TEMPORARY).of_account(name));
+        }
+        Ok(Login::stamped(Principal::User(user(&known)), Some(known.stamp())))
     }
 
-    async fn by_account(&self, rules: &Rules, attempt: Attempt<'_>) -> Result<Login, Refusal> {
+    /// The account with this password, also if that is a temporary one.
+    #[doc(hidden)]
+    pub async fn check_password(
+        &self,
+        name: &str,
+        password: &str,
+        client: Option<IpAddr>,
+    ) -> Result<KnownUser, Refusal> {
+        let rules = self.rules.load_full();
+        let checked = self.by_account(&rules, Attempt::new(name, password, client)).await;
+        let known = checked.map_err(|refusal| refusal.of_account(loggable(&rules, name, password)))?;
+        rules.admit(&Principal::User(user(&known)))?;
+        Ok(known)
+    }
+
+    /// Refuses a user whose credentials are right, but who may not log in.
+    #[doc(hidden)]
+    pub fn admit(&self, login: Login) -> Result<Login, Refusal> {
+        self.rules.load().admit(&login.principal).map(|()| login)
+    }
+
+    async fn by_account(&self, rules: &Rules, attempt: Attempt<'_>) -> Result<KnownUser, Refusal> {
         let wrong = |reason| Refusal::wrong("password", reason);
         let busy = |reason| Refusal::new(RefusalKind::Busy, "busy", reason);
-        let logins = rules
-            .logins
-            .as_ref()
-            .ok_or_else(|| wrong("it is no valid token, and there is no accounts file"))?;
+        if !rules.has_accounts() {
+            return Err(wrong("it is no valid token, and there are no accounts"));
+        }
         let now = Instant::now();
         // A password that was right skips the queue. Without this, it could be guessed as fast as requests are refused.
         let admitted = self.throttle.admission(&attempt, now.into_std());
@@ -94,12 +120,13 @@ impl Access {
                 ));
             }
         }
-        let checked = logins.check(attempt.name, attempt.password).await;
+        let checked =
+            rules.logins.check_against(attempt.name, rules.find(attempt.name), attempt.password).await;
         let known = checked.map_err(|TooBusy| busy("too many passwords are waiting to be checked"))?;
         self.throttle.note(&attempt, known.is_some(), Instant::now().into_std());
         match known {
-            Some(known) => Ok(Login::stamped(Principal::User(user(&known)), Some(known.stamp()))),
-            None if logins.find(attempt.name).is_some() => Err(wrong("the password is wrong")),
+            Some(known) => Ok(known),
+            None if rules.find(attempt.name).is_some() => Err(wrong("the password is wrong")),
             None => Err(wrong("there is no such account")),
         }
     }
@@ -165,7 +192,7 @@ fn administrator(token: &str) -> Login {
     Login::stamped(Principal::Admin, Some(Administrators::stamp(&AdminToken::of(token))))
 }
 
-fn parse(text: &str) -> Result<Unverified<'_>, Refusal> {
+pub(super) fn parse(text: &str) -> Result<Unverified<'_>, Refusal> {
     let malformed = Refused::Malformed.word();
     if text.len() > TOKEN_BYTES_MAX {
         let reason =

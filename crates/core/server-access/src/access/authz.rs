@@ -15,7 +15,8 @@ use tokio::sync::Semaphore;
 
 use super::blobs::BlobsOnly;
 use super::index::RuleIndex;
-use super::settings::{Right, Settings};
+use super::settings::{Right, Rule, Settings};
+use super::teams::RoleRule;
 use super::{Action, Mode, Principal};
 
 const MODULE: &str = include_str!("../../../../../policies/authz.rego");
@@ -36,6 +37,8 @@ pub(super) struct Question<'a> {
     pub(super) tag: Option<&'a Tag>,
     /// In place of `action`.
     pub(super) right: Option<Right>,
+    /// For the right `configure`: whether a rule or a token that grants `action` allows it too.
+    pub(super) is_included: bool,
     /// Whether `repository` means a part of a plugin's repository, and could also mean a nested one.
     pub(super) is_part: bool,
 }
@@ -54,7 +57,10 @@ pub enum AuthzError {
 /// The core's own access policy. It ships with the binary and is evaluated in process.
 pub(super) struct Authz {
     policies: Policies,
+    module: String,
     policy: Arc<Policy>,
+    /// Whether the policy has opted in to being asked about that right.
+    pub(super) knows_configure: bool,
     pub(super) lookups: Arc<BlobsOnly>,
     /// Only for the built-in policy: an operator's may read the rules in any way.
     index: Option<RuleIndex>,
@@ -75,22 +81,47 @@ pub fn read_policy(path: &Path) -> Result<String, AuthzError> {
 
 impl Authz {
     pub(super) fn new(policies: Policies, settings: &Settings) -> Result<Self, AuthzError> {
-        let data = json!({
-            "open": settings.mode == Mode::Open,
-            "anonymous_pull": settings.anonymous_pull,
-            "rules": settings.rules,
-        });
         let module = match &settings.policy {
             Some(path) => read_policy(path)?,
             None => MODULE.to_owned(),
         };
+        Self::compile(policies, module, settings, (&settings.rules, &[]))
+    }
+
+    /// The same policy with other rules. It reads no file.
+    pub(super) fn with_rules(
+        &self,
+        settings: &Settings,
+        rules: &[Rule],
+        roles: &[RoleRule],
+    ) -> Result<Self, AuthzError> {
+        let compiled = Self::compile(self.policies.clone(), self.module.clone(), settings, (rules, roles))?;
+        Ok(Self { lookups: Arc::clone(&self.lookups), ..compiled })
+    }
+
+    fn compile(
+        policies: Policies,
+        module: String,
+        settings: &Settings,
+        (rules, roles): (&[Rule], &[RoleRule]),
+    ) -> Result<Self, AuthzError> {
+        let written = rules.iter().map(|rule| json!(rule)).chain(roles.iter().map(|role| json!(role)));
+        let data = json!({
+            "open": settings.mode == Mode::Open,
+            "anonymous_pull": settings.anonymous_pull,
+            "rules": written.collect::<Vec<_>>(),
+        });
         let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
         let policy = policies.trust(&PolicySource::new(digest, &module, data)?)?;
+        let all: Vec<Rule> = rules.iter().chain(roles.iter().map(|role| &role.rule)).cloned().collect();
+        let is_opt_in = |line: &str| line.split_whitespace().eq(["gossamer_configure", ":=", "true"]);
         Ok(Self {
             policies,
+            knows_configure: module.lines().any(is_opt_in),
+            module,
             policy,
             lookups: Arc::default(),
-            index: settings.policy.is_none().then(|| RuleIndex::new(&settings.rules)),
+            index: settings.policy.is_none().then(|| RuleIndex::new(&all)),
             evaluations: Semaphore::new(EVALUATIONS_MAX),
         })
     }
@@ -105,6 +136,11 @@ impl Authz {
 
     /// The policy's decision with what it depended on, or `None` if the policy failed, which is logged here.
     pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
+        if question.right == Some(Right::Configure) && !self.knows_configure {
+            return self
+                .decide(&Question { right: None, is_included: false, ..question.clone() }, None)
+                .await;
+        }
         let Some(index) = &self.index else { return self.decide(question, None).await };
         // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
         let mut candidates = index.candidates(question);
@@ -150,12 +186,23 @@ impl std::fmt::Debug for Authz {
 impl<'a> Question<'a> {
     /// Asks about the principal itself. The caller has already checked the scope of its token.
     pub(super) fn of(principal: &Principal, action: Action, repository: Option<&'a RepositoryName>) -> Self {
-        Self { principal: principal.owner(), action, repository, tag: None, right: None, is_part: false }
+        Self {
+            principal: principal.owner(),
+            action,
+            repository,
+            tag: None,
+            right: None,
+            is_included: false,
+            is_part: false,
+        }
     }
 
     /// Whether a rule or an access token with this right allows what is asked.
     pub(super) fn is_granted_by(&self, given: Right) -> bool {
-        self.right.map_or(given.grants(self.action), |right| given == right)
+        let Some(right) = self.right else { return given.grants(self.action) };
+        given == right
+            || (right == Right::Configure && given == Right::All)
+            || (self.is_included && given.grants(self.action))
     }
 
     fn input(&self, candidates: Option<&[usize]>) -> Input {
@@ -181,6 +228,9 @@ impl<'a> Question<'a> {
         }
         if let Some(tag) = self.tag {
             access.insert("tag".to_owned(), json!(tag.as_str()));
+        }
+        if self.is_included {
+            access.insert("included_in".to_owned(), json!(self.action.word()));
         }
         if self.is_part {
             access.insert("is_part".to_owned(), json!(true));

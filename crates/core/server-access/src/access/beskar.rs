@@ -67,6 +67,18 @@ pub fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
     }
 }
 
+/// Whether the request promotes files into the repository that it names.
+pub fn is_promotion(head: &Parts) -> bool {
+    head.method == Method::POST
+        && Call::of(head.uri.path()).is_some_and(|call| call.name == "repository/promote")
+}
+
+/// Whether the tag has the settings of a repository, in a plugin that does not declare its parts.
+pub(super) fn is_settings(repository: &RepositoryName, tag: &Tag) -> bool {
+    let is_of = |plugin: &str| repository.plugin().is_some_and(|name| name.as_str() == plugin);
+    tag.as_str() == "properties" && ["yum", "ostree", "mirror"].into_iter().any(is_of)
+}
+
 /// Whether the path is below `/artifacts/<plugin>/api/` and not the API's documentation.
 pub fn is_management(path: &str) -> bool {
     Call::of(path).is_some()

@@ -20,6 +20,15 @@ impl Access {
     }
 }
 
+impl BlobsOnly {
+    /// Reads from where `earlier` does.
+    pub(super) fn share(&self, earlier: &Self) {
+        if let Some(registry) = earlier.0.get() {
+            self.0.get_or_init(|| Arc::clone(registry));
+        }
+    }
+}
+
 impl Lookups for BlobsOnly {
     fn answer(&self, _lookup: &Lookup) -> Result<Answer, LookupError> {
         Err(LookupError::Unavailable(REFUSAL.to_owned()))

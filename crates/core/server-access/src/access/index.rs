@@ -91,7 +91,7 @@ impl RuleIndex {
 }
 
 /// The names under which a rule can mean this principal.
-fn names(principal: &Principal) -> Vec<String> {
+pub(super) fn names(principal: &Principal) -> Vec<String> {
     let mut names = vec![principal.name().into_owned()];
     names.extend(principal.groups().iter().map(|group| format!("group/{group}")));
     // The policy also reads an issuer's group `company//dev` as `company/dev`.

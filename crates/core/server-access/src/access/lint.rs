@@ -2,6 +2,8 @@
 //!
 //! They are reported and not refused, because configurations that have them must keep starting.
 
+use std::collections::BTreeSet;
+
 use gossamer_wildcard::Syntax;
 
 use super::settings::{OWN_NAMESPACE, Right, Rule, Settings};
@@ -33,6 +35,27 @@ pub(super) fn mistakes(settings: &Settings, accepts_certificates: bool) -> Vec<S
         ))
     });
     numbered.chain(unmet).collect()
+}
+
+/// One sentence for each pattern in `access.rules` that names images, and was probably meant for one of the `formats`.
+pub(super) fn meant_for_formats(settings: &Settings, formats: &BTreeSet<String>) -> Vec<String> {
+    let mut found = Vec::new();
+    for (rule, number) in settings.rules.iter().zip(1_usize..) {
+        for pattern in &rule.repositories {
+            let Some((format, rest)) = pattern.split_once('/').filter(|(first, _)| formats.contains(*first))
+            else {
+                continue;
+            };
+            let name = if rest == "*" || rest == "**" { format } else { pattern.trim_end_matches("/**") };
+            let long = format!("artifacts/{name}/**");
+            if !rule.repositories.contains(&long) {
+                found.push(format!(
+                    "rule {number} of access.rules: {pattern:?} covers only images of that name; for {format}, write {long:?}"
+                ));
+            }
+        }
+    }
+    found
 }
 
 /// An operator's policy may read rules in any way, but is often a copy of an earlier `authz.rego`.
@@ -88,7 +111,8 @@ fn without_storage(rule: &Rule) -> impl Iterator<Item = &String> {
     })
 }
 
-fn of_rule(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<String> {
+/// Why principals of the rule can never match.
+pub(super) fn of_principals(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<String> {
     let principals = rule.principals.iter().filter_map(|pattern| {
         let is_certificate = pattern.strip_prefix("group/").unwrap_or(pattern).starts_with("certificate/");
         let unaccepted =
@@ -98,6 +122,11 @@ fn of_rule(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<
             unaccepted.or_else(|| why_nobody(settings, pattern))?
         ))
     });
+    principals.collect()
+}
+
+pub(super) fn of_rule(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> Vec<String> {
+    let principals = of_principals(settings, accepts_certificates, rule).into_iter();
     let repositories = rule.repositories.iter().filter(|pattern| is_nowhere(pattern)).map(|pattern| {
         format!(
             "the repository {pattern:?} can never match: names have lower-case letters, digits and . _ -, with single \
@@ -187,7 +216,6 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
     let is_account = kind == "user/" || (kind == "group/" && !may_span(name));
     let why = match kind {
         _ if name.is_empty() => "the name is missing".to_owned(),
-        _ if is_account && settings.accounts.is_none() => "access.accounts is not set".to_owned(),
         _ if is_account && !is_account_name(name) => {
             "names of accounts and groups have only letters, digits and ._@+-".to_owned()
         }

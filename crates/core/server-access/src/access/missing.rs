@@ -14,7 +14,9 @@ pub struct Missing {
     pub principal: Principal,
     pub action: Action,
     /// In place of `action`.
-    pub is_deploy: bool,
+    pub right: Option<Right>,
+    /// For the right `configure`: whether a rule or a token that grants `action` would have been enough.
+    pub is_included: bool,
     /// Further rights that are missing in the same repository.
     pub further: Vec<Action>,
     /// `None` stands for the mesh as a whole.
@@ -33,7 +35,8 @@ impl Missing {
         Self {
             principal,
             action,
-            is_deploy: false,
+            right: None,
+            is_included: false,
             further: Vec::new(),
             repository,
             tag: None,
@@ -67,13 +70,13 @@ impl Missing {
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { principal, action, is_deploy, further, repository, tag, purpose } = self;
+        let Self { principal, action, right, is_included, further, repository, tag, purpose } = self;
         let plural = if further.is_empty() { "" } else { "s" };
         write!(
             f,
             "{} lacks the right{plural} `{}`",
             principal.name(),
-            if *is_deploy { super::DEPLOY } else { action.word() }
+            right.map_or(action.word(), Right::word)
         )?;
         for (place, action) in further.iter().enumerate() {
             let joint = if place + 1 == further.len() { " and" } else { "," };
@@ -86,9 +89,12 @@ impl fmt::Display for Missing {
         if let Some(tag) = tag {
             write!(f, " for the tag {tag}")?;
         }
-        let right = is_deploy.then_some(Right::Deploy);
-        let asked =
-            Question { tag: tag.as_ref(), right, ..Question::of(principal, *action, repository.as_ref()) };
+        let asked = Question {
+            tag: tag.as_ref(),
+            right: *right,
+            is_included: *is_included,
+            ..Question::of(principal, *action, repository.as_ref())
+        };
         if principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&asked)) {
             f.write_str(" with this access token")?;
         }

@@ -232,7 +232,11 @@ impl FromStr for Principal {
         if prefix == "plugin" {
             return rest.parse().map(Self::Plugin).map_err(|_| InvalidPrincipal);
         }
-        if name.starts_with(ROBOT) && rest.parse::<gossamer_access::accounts::Name>().is_ok() {
+        // A team's robot is `robot/TEAM/NAME`.
+        let mut names = rest.splitn(2, '/');
+        if name.starts_with(ROBOT)
+            && names.all(|name| name.parse::<gossamer_access::accounts::Name>().is_ok())
+        {
             return Ok(Self::User(Arc::new(User {
                 kind: UserKind::Password,
                 name: name.to_owned(),
@@ -253,6 +257,12 @@ impl FromStr for Principal {
 impl User {
     pub(super) fn is_robot(&self) -> bool {
         self.kind == UserKind::Password && self.name.starts_with(ROBOT)
+    }
+
+    /// The team, if this is the robot of one.
+    pub(super) fn team(&self) -> Option<&str> {
+        let name = self.name.strip_prefix(ROBOT).filter(|_| self.is_robot())?;
+        name.split_once('/').map(|(team, _)| team)
     }
 
     pub(super) fn of_issuer(holder: gossamer_access::oidc::Holder) -> Self {

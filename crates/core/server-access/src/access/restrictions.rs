@@ -67,11 +67,16 @@ impl Restrictions {
         self.rights.iter().any(|given| given.grants(action))
     }
 
+    /// Whether it has this right, and is not restricted to some repositories.
+    pub(super) fn grants_everywhere(&self, action: Action) -> bool {
+        self.grants(action) && reaches_mesh(&self.repositories)
+    }
+
     /// Decides as `authz.rego` does for a rule with these repositories and rights.
     pub(super) fn covers(&self, question: &Question<'_>) -> bool {
         let has_right = self.rights.iter().any(|&given| {
             question.is_granted_by(given)
-                || (given == Right::Deploy
+                || ([Right::Deploy, Right::Configure].contains(&given)
                     && [Right::Pull, Right::Push].into_iter().any(|implied| question.is_granted_by(implied)))
                 || (given == Right::Administer && question.is_granted_by(Right::Observe))
         });
@@ -106,9 +111,9 @@ pub(super) fn check(repositories: &[String], rights: &[String]) -> Result<(), St
         return Err("there are too many repositories for one token: use patterns such as team/**".to_owned());
     }
     let parsed: Option<Vec<_>> = rights.iter().map(|word| Right::from_word(word)).collect();
-    let rights = parsed
-        .filter(|rights| !rights.is_empty())
-        .ok_or("name rights among pull, push, create, update, delete, *, deploy, observe and administer")?;
+    let rights = parsed.filter(|rights| !rights.is_empty()).ok_or(
+        "name rights among pull, push, create, update, delete, configure, *, deploy, observe and administer",
+    )?;
     if repositories.is_empty()
         && !rights.iter().all(|right| [Right::Administer, Right::Observe].contains(right))
     {

@@ -1,4 +1,7 @@
-//! What a reload replaces at once: policy, rules, accounts and issuers, with the decisions that were made by them.
+//! What is replaced at once by a reload or by a change of resources: policy, rules, accounts and issuers, with the
+//! decisions that were made by them.
+
+use std::sync::Arc;
 
 use gossamer_access::oidc::Issuers;
 use gossamer_access::{KnownUser, Logins};
@@ -6,21 +9,25 @@ use gossamer_policy::Policies;
 use gossamer_server_base::warn;
 
 use super::authz::Authz;
+use super::managed::Managed;
 use super::memo::Memo;
 use super::settings::{Right, Settings, oidc_issuers, token_files};
 use super::sso::Provider;
-use super::{AccessError, Mode, lint};
+use super::{AccessError, AuthzError, Mode, Principal, Refusal, lint};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Rules {
-    pub(super) authz: Authz,
-    pub(super) memo: Memo,
-    pub(super) logins: Option<Logins>,
-    pub(super) issuers: Issuers,
-    pub(super) providers: Vec<Provider>,
+    pub(super) settings: Arc<Settings>,
+    pub(super) accepts_certificates: bool,
+    pub(super) managed: Arc<Managed>,
+    pub(super) authz: Arc<Authz>,
+    pub(super) memo: Arc<Memo>,
+    pub(super) logins: Arc<Logins>,
+    pub(super) issuers: Arc<Issuers>,
+    pub(super) providers: Arc<[Provider]>,
     pub(super) token_days_max: u16,
     pub(super) has_observers: bool,
-    /// Whether the core is private, and its configuration lets anonymous clients into some repository.
+    /// Whether the core is private, and a rule or a setting lets anonymous clients into some repository.
     pub(super) is_partly_public: bool,
     pub(super) has_own_policy: bool,
     /// Whether the configuration lets everybody pull everything.
@@ -46,21 +53,59 @@ impl Rules {
             is_provider,
         )?;
         Ok(Self {
-            authz: Authz::new(policies, settings)?,
-            memo: Memo::default(),
-            logins: settings.accounts.clone().map(Logins::open).transpose()?,
-            providers: Provider::all(&settings.sso, &issuers)?,
-            issuers,
+            settings: Arc::new(settings.clone()),
+            accepts_certificates,
+            managed: Arc::default(),
+            authz: Arc::new(Authz::new(policies, settings)?),
+            memo: Arc::default(),
+            logins: Arc::new(settings.accounts.clone().map_or_else(Logins::without_file, Logins::open)?),
+            providers: Provider::all(&settings.sso, &issuers)?.into(),
+            issuers: Arc::new(issuers),
             token_days_max: settings.token_days_max.0,
             has_observers: settings.rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
-            is_partly_public: settings.is_partly_public(),
+            is_partly_public: settings.is_partly_public(&settings.rules),
             has_own_policy: settings.policy.is_some(),
             is_all_public: settings.mode == Mode::Open || settings.anonymous_pull,
             mistakes,
         })
     }
 
+    /// The same files with other resources. The policy is compiled again only if its rules differ.
+    pub(super) fn with_managed(&self, managed: Arc<Managed>) -> Result<Self, AuthzError> {
+        if managed.rules == self.managed.rules && managed.teams.rules() == self.managed.teams.rules() {
+            return Ok(Self { managed, ..self.clone() });
+        }
+        let rules = [self.settings.rules.as_slice(), &managed.rules].concat();
+        Ok(Self {
+            authz: Arc::new(self.authz.with_rules(&self.settings, &rules, managed.teams.rules())?),
+            memo: Arc::default(),
+            has_observers: rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
+            is_partly_public: self.settings.is_partly_public(&rules),
+            managed,
+            ..self.clone()
+        })
+    }
+
+    pub(super) fn has_accounts(&self) -> bool {
+        self.settings.accounts.is_some() || !self.managed.accounts.is_empty()
+    }
+
+    /// Refuses a user who is disabled, or who is in none of the groups that may sign in.
+    pub(super) fn admit(&self, principal: &Principal) -> Result<(), Refusal> {
+        let reason = if self.managed.is_disabled(principal) {
+            "an administrator has disabled the user"
+        } else if self.providers.iter().any(|provider| provider.excludes(principal)) {
+            "the user is in none of the groups that may sign in"
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::ended(reason).of_account(principal.name()))
+    }
+
+    /// The account that is in force under this name, from the file or from the catalog.
     pub(super) fn find(&self, name: &str) -> Option<KnownUser> {
-        self.logins.as_ref()?.find(name)
+        let line = self.logins.find(name).map(|known| known.account);
+        let account = self.managed.account(name, line, self.settings.accounts.is_some())?;
+        Some(KnownUser { account })
     }
 }

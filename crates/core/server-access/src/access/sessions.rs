@@ -179,7 +179,7 @@ impl Access {
     pub async fn by_refresh_token(&self, text: &str) -> Result<Login, Refusal> {
         let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
         let login = self.issued_to(&claims).await.map_err(|refusal| refusal.of_account(&claims.sub))?;
-        Ok(Login { until: login.until.filter(|_| login.session.is_some()), ..login })
+        self.admit(Login { until: login.until.filter(|_| login.session.is_some()), ..login })
     }
 
     /// The principal that a refresh token was issued to.
@@ -188,6 +188,7 @@ impl Access {
             let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
             // Whether a session has ended cannot be found out without waiting.
             let name = claims.sub.strip_prefix("user/").filter(|_| tokens::session_id(&claims).is_none());
+            self.rules.load().managed.check_issued(&claims.sub, claims.iat)?;
             self.stamped_account(name.ok_or(Refused::Claim("sub"))?, claims.stamp.as_deref())
         };
         checked().map(|principal| compat::Principal::from(&principal)).map_err(Refusal::into_released)
@@ -201,6 +202,7 @@ impl Access {
         {
             return Err(Refusal::ended("the session has expired, or was ended by a logout"));
         }
+        self.rules.load().managed.check_issued(&claims.sub, claims.iat)?;
         let stamp = claims.stamp.as_deref().unwrap_or_default();
         let login = match claims.kind.as_str() {
             OF_ACCESS_TOKEN => self.resume_access_token(stamp).await?,

@@ -28,6 +28,12 @@ pub struct Settings {
     /// colon. `gossamer user` edits the file, and the core reads it again when it changes. Example:
     /// `"/etc/gossamer/accounts"`.
     pub accounts: Option<PathBuf>,
+    /// The user of the accounts file whom the core moves into the catalog when it first starts, as `gossamer init` asks.
+    /// Changes to that user's line in the file still count. Example: `"ada"`.
+    pub first_user: Option<String>,
+    /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
+    /// takes the right `configure`. A team's role never gets settings through `update`.
+    pub update_includes_configure: OnByDefault,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
     /// A file or a directory of Rego that replaces the built-in access policy. That policy is `policies/authz.rego`,
@@ -57,8 +63,18 @@ impl Default for TokenDays {
     }
 }
 
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(transparent)]
+pub struct OnByDefault(pub bool);
+
+impl Default for OnByDefault {
+    fn default() -> Self {
+        Self(true)
+    }
+}
+
 /// One grant. It applies to each of the principals in each of the repositories. The policy reads it in `data.rules`.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Rule {
@@ -70,8 +86,8 @@ pub struct Rule {
     /// and `${user}` stands for the user's name. Example: `["team/**"]`.
     #[serde(default)]
     pub repositories: Vec<String>,
-    /// The rights that the rule gives: `pull`, `push`, `create`, `update`, `delete`, `list`, `observe`, `administer` or
-    /// `deploy`. `*` stands for all of them except the last three. Example: `["pull", "push"]`.
+    /// The rights that the rule gives: `pull`, `push`, `create`, `update`, `delete`, `list`, `configure`, `observe`,
+    /// `administer` or `deploy`. `*` stands for all of them except the last three. Example: `["pull", "push"]`.
     ///
     /// After parsing, the list also has the rights that these imply.
     #[serde(deserialize_with = "with_implied_rights")]
@@ -99,6 +115,8 @@ pub enum Right {
     Deploy,
     /// Read the admin API.
     Observe,
+    /// Change the settings of a repository, and promote into it. Implies `push` and `pull`.
+    Configure,
     /// All but `administer`, `observe` and `deploy`.
     #[serde(rename = "*")]
     All,
@@ -128,11 +146,12 @@ impl Right {
             Self::Administer => "administer",
             Self::Deploy => super::DEPLOY,
             Self::Observe => "observe",
+            Self::Configure => "configure",
             Self::All => "*",
         }
     }
 
-    pub(super) fn from_word(word: &str) -> Option<Self> {
+    pub fn from_word(word: &str) -> Option<Self> {
         Self::deserialize(value::StrDeserializer::<value::Error>::new(word)).ok()
     }
 
@@ -147,7 +166,7 @@ impl Right {
             Self::Delete => action == Delete,
             Self::List => action == List,
             Self::Administer => action == Administer,
-            Self::Deploy | Self::Observe => false, // `Question::right` asks for these
+            Self::Deploy | Self::Observe | Self::Configure => false, // `Question::right` asks for these
             Self::All => action != Administer,
         }
     }
@@ -162,8 +181,8 @@ impl Settings {
         }
     }
 
-    pub(super) fn is_partly_public(&self) -> bool {
-        let mut principals = self.rules.iter().flat_map(|rule| &rule.principals);
+    pub(super) fn is_partly_public(&self, rules: &[Rule]) -> bool {
+        let mut principals = rules.iter().flat_map(|rule| &rule.principals);
         self.mode == Mode::Private && (self.anonymous_pull || principals.any(|name| name == "anonymous"))
     }
 }
@@ -179,10 +198,13 @@ pub fn token_files(issuers: &[Issuer]) -> BTreeMap<String, PathBuf> {
     issuers.iter().filter_map(named).collect()
 }
 
-/// Spells out what `deploy` implies, because an operator's policy may not know that right. The order of the result is
-/// part of the policy's digest.
+/// Spells out what `deploy` and `configure` imply, because an operator's policy may not know these rights. The order of
+/// the result is part of the policy's digest.
 fn with_implied_rights<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Right>, D::Error> {
-    let written = Vec::<Right>::deserialize(deserializer)?;
+    let mut written = Vec::<Right>::deserialize(deserializer)?;
+    if written.contains(&Right::Configure) {
+        written.extend([Right::Push, Right::Pull]);
+    }
     if !written.contains(&Right::Deploy) {
         return Ok(written);
     }

@@ -201,6 +201,10 @@ impl Access {
         }
         let mut user = SignedIn::confirmed_now(provider, granted?);
         user.refresh_token = grant.refresh_token;
+        if let Err(refusal) = rules.admit(&user.principal()) {
+            self.exclude(user).await?;
+            return Err(refusal);
+        }
         if let Some(earlier) = self.store.get::<SignedIn>(&user.name).await? {
             let holds = earlier.record.holds(provider);
             user.inherit(earlier.record, holds);

@@ -345,7 +345,9 @@ allowed("plain") := true"#;
     let access = crate::testing::access(&config).await;
     let fixtures = serde_json::json!({ "blobs": { blob: "yes" } }).to_string();
     access.read_blobs_from(Arc::new(gossamer_policy::suite::Fixtures::parse(&fixtures).unwrap()));
-    access.replace(Rules::new(crate::testing::evaluator::policies().await, &config.into(), true).unwrap());
+    access
+        .replace(Rules::new(crate::testing::evaluator::policies().await, &config.into(), true).unwrap())
+        .unwrap();
     for (name, remembered) in [("time", None), ("blob", None), ("plain", Some(true))] {
         let alice = super::Principal::from(&user("alice", &[]));
         let name = repository(name);

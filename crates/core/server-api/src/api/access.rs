@@ -79,6 +79,10 @@ requests! {
         /// Makes `robot/NAME` the owner, in place of the caller. Needs `administer`.
         #[serde(skip_serializing_if = "Option::is_none")]
         robot: Option<String>,
+        /// Makes `robot/TEAM/NAME` the owner, and a member of this team if it is none. The team's owners may do that.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
         /// Names, with `*` and `**` as in access rules.
         #[serde(default)]
         repositories: Vec<String>,

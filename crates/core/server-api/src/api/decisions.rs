@@ -78,6 +78,13 @@ answers! {
         denied_by: Option<DeniedBy>,
         #[serde(skip_serializing_if = "Option::is_none")]
         rules_unknown: Option<String>,
+        /// The team that owns the repository, and the user's role in it.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        role: Option<String>,
         #[serde(flatten)]
         more: Map<String, Value>,
     }

@@ -30,11 +30,25 @@ pub(super) async fn check_ruling(
     trail: &Trail,
     forwarding: Option<&Forwarding>,
 ) -> Result<(), Problem> {
-    let (Some(forwarding), Decision::Forward { key }) = (forwarding, &trail.decision) else {
+    let Decision::Forward { key } = &trail.decision else {
         return check_decision(access, head, plugin, trail).await;
     };
-    check_blobs(access, head, &trail.input).await?;
-    check_whole(access, head, &as_actions(&forwarding.rights), &authorised(plugin, key.as_deref())?).await
+    match forwarding {
+        Some(forwarding) => {
+            check_blobs(access, head, &trail.input).await?;
+            let repository = authorised(plugin, key.as_deref())?;
+            check_whole(access, head, &as_actions(&forwarding.rights), &repository).await?;
+        }
+        None => check_decision(access, head, plugin, trail).await?,
+    }
+    // A plugin whose own route has that path has named the rights that it needs.
+    if forwarding.is_none() && beskar::is_promotion(head) {
+        let target = authorised(plugin, key.as_deref())?;
+        Box::pin(access.require_promotion(principal(head)?, &target))
+            .await
+            .map_err(|missing| refusal(&missing))?;
+    }
+    Ok(())
 }
 
 /// Checks that the client has the rights that a decision of `output` requires.

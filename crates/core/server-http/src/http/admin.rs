@@ -20,6 +20,7 @@ mod policies;
 mod processes;
 mod record;
 mod repositories;
+pub(super) mod resources;
 mod routes;
 mod search;
 mod session;
@@ -27,6 +28,7 @@ mod sso;
 mod subscription;
 mod tokens;
 mod traffic;
+pub(super) mod usage;
 mod why_not;
 
 use std::sync::Arc;

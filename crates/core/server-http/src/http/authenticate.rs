@@ -155,7 +155,8 @@ pub(super) async fn who(
         // Several could name different principals.
         (Some(_), _) => Err(Refused::wrong("scheme", "Authorization is repeated, or is not ASCII")),
     };
-    login.inspect_err(|refused| refused.log(client))
+    // A certificate and a connection's last password have not been through that check.
+    login.and_then(|login| access.admit(login)).inspect_err(|refused| refused.log(client))
 }
 
 /// A connection can outlast its certificate.

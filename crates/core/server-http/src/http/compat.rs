@@ -25,7 +25,7 @@ use crate::search::Search;
 /// The router for clients: everything. It has its own index for searches, so build it once and clone it.
 pub fn public(state: AppState) -> Router {
     let search = Search::new(Arc::clone(&state.admin.gateway));
-    importing(super::for_users(state.clone(), &search).merge(super::monitoring(&state)))
+    importing(super::for_users(state.clone(), &search, None).merge(super::monitoring(&state)))
 }
 
 /// The router for nodes of the mesh, which are identified by their certificates: the registry and the gateway.

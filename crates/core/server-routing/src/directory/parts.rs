@@ -70,8 +70,7 @@ impl Snapshot {
         // pushes there stays published, so that no scanner misses it.
         let has_no_file = summary.file.is_none() && !event.payload.is_empty();
         let is_by_plugin = matches!(event.origin, Origin::Plugin { .. });
-        if has_no_file && is_by_plugin && self.part(stored).is_some_and(|part| part.is_immutable())
-        {
+        if has_no_file && is_by_plugin && self.part(stored).is_some_and(|part| part.is_immutable()) {
             summary.kind = ContentKind::Derived;
         }
         let presentation = self.declaring(stored).and_then(|active| active.policy.presentation());

@@ -24,7 +24,7 @@ use crate::settings::sections::{Written, section_of};
 const FIXED_IN_ACCESS: [&str; 2] = ["access.tokens", "access.admin_token_file"];
 
 /// The sections that must be the same on all cores, or the answer to a request depends on the core that gets it.
-const SHARED: [&str; 13] = [
+const SHARED: [&str; 14] = [
     "access.accounts",
     "access.anonymous_pull",
     "access.issuers",
@@ -33,6 +33,7 @@ const SHARED: [&str; 13] = [
     "access.rules",
     "access.sso",
     "access.token_days_max",
+    "access.update_includes_configure",
     "admission",
     "gateway.claims",
     "gateway.conflicts",

@@ -1,5 +1,6 @@
 //! Opens what a core has before it talks to any other node: keys, registry, policies and sinks.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
 
 use axum::Router;
@@ -8,6 +9,7 @@ use gossamer_identity::Identity;
 use gossamer_node::generation;
 use gossamer_policy::Policies;
 use gossamer_registry::Registry;
+use gossamer_server_resources::resources::{self, Resources};
 use gossamer_wire::Generation;
 use tokio::task::spawn_blocking;
 
@@ -40,6 +42,7 @@ pub(super) struct LocalState {
     pub(super) registry: Registry,
     pub(super) sinks: Sinks,
     pub(super) access: Arc<Access>,
+    pub(super) resources: Arc<Resources>,
     pub(super) admission: Option<Admission>,
     pub(super) upstreams: Vec<Upstream>,
     pub(super) decisions: Arc<Decisions>,
@@ -86,6 +89,9 @@ impl LocalState {
             .watching_authorities(settings.tls.client_authorities.as_deref())
             .map_err(TlsError::from)?;
         access.read_blobs_from(Arc::new(RegistryLookups::new(registry.clone())));
+        let access = Arc::new(access);
+        let directory = Arc::default();
+        let resources = Arc::new(open_resources(&settings, &registry, &access, &directory).await?);
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
         })?);
@@ -100,16 +106,39 @@ impl LocalState {
             policies,
             registry,
             sinks,
-            access: Arc::new(access),
+            access,
+            resources,
             admission,
             upstreams,
             decisions,
-            directory: Arc::default(),
+            directory,
             fanout: Arc::default(),
             admin: Arc::default(),
             caches: Arc::default(),
             examiner_slot: ExaminerSlot::default(),
         })
+    }
+}
+
+/// Comes before any request is answered, or a disabled user would get in meanwhile.
+async fn open_resources(
+    settings: &Settings,
+    registry: &Registry,
+    access: &Arc<Access>,
+    directory: &Arc<OnceLock<Directory>>,
+) -> Result<Resources, StartError> {
+    let bundled = settings.bundled_names();
+    let directory = Arc::clone(directory);
+    let formats = move || {
+        let snapshot = directory.get().map(Directory::snapshot);
+        let known = snapshot.iter().flat_map(|snapshot| snapshot.plugins().keys()).map(ToString::to_string);
+        known.chain(bundled.iter().cloned()).collect()
+    };
+    match Resources::open(registry.clone(), Arc::clone(access), formats).await {
+        Ok(resources) => Ok(resources),
+        Err(resources::Error::Registry(error)) => Err(error.into()),
+        Err(resources::Error::Policy(error)) => Err(AccessError::from(error).into()),
+        Err(_) => Err(StartError::BrokenOff),
     }
 }
 
@@ -159,6 +188,10 @@ impl Settings {
         let without_derived = self.sinks_without_derived();
         let opened = spawn_blocking(move || Sinks::open_with(config, &mesh, &without_derived));
         Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
+    }
+
+    pub(super) fn bundled_names(&self) -> BTreeSet<String> {
+        self.program.bundled.keys().map(ToString::to_string).collect()
     }
 
     /// The DNS names, with ports, by which other nodes can find the cores when their addresses change.

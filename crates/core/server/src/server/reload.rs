@@ -67,8 +67,9 @@ impl Reloader {
         settings.access.check(self.listen).map_err(StartError::from)?;
         let Reloadable { rules, admission } =
             Reloadable::read(&settings, &self.policies).map_err(StartError::from)?;
-        self.issuer.admit_workloads(settings.join.workloads().open()?);
-        self.access.replace(rules);
+        let workloads = settings.join.workloads().open()?;
+        self.access.replace(rules).map_err(|error| StartError::from(AccessError::from(error)))?;
+        self.issuer.admit_workloads(workloads);
         if let Some((running, policy)) = self.admission.as_ref().zip(admission) {
             running.replace(policy);
         }

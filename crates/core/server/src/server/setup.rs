@@ -12,6 +12,7 @@ use gossamer_node::Address;
 use super::reload::Reloadable;
 use super::{Addresses, short_names};
 use crate::access::Administrators;
+use crate::access::managed::meant_for_formats;
 use crate::cache::{self, InvalidCache, Upstream};
 use crate::error::StartError;
 use crate::evaluator;
@@ -167,7 +168,8 @@ impl Setup {
             ),
         ];
         let warnings = warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
-        warnings.chain(short_names::warnings(settings)).collect()
+        let of_rules = meant_for_formats(&settings.access, &settings.bundled_names());
+        warnings.chain(of_rules).chain(short_names::warnings(settings)).collect()
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
+use gossamer_server_http::activity::Activity;
 use gossamer_server_http::search::Search;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -93,8 +94,7 @@ async fn serve(
     background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
     start_maintenance(&local, &background);
     background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
-    let search = Search::new(Arc::clone(&state.gateway));
-    background.tasks().spawn(Arc::clone(&search).keep_current(background.closing()));
+    let subsystems = start_subsystems(&local, &state, &background);
     let caches = Caches::start(
         std::mem::take(&mut local.upstreams),
         &local.registry,
@@ -104,7 +104,7 @@ async fn serve(
     let caches = caches.map(|caches| local.caches.get_or_init(|| caches));
 
     let [for_clients, for_nodes, for_cores] =
-        http::routers(state.clone(), &search, local.admission.as_ref(), caches, metrics.is_none());
+        http::routers(state.clone(), &subsystems, local.admission.as_ref(), caches, metrics.is_none());
     serve_metrics(metrics, &state, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
@@ -141,6 +141,17 @@ async fn serve(
         reloader: Reloader::new(local, listen.http),
         _admin: admin,
     })
+}
+
+fn start_subsystems(local: &LocalState, state: &http::AppState, background: &Background) -> http::Subsystems {
+    let search = Search::new(Arc::clone(&state.gateway));
+    background.tasks().spawn(Arc::clone(&search).keep_current(background.closing()));
+    let activity = Activity::new(Arc::clone(&state.gateway));
+    background.run(Arc::clone(&activity).keep_current());
+    if local.settings.registry.postgres.is_some() {
+        background.run(Arc::clone(&local.resources).follow());
+    }
+    http::Subsystems { search, resources: Arc::clone(&local.resources), activity }
 }
 
 /// Returns the kind of listener that serves it.

@@ -11,7 +11,7 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 use crate::exit::{Class, Failure};
 
 /// The password from the first line of `file` or of standard input. On a terminal, the user has to type it twice.
-pub(super) fn read(file: Option<&Path>) -> anyhow::Result<String> {
+pub(in crate::command) fn read(file: Option<&Path>) -> anyhow::Result<String> {
     match file {
         Some(path) if path != Path::new("-") => {
             let text = gossamer_disk::text::read(path);
@@ -27,6 +27,17 @@ pub(super) fn read(file: Option<&Path>) -> anyhow::Result<String> {
 /// Like [`read`], for a password that exists: it is typed once.
 pub(in crate::command) fn read_known(file: Option<&Path>) -> anyhow::Result<String> {
     if file.is_none() && io::stdin().is_terminal() { ask("Password: ") } else { read(file) }
+}
+
+/// The password that is about to be changed. The new one is in `new_file`, or comes from standard input.
+pub(super) fn read_old(file: Option<&Path>, new_file: Option<&Path>) -> anyhow::Result<String> {
+    if file.is_none() && io::stdin().is_terminal() {
+        return ask("Present password: ");
+    }
+    let is_input = |file: Option<&Path>| file.is_none_or(|path| path == Path::new("-"));
+    let is_missing = file.is_none() || (is_input(file) && is_input(new_file));
+    anyhow::ensure!(!is_missing, "name a file with your present password in --old-password-file");
+    read(file)
 }
 
 fn first_line(from: impl Read) -> io::Result<String> {

@@ -7,6 +7,7 @@ use super::{AccessToken, DAY_SECONDS, Secret, is_id};
 use crate::access::login::Credential;
 use crate::access::principal::ROBOT;
 use crate::access::store::{PAGE_MAX, Stored};
+use crate::access::teams::Role;
 use crate::access::{
     Access, Action, Login, Missing, Principal, RefusalKind, StoreError, UserKind, now, restrictions,
 };
@@ -16,7 +17,7 @@ const DEFAULT_DAYS: u64 = 90;
 /// What is asked for.
 pub struct NewToken {
     pub name: String,
-    /// The owner, if that is not who asks.
+    /// The owner, if that is not who asks: `NAME`, or `TEAM/NAME`.
     pub robot: Option<String>,
     pub repositories: Vec<String>,
     pub rights: Vec<String>,
@@ -90,20 +91,48 @@ impl Access {
         login: &Login,
         new: NewToken,
     ) -> Result<(Listed, String), TokenError> {
-        let NewToken { name, robot, repositories, rights, ttl_seconds } = new;
-        let (owner, stamp) = match &robot {
+        let (owner, stamp) = match &new.robot {
             _ if matches!(login.principal, Principal::Scoped(_)) => {
                 return Err(TokenError::Forbidden(
                     "a token cannot create another: log in without it".to_owned(),
                 ));
             }
-            Some(robot) if self.may_everywhere(&login.principal, Action::Administer).await => {
-                ([ROBOT, robot].concat(), String::new())
-            }
-            Some(_) => return Err(lacking(&login.principal, "create a token for a robot")),
+            Some(robot) => self.robot_owner(&login.principal, robot).await?,
             None => (login.principal.name().into_owned(), self.owner_stamp(login).await?),
         };
-        for text in robot.iter().chain([&name]) {
+        self.make_token(new, (owner, stamp), &login.principal)
+    }
+
+    /// The name and the stamp of a robot, if `principal` may create tokens for it.
+    async fn robot_owner(&self, principal: &Principal, robot: &str) -> Result<(String, String), TokenError> {
+        let name = [ROBOT, robot].concat();
+        if !self.manages_robot(principal, &name) && !self.may_everywhere(principal, Action::Administer).await
+        {
+            return Err(lacking(
+                principal,
+                "create a token for a robot, other than one of a team that they own",
+            ));
+        }
+        let Some((team, _)) = robot.split_once('/') else { return Ok((name, String::new())) };
+        let stamp = self.rules.load().managed.teams.robot(&name).map(|robot| robot.stamp.clone());
+        let absent = || TokenError::Invalid(format!("{name:.200} is no member of a team {team:.80}"));
+        Ok((name.clone(), stamp.ok_or_else(absent)?))
+    }
+
+    /// Whether `owner` is a robot of a team that `principal` owns.
+    fn manages_robot(&self, principal: &Principal, owner: &str) -> bool {
+        let team = owner.strip_prefix(ROBOT).and_then(|name| name.split_once('/'));
+        team.is_some_and(|(team, _)| self.role_in(principal, team) == Some(Role::Owner))
+    }
+
+    pub(super) fn make_token(
+        &self,
+        new: NewToken,
+        (owner, stamp): (String, String),
+        creator: &Principal,
+    ) -> Result<(Listed, String), TokenError> {
+        let NewToken { name, robot, repositories, rights, ttl_seconds } = new;
+        for text in robot.iter().flat_map(|robot| robot.splitn(2, '/')).chain([name.as_str()]) {
             text.parse::<Name>().map_err(|error| TokenError::Invalid(format!("{text:.80}: {error}")))?;
         }
         restrictions::check(&repositories, &rights).map_err(TokenError::Invalid)?;
@@ -119,7 +148,7 @@ impl Access {
         let token = AccessToken {
             name,
             owner,
-            created_by: login.principal.name().into_owned(),
+            created_by: creator.name().into_owned(),
             repositories,
             rights,
             created,
@@ -128,6 +157,7 @@ impl Access {
             hash: Digest::sha256(text.as_bytes()),
             stamp,
             is_of_login: false,
+            is_exchanged: false,
         };
         Ok((Listed { id, token, ended: None }, text))
     }
@@ -169,14 +199,15 @@ impl Access {
     /// A token that has ended for good gives way to one with its name, and when its owner has too many.
     async fn make_room(&self, owner: &str, name: &str, stamp: &str) -> Result<(), TokenError> {
         let tokens = self.store.page::<AccessToken>(Some(owner), "").await?;
+        // The administrator has a stamp at each core, and a provider may confirm a user again.
+        let has_one_stamp = owner.starts_with("user/") || owner.starts_with(ROBOT);
         let namesake = tokens.iter().find(|stored| stored.record.name == name);
         let oldest =
             tokens.iter().min_by_key(|stored| stored.record.expires).filter(|_| tokens.len() >= PAGE_MAX);
         match namesake.or(oldest) {
             None => Ok(()),
             Some(stored)
-                if stored.record.expires <= now()
-                    || (owner.starts_with("user/") && stored.record.stamp != stamp) =>
+                if stored.record.expires <= now() || (has_one_stamp && stored.record.stamp != stamp) =>
             {
                 Ok(self.store.remove::<AccessToken>(&stored.id).await?)
             }
@@ -199,7 +230,9 @@ impl Access {
             Owners::All => None,
             Owners::One(owner) => Some(owner.name()),
         };
-        let is_own = owner.as_ref().is_some_and(|owner| is_in_person(principal, owner));
+        let is_own = owner
+            .as_ref()
+            .is_some_and(|owner| is_in_person(principal, owner) || self.manages_robot(principal, owner));
         if !is_own && !self.may_observe(principal).await {
             if owner.is_some_and(|owner| owner == principal.name()) {
                 let advice = "log in with a password or by single sign-on to list your access tokens";
@@ -249,6 +282,7 @@ impl Access {
             principal.restrictions().is_some_and(|token| token.id() == id) && !principal.is_of_token_server();
         if is_itself
             || is_in_person(principal, &token.owner)
+            || self.manages_robot(principal, &token.owner)
             || self.may_everywhere(principal, Action::Administer).await
         {
             self.store.remove::<AccessToken>(id).await?;

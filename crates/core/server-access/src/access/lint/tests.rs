@@ -31,9 +31,22 @@ fn principals_that_can_never_match_are_reported() {
     for principal in ["certificate/robot", "group/certificate/build"] {
         assert!(of("", principal).contains("tls.client_authorities"), "{principal}");
     }
-    for (principal, cause) in [("user/ann", "accounts"), ("group/dev", "accounts"), ("oidc/**", "issuers")] {
-        assert!(of("", principal).contains(&format!("access.{cause}")), "{principal}");
+    assert!(of("", "oidc/**").contains("access.issuers"));
+    assert_eq!(of("", "user/ann"), "", "the catalog can have accounts");
+}
+
+#[test]
+fn a_short_name_is_reported_with_the_spelling_that_works() {
+    let of = |patterns: &[&str]| {
+        let rule =
+            serde_json::json!({ "principals": ["user/ann"], "repositories": patterns, "actions": ["pull"] });
+        let settings = serde_json::from_value(serde_json::json!({ "rules": [rule] })).unwrap();
+        super::meant_for_formats(&settings, &["npm".to_owned()].into()).concat()
+    };
+    for (short, long) in [("npm/shop", "npm/shop"), ("npm/shop/**", "npm/shop"), ("npm/*", "npm")] {
+        assert!(of(&[short]).ends_with(&format!("\"artifacts/{long}/**\"")), "{short}");
     }
+    assert_eq!(of(&["npm", "npms/shop", "npm/shop", "artifacts/npm/shop/**"]), "");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use gossamer_access::oidc::code_flow::Client;
 use gossamer_access::oidc::{InvalidIssuer, Issuers};
 use serde::Deserialize;
 
+use crate::access::Principal;
 use crate::access::authentication::claims_stamp;
 
 /// The scope that asks for a refresh token.
@@ -32,6 +33,10 @@ pub struct Config {
     /// The scopes that the core asks for. Add the provider's scope for groups, and `offline_access`.
     #[serde(default = "default_scopes")]
     pub scopes: Vec<String>,
+    /// Lets only the members of these groups of the provider in, or everybody if the list is empty. Needs the issuer's
+    /// `groups_claim`. Example: `["developers"]`.
+    #[serde(default)]
+    pub groups: Vec<String>,
     /// Further parameters for the provider's sign-in page. Without this key, the scope `offline_access` adds
     /// `prompt=consent`. Set an empty table if users may not give that consent themselves. Example:
     /// `{ access_type = "offline" }`.
@@ -119,9 +124,24 @@ impl Provider {
         configs.iter().map(open).collect()
     }
 
+    /// Whether this is a user of the provider who is in none of the groups that may sign in.
+    pub(in crate::access) fn excludes(&self, principal: &Principal) -> bool {
+        let Config { issuer, groups, .. } = &self.config;
+        if groups.is_empty() || !principal.name().starts_with(&format!("oidc/{issuer}/")) {
+            return false;
+        }
+        // Keycloak names a group by its path, such as /dev.
+        let is_listed = |name: &str| groups.iter().any(|group| group.trim_start_matches('/') == name);
+        let mut own = principal.groups().iter().filter_map(|group| group.split_once('/'));
+        !own.any(|(_, name)| is_listed(name.trim_start_matches('/')))
+    }
+
     fn new(config: &Config, issuers: &Issuers) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let source = issuers.source(&config.issuer).ok_or("access.issuers has no issuer with this name")?;
         config.mistake().map_or(Ok(()), Err)?;
+        if !config.groups.is_empty() && source.issuer().groups_claim.is_none() {
+            return Err("groups would let nobody in, because the issuer has no groups_claim".into());
+        }
         let client =
             Client::new(Arc::clone(source), config.client_id.clone(), config.client_secret_file.clone())?;
         Ok(Self { config: config.clone(), client, claims_stamp: claims_stamp(source.issuer()) })

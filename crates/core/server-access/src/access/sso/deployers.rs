@@ -69,8 +69,11 @@ impl Access {
         if self.rules.load().provider_of(&name).is_err() {
             return Ok(None);
         }
+        if self.rules.load().managed.is_disabled(deployer) {
+            return Ok(None);
+        }
         let user = self.signed_in(&name).await.map_err(Refusal::into_reason)?;
-        if user.stamp != stamp {
+        if user.stamp != stamp || self.rules.load().admit(&user.principal()).is_err() {
             return Ok(None);
         }
         let _logged = self.note_jobs(&name).await;

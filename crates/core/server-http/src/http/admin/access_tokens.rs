@@ -8,6 +8,7 @@ use axum::{Extension, Json};
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::access_tokens::{AccessToken, Listed, NewToken, Owners, TokenError};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_resources::resources::Resources;
 use http::{Extensions, StatusCode};
 
 use super::Admin;
@@ -23,8 +24,21 @@ pub(super) async fn create(
 ) -> Result<Response, Problem> {
     let access = &admin.gateway.access;
     let login = login(access, &extensions);
-    let Fields::<api::NewAccessToken> { name, robot, repositories, rights, ttl_seconds } =
+    let Fields::<api::NewAccessToken> { name, mut robot, team, mut repositories, rights, ttl_seconds } =
         body(wanted)?.into();
+    if let Some(team) = team {
+        let own_name = robot.ok_or_else(|| bad("a team's token needs the name of a robot"))?;
+        // A token cannot create another, which is said below.
+        if let Some(resources) =
+            extensions.get::<Arc<Resources>>().filter(|_| login.principal.restrictions().is_none())
+        {
+            let added = resources.add_robot(&login.principal, &team, &own_name, &rights).await;
+            added.map_err(|error| super::resources::problem(&login.principal, error))?;
+        }
+        robot = Some(format!("{team}/{own_name}"));
+        // The robot is confined to the team's repositories, as they are at each request.
+        repositories.extend(repositories.is_empty().then(|| "**".to_owned()));
+    }
     let created =
         access.create_access_token(&login, NewToken { name, robot, repositories, rights, ttl_seconds }).await;
     let (listed, text) = created.map_err(|error| problem(&login.principal, &error))?;
@@ -80,7 +94,7 @@ pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::Acc
     .build()
 }
 
-fn problem(principal: &Principal, error: &TokenError) -> Problem {
+pub(super) fn problem(principal: &Principal, error: &TokenError) -> Problem {
     let status = match error {
         TokenError::Forbidden(reason) => return Problem::lacking(principal, reason),
         TokenError::Invalid(_) => StatusCode::BAD_REQUEST,

@@ -4,6 +4,7 @@ pub(in crate::http) mod cores;
 mod members;
 mod plugins;
 mod reach;
+mod resources;
 mod subscriptions;
 mod tokens;
 
@@ -17,6 +18,7 @@ use gossamer_node::Chain;
 use gossamer_registry::Outage;
 use gossamer_server_api::{Fields, api, json, texts};
 use gossamer_server_cache::cache::Caches;
+use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 
 use super::Admin;
@@ -31,22 +33,25 @@ pub(super) async fn examine(
     caches: Option<Extension<Caches>>,
     certificate: Option<Extension<Option<ServedCertificate>>>,
     configuration: Option<Extension<Arc<dyn Configuration>>>,
+    resources: Option<Extension<Arc<Resources>>>,
 ) -> Result<Json<api::Diagnosis>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let configuration = configuration.map(|Extension(configuration)| configuration);
-    let (observations, mut findings, of_plugins, providers, mut warnings, of_tokens, of_cores) = tokio::join!(
+    let (observations, mut findings, of_plugins, providers, mut warnings, of_tokens, of_cores, of_resources) = tokio::join!(
         consult(&admin.cluster, examiner),
         storage(&admin),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
         members::warnings(&admin.cluster, caches.as_deref(), configuration.clone()),
         tokens::warnings(&admin),
-        async { cores::finding(&admin.cluster, configuration.clone()?).await }
+        async { cores::finding(&admin.cluster, configuration.clone()?).await },
+        resources::faults(&admin),
     );
     findings.extend(warnings.extract_if(.., |warning| plugins::is_fault(warning)));
-    findings.extend(of_cores);
+    findings.extend(of_cores.into_iter().chain(of_resources));
+    warnings.extend(resources::warnings(&admin, resources.as_deref().map(Arc::as_ref)));
     warnings.extend(plugins::absent_versions(&admin));
     warnings.extend(plugins::dead_routes(&admin));
     warnings.extend(subscriptions::warnings(&admin).await);
@@ -73,17 +78,7 @@ pub(super) async fn examine(
         )
     }));
     if let Some(Extension(Some(certificate))) = certificate {
-        // Fault `tls-expired`: The core's certificate for clients is not valid at this time, so clients refuse it.
-        // Warning `tls-expiring`: The certificate for clients, or a certificate in its chain, expires within 21 days.
-        match certificate.expiry() {
-            Some(Expiry { is_refused: true, text }) => {
-                findings.push(finding(&admin, "tls-expired", &text, ServedCertificate::ADVICE))
-            }
-            Some(Expiry { is_refused: false, text }) => {
-                warnings.push(finding(&admin, "tls-expiring", &text, ServedCertificate::ADVICE))
-            }
-            None => {}
-        }
+        add_expiry(&admin, &certificate, &mut findings, &mut warnings);
     }
     if admin.issuer.has_met_unknown_root() {
         let evidence = "this core does not see the one with the root key, and another shows an unknown root";
@@ -100,6 +95,25 @@ pub(super) async fn examine(
         Fields::<api::Diagnosis> { findings, warnings, heard, unheard, observations: json(&observations) }
             .build(),
     ))
+}
+
+fn add_expiry(
+    admin: &Admin,
+    certificate: &ServedCertificate,
+    findings: &mut Vec<api::Finding>,
+    warnings: &mut Vec<api::Finding>,
+) {
+    // Fault `tls-expired`: The core's certificate for clients is not valid at this time, so clients refuse it.
+    // Warning `tls-expiring`: The certificate for clients, or a certificate in its chain, expires within 21 days.
+    match certificate.expiry() {
+        Some(Expiry { is_refused: true, text }) => {
+            findings.push(finding(admin, "tls-expired", &text, ServedCertificate::ADVICE))
+        }
+        Some(Expiry { is_refused: false, text }) => {
+            warnings.push(finding(admin, "tls-expiring", &text, ServedCertificate::ADVICE))
+        }
+        None => {}
+    }
 }
 
 /// The authorities that end soon. A healthy intermediate is renewed 45 days before its end.

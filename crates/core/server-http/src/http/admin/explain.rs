@@ -52,7 +52,7 @@ pub(super) async fn explain(
     let admission = admission.map(|Extension(admission)| admission);
     let mut request = request(&question)?;
     let (principal, is_known) = principal(&question, &admin.gateway.access, asker)?;
-    request.extensions_mut().insert(principal);
+    request.extensions_mut().insert(principal.clone());
     if let Some(admission) = &admission {
         request.extensions_mut().insert(admission.clone());
     }
@@ -65,6 +65,12 @@ pub(super) async fn explain(
     };
     let mut shown = shown(&admin.gateway, admission.as_ref(), &record, why_not.as_ref()).await;
     shown.handler = Some(handler.word().to_owned());
+    // A path has the name of its repository at its beginning, below `/v2` and below `/artifacts`.
+    let path = record.target.split('?').next().unwrap_or_default();
+    let name = path.strip_prefix("/v2").unwrap_or(path).trim_start_matches('/');
+    shown.team = admin.gateway.registry.team_shares().owner(name).map(|share| share.team.to_string());
+    let role = shown.team.as_ref().and_then(|team| admin.gateway.access.role_of(&principal, team));
+    shown.role = role.map(|role| role.word().to_owned());
     Ok(Json(shown))
 }
 

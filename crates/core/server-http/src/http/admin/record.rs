@@ -68,6 +68,8 @@ pub(super) fn explanation(record: &Record) -> api::Explanation {
         prints: None,
         denied_by: None,
         rules_unknown: None,
+        team: None,
+        role: None,
         more: Map::new(),
     }
     .build()

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, PutManifest, StoredManifest};
-use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_access::access::{Action, Missing, Principal, Purpose};
 use gossamer_server_gateway::withholding::Withholding;
 use http::Method;
 
@@ -22,6 +22,7 @@ pub(in crate::http::v2) struct Unchecked;
 
 /// Checks a push, and adds the tags that it must not move to those that the transaction keeps.
 pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Result<(), Failure> {
+    require_configure(call, put).await?;
     let Some(part) = guarded(call, &put.repository) else { return Ok(()) };
     // The registry refuses what cannot be parsed.
     let manifest = Manifest::parse(&put.content, put.content_type.as_ref()).ok();
@@ -52,6 +53,29 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
         }
     }
     Ok(())
+}
+
+/// Settings need their right, also if their plugin stores them for the user.
+async fn require_configure(call: &Call<'_>, put: &PutManifest) -> Result<(), Failure> {
+    let stored = &put.repository;
+    let Some(access) = call.state.guard.access().filter(|_| stored.as_str().starts_with("artifacts/")) else {
+        return Ok(());
+    };
+    // A snapshot gets the options of its source, and no upstream.
+    if call.delegated.is_some_and(|delegated| delegated.purpose() == Some(Purpose::Snapshot)) {
+        return Ok(());
+    }
+    let Some(tag) =
+        put.reference.tag().into_iter().chain(&put.tags).find(|tag| access.is_settings(stored, tag))
+    else {
+        return Ok(());
+    };
+    let action = match call.registry().manifest(stored, &tag.clone().into()).await {
+        Ok(present) if present.digest != super::pushes::digest(put) => Action::Update,
+        Ok(_) | Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => Action::Create,
+        Err(error) => return Err(error.into()),
+    };
+    call.refuse(Box::pin(access.require_settings(&call.user().holder(), action, stored, tag)).await).await
 }
 
 /// Names the missing right if a tag was kept because it has a published file.

@@ -3,6 +3,7 @@
 use gossamer_events::owner_key;
 use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
+use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::{Action, Missing, Principal, deferred};
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::{Admission, Question, Source};
@@ -97,7 +98,8 @@ async fn require_deferred(call: &Call<'_>, put: &PutManifest) -> Result<(), Fail
     for project in deferred::deployed(&manifest).collect::<Vec<_>>() {
         let may_deploy = |who| call.state.guard.allows(who, Action::Push, Target::Deployment(&project));
         if !(may_deploy(call.principal).await && may_deploy(&user).await) {
-            let missing = Missing { is_deploy: true, ..Missing::new(&user, Action::Push, Some(&project)) };
+            let missing =
+                Missing { right: Some(Right::Deploy), ..Missing::new(&user, Action::Push, Some(&project)) };
             return Err(call.refusal(Box::new(missing.needed_to("have a plugin run code"))).await);
         }
     }

@@ -1,0 +1,129 @@
+//! What can be typed after `gossamer team`, `rule`, `activity` and `apply`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Team {
+    /// Create a team. It owns the images below its name, and the repository of its name in every format.
+    Create(TeamSet),
+    /// Change the repositories or the quota of a team.
+    Set(TeamSet),
+    /// List the teams that you may see.
+    List,
+    /// Show a team's repositories, quota, members and bindings.
+    Show {
+        /// Name of the team.
+        team: String,
+    },
+    /// Add a member to a team, or change a member's role.
+    Add {
+        /// Name of the team.
+        team: String,
+        /// `user/NAME`, `group/NAME`, `group/ISSUER/NAME`, `oidc/ISSUER/SUBJECT`, `certificate/NAME`, `robot/NAME`, or the
+        /// team's own `robot/TEAM/NAME`.
+        member: String,
+        /// What the member may do.
+        #[arg(long, value_parser = ["reader", "developer", "maintainer", "owner"])]
+        role: String,
+    },
+    /// Remove a member from a team. The tokens and bindings of the team's own robot end with it.
+    Remove {
+        /// Name of the team.
+        team: String,
+        /// The member, as `team show` lists it.
+        member: String,
+    },
+    /// Let builds exchange their OIDC tokens for tokens of a robot. A new robot becomes a developer.
+    Bind {
+        /// Name of the team.
+        team: String,
+        /// Name of the robot within the team.
+        robot: String,
+        /// Name of an entry in `access.issuers`.
+        #[arg(long)]
+        issuer: String,
+        /// A claim that the token must have, such as `repository=acme/shop`. The value may contain `*` and `**`. May be
+        /// repeated.
+        #[arg(long = "claim", value_name = "NAME=VALUE", required = true)]
+        claims: Vec<String>,
+    },
+    /// Remove all bindings of a robot.
+    Unbind {
+        /// Name of the team.
+        team: String,
+        /// Name of the robot within the team.
+        robot: String,
+    },
+    /// Delete a team, and end the tokens of its robots. Its repositories stay.
+    Delete {
+        /// Name of the team.
+        team: String,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TeamSet {
+    /// Name of the team.
+    pub team: String,
+    /// How much all its repositories may store, such as 50GiB, or `none`.
+    #[arg(long, value_name = "SIZE")]
+    pub quota: Option<String>,
+    /// Also own these repositories, with all that is below them: `web`, `npm/shop-*`, or `*/shop-*` for every format.
+    #[arg(long, value_name = "REPOSITORIES", value_delimiter = ',')]
+    pub own: Vec<String>,
+    /// No longer own these repositories.
+    #[arg(long, value_name = "REPOSITORIES", value_delimiter = ',')]
+    pub disown: Vec<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Rule {
+    /// List the rules of the core's configuration and of the catalog.
+    List,
+    /// Create or replace a rule.
+    Set {
+        /// Name that says what the rule is for, such as `public`.
+        name: String,
+        /// Who gets the rights: `user/NAME`, `group/NAME`, `authenticated`, `anonymous` and the like.
+        #[arg(long, value_delimiter = ',', required = true)]
+        principals: Vec<String>,
+        /// Where they get them: `public/**,npm/public`. Leave it out for `observe` and `administer`.
+        #[arg(long, value_delimiter = ',')]
+        repositories: Vec<String>,
+        /// The rights: pull, push, create, update, delete, configure, *, deploy, observe, administer.
+        #[arg(long, value_delimiter = ',', required = true)]
+        rights: Vec<String>,
+    },
+    /// Delete a rule.
+    Delete {
+        /// Name of the rule.
+        name: String,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Activity {
+    /// The team. Default: all that you may see.
+    pub team: Option<String>,
+    /// Only this repository, such as `shop/web` or `npm/shop`.
+    #[arg(long, conflicts_with = "team")]
+    pub repository: Option<String>,
+    /// How many of the latest entries to show.
+    #[arg(long, default_value_t = 50)]
+    pub limit: usize,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Apply {
+    /// A file as `gossamer export` writes it, in TOML or JSON; `-` reads standard input.
+    #[arg(long, short)]
+    pub file: PathBuf,
+    /// Also delete the users, teams and rules of the catalog that the file does not have.
+    #[arg(long)]
+    pub prune: bool,
+    /// Only show what would change.
+    #[arg(long)]
+    pub dry_run: bool,
+}

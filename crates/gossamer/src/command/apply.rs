@@ -1,0 +1,82 @@
+//! `gossamer export` and `apply`: the users, teams and rules of the catalog as a file.
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use gossamer_server::api::{ApplyResources, Resources};
+use reqwest::Method;
+use serde_json::Value;
+
+use super::{resource, team};
+use crate::api::Api;
+use crate::cli::{Apply, Output};
+use crate::exit::{Class, Failure};
+use crate::{names, print};
+
+pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
+    let exported = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await?.json;
+    if output == Output::Json {
+        return print::json(&exported);
+    }
+    // Leaving out what this program does not know would have `apply` remove it.
+    let resources: Resources =
+        serde_json::from_value(exported).context("the core is newer than this program")?;
+    print!(
+        "# Users, teams and rules, for `gossamer apply -f FILE`. It has no passwords.\n\n{}",
+        toml::to_string(&resources)?
+    );
+    Ok(())
+}
+
+pub(super) async fn apply(
+    Apply { file, prune, dry_run }: Apply,
+    api: &Api,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut resources = read(&file).with_context(|| format!("cannot use {}", file.display()))?;
+    // A failed `export` leaves an empty file.
+    ensure!(resources != Resources::default(), "{} has no users, teams or rules", file.display());
+    expand(api, &mut resources).await?;
+    let mut call = ApplyResources::default();
+    call.resources = resources;
+    call.prune = prune;
+    call.dry_run = dry_run;
+    let answer = resource::call(api, api.request(Method::POST, "/api/v1/apply").json(&call)).await;
+    let is_refused =
+        |error: &anyhow::Error| Failure::status_of(error).is_some_and(|status| status.is_client_error());
+    let answer = answer
+        .map_err(|error| if is_refused(&error) { error.context("nothing was changed") } else { error })?;
+    resource::print_changes(&answer, dry_run, output)
+}
+
+fn read(file: &Path) -> anyhow::Result<Resources> {
+    let text = if file == Path::new("-") {
+        gossamer_disk::text::read_from(std::io::stdin().lock())?
+    } else {
+        gossamer_disk::text::read(file)?
+    };
+    if text.trim_start().starts_with('{') {
+        return Ok(serde_json::from_str(&text)?);
+    }
+    toml::from_str(&text).map_err(|error| {
+        // The parser's own text quotes the line, which may have a password.
+        let line =
+            error.span().and_then(|span| text.get(..span.start)).map(|start| start.matches('\n').count() + 1);
+        let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+        Failure::new(Class::Failed, format!("{place}{}", error.message()))
+            .advise("Nothing was changed.")
+            .into()
+    })
+}
+
+/// One look-up serves all patterns of a kind, however many teams there are.
+async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
+    let of_teams: Vec<_> = resources.teams.iter().flat_map(|team| team.repositories.clone()).collect();
+    let of_rules: Vec<_> = resources.rules.iter().flat_map(|rule| rule.repositories.clone()).collect();
+    let expanded =
+        team::owned(api, &of_teams).await?.into_iter().chain(names::patterns(api, &of_rules).await?);
+    let of_teams = resources.teams.iter_mut().flat_map(|team| &mut team.repositories);
+    let written = of_teams.chain(resources.rules.iter_mut().flat_map(|rule| &mut rule.repositories));
+    written.zip(expanded).for_each(|(written, expanded)| *written = expanded);
+    Ok(())
+}

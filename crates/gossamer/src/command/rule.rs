@@ -1,0 +1,37 @@
+//! `gossamer rule`: the access rules of the catalog, for what teams cannot say.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::answer::{items, text};
+use super::resource::{self, Fields, Resource};
+use crate::api::Api;
+use crate::cli::{Output, Rule};
+use crate::{names, print};
+
+pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Result<()> {
+    match command {
+        Rule::List => {
+            let answer = resource::call(api, api.request(Method::GET, "/api/v1/rules")).await?;
+            answer.print(output, |all: &Value| show(items(all, "rules")))
+        }
+        Rule::Set { name, principals, repositories, rights } => {
+            let repositories = names::patterns(api, &repositories).await?;
+            let lists = [("principals", principals), ("repositories", repositories), ("actions", rights)];
+            let fields: Fields = lists.into_iter().map(|(key, list)| (key.to_owned(), json!(list))).collect();
+            let rule = Resource::new(api, "rule", &name).replace(&fields).await?;
+            rule.print(output, |_| show([&rule.json].into_iter()))
+        }
+        Rule::Delete { name } => {
+            resource::print_changes(&Resource::new(api, "rule", &name).delete().await?, false, output)
+        }
+    }
+}
+
+fn show<'a>(rules: impl Iterator<Item = &'a Value>) {
+    let row = |rule: &Value| {
+        let list = |key| items(rule, key).filter_map(Value::as_str).collect::<Vec<_>>().join(",");
+        [text(rule, "name"), list("principals"), list("repositories"), list("actions")]
+    };
+    print::table(["RULE", "PRINCIPALS", "REPOSITORIES", "RIGHTS"], &rules.map(row).collect::<Vec<_>>());
+}

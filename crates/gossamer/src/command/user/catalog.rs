@@ -1,0 +1,177 @@
+//! `gossamer user` without an accounts file: changes the users of a running core.
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use gossamer_server::api::{ChangePassword, ImportUsers, ResourceChanges, Session};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{hash, password, say};
+use crate::api::Api;
+use crate::cli::{Output, Password, UserAdd, UserCommand, UserGroups, UserPassword};
+use crate::command::answer::{items, text};
+use crate::command::resource::{self, Fields, Resource};
+use crate::exit::{Class, Failure};
+use crate::logins::Logins;
+use crate::print;
+
+/// `accounts` is a file to import.
+pub(super) async fn run(
+    command: UserCommand,
+    accounts: Option<&Path>,
+    api: &Api,
+    output: Output,
+) -> anyhow::Result<()> {
+    match command {
+        UserCommand::Add(UserAdd { name, groups, password, temporary }) => {
+            let mut fields = with_password(password, temporary)?;
+            fields.insert("groups".to_owned(), json!(groups));
+            user(api, &name).create(fields).await?;
+            say(&name, "added", output)
+        }
+        UserCommand::Passwd(options) => passwd(options, api, output).await,
+        UserCommand::Groups(UserGroups { name, groups }) => {
+            set(api, &name, "groups", json!(groups)).await?;
+            say(&name, "changed", output)
+        }
+        UserCommand::Disable { name } => {
+            let is_unknown = |error: &anyhow::Error| {
+                error.downcast_ref::<Failure>().is_some_and(|it| it.class == Class::NotFound)
+            };
+            match set(api, &name, "disabled", true.into()).await {
+                // A core has no list of the users of a provider.
+                Err(error) if is_unknown(&error) && account(&name).contains('/') => {
+                    user(api, &name)
+                        .create(Fields::from_iter([("disabled".to_owned(), true.into())]))
+                        .await?;
+                }
+                set => set?,
+            }
+            say(&name, "disabled", output)
+        }
+        UserCommand::Enable { name } => {
+            set(api, &name, "disabled", false.into()).await?;
+            say(&name, "enabled", output)
+        }
+        UserCommand::Remove { name } => {
+            user(api, &name).delete().await?;
+            say(&name, "removed", output)
+        }
+        UserCommand::List => list(api, output).await,
+        UserCommand::Import { dry_run } => {
+            let read = |path: &Path| {
+                gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
+            };
+            let mut call = ImportUsers::default();
+            call.accounts = accounts.map(read).transpose()?;
+            call.dry_run = dry_run;
+            let answer =
+                resource::call(api, api.request(Method::POST, "/api/v1/import-users").json(&call)).await?;
+            resource::print_changes(&answer, dry_run, output)
+        }
+    }
+}
+
+fn account(name: &str) -> &str {
+    name.strip_prefix("user/").unwrap_or(name)
+}
+
+fn user<'a>(api: &'a Api, name: &str) -> Resource<'a> {
+    Resource::new(api, "user", account(name))
+}
+
+async fn set(api: &Api, name: &str, key: &str, value: Value) -> anyhow::Result<()> {
+    let edit = |fields: &mut Fields| {
+        fields.insert(key.to_owned(), value.clone());
+        Ok(())
+    };
+    user(api, name).change(edit).await.map(drop)
+}
+
+/// Only the hash leaves this machine.
+fn with_password(password: Password, is_temporary: bool) -> anyhow::Result<Fields> {
+    let fields =
+        [("password_hash", hash(password)?.as_str().into()), ("password_is_temporary", is_temporary.into())];
+    Ok(fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect())
+}
+
+async fn passwd(options: UserPassword, api: &Api, output: Output) -> anyhow::Result<()> {
+    let UserPassword { name, password, temporary, old_password_file } = options;
+    let session: Session = api.read("/api/v1/session").await?.typed;
+    let own = session.principal.strip_prefix("user/");
+    let name = name
+        .as_deref()
+        .map(account)
+        .or(own)
+        .context("you have not logged in with a password: name the user")?;
+    let known = api.token().and_then(|token| token.strip_prefix(&format!("{name}:")));
+    if session.may_administer && old_password_file.is_none() && (known.is_none() || temporary) {
+        user(api, name).read::<Value>().await?;
+        let new = with_password(password, temporary)?;
+        let edit = |fields: &mut Fields| {
+            fields.extend(new.clone());
+            Ok(())
+        };
+        user(api, name).change(edit).await?;
+        return say(&name, "changed", output);
+    }
+    let is_own = own == Some(name) || old_password_file.is_some();
+    ensure!(
+        is_own && !temporary,
+        Failure::new(Class::Refused, "only an administrator sets a password for somebody else")
+    );
+    let old = match (known, old_password_file) {
+        (Some(known), None) => known.to_owned(),
+        (_, file) => password::read_old(file.as_deref(), password.password_file.as_deref())?,
+    };
+    let new = password::read(password.password_file.as_deref())?;
+    change_own(api, name, &old, &new).await?;
+    remember(api, name, &new)?;
+    say(&name, "changed", output)
+}
+
+pub(in crate::command) async fn change_own(
+    api: &Api,
+    name: &str,
+    old: &str,
+    new: &str,
+) -> anyhow::Result<()> {
+    let mut call = ChangePassword::default();
+    name.clone_into(&mut call.name);
+    old.clone_into(&mut call.password);
+    new.clone_into(&mut call.new_password);
+    let request = api.unauthenticated(Method::POST, "/api/v1/password").json(&call);
+    resource::call::<ResourceChanges>(api, request).await.map(drop)
+}
+
+/// Keeps the login working.
+fn remember(api: &Api, name: &str, password: &str) -> anyhow::Result<()> {
+    let mut logins = Logins::read()?;
+    let token = logins.cores.get_mut(api.address()).and_then(|login| login.token.as_mut());
+    if let Some(token) = token.filter(|token| token.starts_with(&format!("{name}:"))) {
+        *token = format!("{name}:{password}");
+        logins.write().context("the password is changed, but the login still has the old one")?;
+    }
+    Ok(())
+}
+
+async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
+    resource::call(api, api.request(Method::GET, "/api/v1/users")).await?.print(output, |all: &Value| {
+        let row = |user: &Value| {
+            let is = |key, value: bool| user.get(key) == Some(&value.into());
+            let states = [
+                (is("disabled", true), "disabled"),
+                (is("password_is_temporary", true), "temporary password"),
+                (is("has_password", false) && !text(user, "name").contains('/'), "no password"),
+            ];
+            let state = states.into_iter().find(|(applies, _)| *applies).map_or("active", |(_, state)| state);
+            let groups: Vec<_> = items(user, "groups").filter_map(Value::as_str).collect();
+            [text(user, "name"), groups.join(","), state.to_owned(), text(user, "source")]
+        };
+        print::table(
+            ["USER", "GROUPS", "STATE", "SOURCE"],
+            &items(all, "users").map(row).collect::<Vec<_>>(),
+        );
+    })
+}
