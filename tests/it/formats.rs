@@ -5,6 +5,7 @@ mod bindings;
 mod cache;
 mod flatpak;
 mod guards;
+mod images;
 mod import;
 mod lifecycle;
 mod manual;

@@ -24,14 +24,14 @@ fn attempt(mesh: &TestMesh, command: &str) -> (bool, String) {
 }
 
 #[track_caller]
-fn run(mesh: &TestMesh, command: &str) -> String {
+pub(super) fn run(mesh: &TestMesh, command: &str) -> String {
     let (is_success, said) = attempt(mesh, command);
     assert!(is_success, "{command}: {said}");
     said.trim().to_owned()
 }
 
 #[track_caller]
-fn refuses(mesh: &TestMesh, command: &str, cause: &str) {
+pub(super) fn refuses(mesh: &TestMesh, command: &str, cause: &str) {
     let (is_success, said) = attempt(mesh, command);
     assert!(!is_success && said.contains(cause), "{command}: expected {cause:?} in: {said}");
 }

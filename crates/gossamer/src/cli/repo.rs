@@ -9,9 +9,9 @@ pub(crate) enum Repo {
         /// Only repositories whose names contain these words.
         words: Vec<String>,
     },
-    /// Delete a repository with everything in it. Repositories below its name stay.
+    /// Delete a repository with everything in it, or one tag of an image. Repositories below its name stay.
     Delete {
-        /// The repository, as `repo list` shows it: `team/app`, `yum/testing`.
+        /// The repository, as `repo list` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`.
         repository: String,
         /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]

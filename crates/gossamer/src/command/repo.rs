@@ -2,6 +2,7 @@
 
 pub(super) mod catalog;
 mod settings;
+mod tags;
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -18,6 +19,9 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
         Repo::List { words } => return catalog::list(api, words, output).await,
         Repo::Set(change) => return settings::set(api, change, output).await,
         Repo::Settings { repository } => return settings::show(api, repository, output).await,
+        Repo::Delete { repository, yes } if repository.contains(':') => {
+            tags::delete(api, repository, *yes).await?
+        }
         Repo::Delete { repository, yes } => {
             catalog::delete(api, repository.trim_matches('/'), *yes).await?;
             (json!({ "deleted": repository }), format!("Deleted {repository}."))
@@ -75,8 +79,12 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             )
         }
     };
+    show(&answer, &sentence, output)
+}
+
+fn show(answer: &Value, sentence: &str, output: Output) -> anyhow::Result<()> {
     match output {
-        Output::Json => print::json(&answer)?,
+        Output::Json => print::json(answer)?,
         Output::Text => println!("{sentence}"),
     }
     Ok(())

@@ -79,7 +79,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
     // Who may pull only some parts does not see the others, and would be told that all are deleted.
     api.find(api.request(Method::GET, &format!("/api/v1/browse/{name}"))).await?;
     if !is_confirmed {
-        confirm(given)?;
+        confirm(given, &format!("Delete {given} with everything in it?"))?;
     }
     let format = format(&parts);
     if DELETING.contains(&&*format) {
@@ -126,9 +126,9 @@ async fn ensure_gone(api: &Api, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn confirm(name: &str) -> anyhow::Result<()> {
+pub(super) fn confirm(name: &str, question: &str) -> anyhow::Result<()> {
     ensure!(std::io::stdin().is_terminal(), "deleting {name} cannot be undone: confirm it with --yes");
-    eprint!("Delete {name} with everything in it? [y/N] ");
+    eprint!("{question} [y/N] ");
     let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
     ensure!(["y", "yes"].contains(&&*answer.trim().to_lowercase()), "nothing was deleted");
     Ok(())
