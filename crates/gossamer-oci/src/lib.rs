@@ -1,5 +1,7 @@
 #![doc = include_str!("../README.md")]
 
+#[doc(hidden)]
+pub mod attachments;
 mod descriptor;
 mod digest;
 mod error_code;

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use gossamer_oci::attachments::named_after;
 use gossamer_oci::{RepositoryName, Tag};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -9,15 +10,14 @@ use tokio::time::Instant;
 use crate::catalog::Catalog;
 use crate::files::{CATCH_UP_MAX, FileError};
 pub use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, SLICE, TagRow};
-use crate::{Error, Registry, retention};
+use crate::{Error, Registry};
 
 /// Browsing takes one of the catalog's connections, and leaves the others to pulls.
 static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Whether a tag is named after an image, as that of a signature is. Mirrors name an image after its own digest.
 pub fn is_attachment(tag: &Tag, manifest: impl Display) -> bool {
-    retention::named_after(tag)
-        .is_some_and(|named| !manifest.to_string().replace(':', "-").starts_with(named))
+    named_after(tag).is_some_and(|named| !manifest.to_string().replace(':', "-").starts_with(named))
 }
 
 #[doc(hidden)]

@@ -8,6 +8,5 @@ mod plan;
 pub(crate) mod records;
 pub(crate) mod slices;
 
-pub(crate) use attachments::named_after;
 pub(crate) use inventory::Inventory;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};

@@ -10,12 +10,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gossamer_oci::attachments::named_after;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
-use super::attachments::{self, Attachments, named_after};
+use super::attachments::{self, Attachments};
 use super::inventory::Inventory;
 use super::pattern::{Pattern, each_whole, whole};
 use super::records::{self, PLUGINS};
