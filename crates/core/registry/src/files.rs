@@ -48,12 +48,12 @@ impl Registry {
         }
     }
 
-    /// Checks that the quotas have room for these tags on top of `growth`, and adds them to it. What is `counted`
+    /// Checks that the quotas have room for these manifests and tags on top of `growth`, and adds them to it. What is `counted`
     /// there already takes no further room. Nothing is reserved.
     pub async fn check_quotas(
         &self,
         repository: &RepositoryName,
-        tags: Vec<(Tag, Arc<StoredManifest>)>,
+        tags: Vec<(Option<Tag>, Arc<StoredManifest>)>,
         Check { counted, besides, growth, .. }: Check,
     ) -> Result<Growth, Error> {
         let limits = self.inner.quotas.of(repository);
@@ -146,13 +146,15 @@ impl Registry {
 fn added_usage(
     catalog: &dyn Catalog,
     repository: &RepositoryName,
-    tags: &[(Tag, Arc<StoredManifest>)],
+    tags: &[(Option<Tag>, Arc<StoredManifest>)],
     mut counted: BTreeSet<Digest>,
 ) -> Result<Usage, Error> {
     let lacks = |reference| Ok::<_, Error>(catalog.manifest_digest(repository, &reference)?.is_none());
     let mut added = Usage::default();
     for (tag, stored) in tags {
-        added.tags += u64::from(lacks(tag.clone().into())?);
+        if let Some(tag) = tag {
+            added.tags += u64::from(lacks(tag.clone().into())?);
+        }
         if counted.insert(stored.digest) && lacks(stored.digest.into())? {
             added = added.plus(Usage { bytes: stored.content.len() as u64, manifests: 1, tags: 0 });
         }

@@ -109,6 +109,14 @@ impl Registry {
         });
         found.await
     }
+
+    /// Some of the digests that have referrers in `repository`, in the order of their texts; empty at the end.
+    #[doc(hidden)]
+    pub async fn subjects(&self, repository: &RepositoryName, after: &str) -> Result<Vec<Digest>, Error> {
+        let repository = repository.clone();
+        let after = after.to_owned();
+        self.query(move |catalog| catalog.subjects(&repository, &after)).await
+    }
 }
 
 fn list_tags(

@@ -42,6 +42,8 @@ use classifier::Classifier;
 use keys::Keys;
 #[doc(hidden)]
 pub use signers::Signers;
+#[doc(hidden)]
+pub use source::Coming;
 pub use source::Source;
 use verifier::Verifier;
 
@@ -228,9 +230,9 @@ impl Admission {
         let mut allowance = self.0.allowances.open().await?;
         let Compiled { policy, verifier } = &*self.0.compiled.load_full();
         let lookups = source.lookups(&self.0.lookups, question);
-        let place = source.of_manifests(repository);
+        let places = (source.of_manifests(repository), source.coming());
         let mut artifact =
-            artifact::describe(&self.0.registry, verifier, place, manifest, &mut allowance).await?;
+            artifact::describe(&self.0.registry, verifier, places, manifest, &mut allowance).await?;
         artifact::set_kind(&mut artifact, &manifest.manifest, kind);
         if let Some(Value::Array(all)) = artifact.get_mut("tags") {
             let new: Vec<_> = tags.iter().map(|tag| json!(tag)).filter(|tag| !all.contains(tag)).collect();

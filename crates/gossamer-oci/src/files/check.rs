@@ -12,6 +12,12 @@ pub struct Check {
     pub from: RepositoryName,
     /// With their manifests.
     pub tags: BTreeMap<Tag, Digest>,
+    /// Manifests that are copied without a tag, such as referrers. A core of 0.2.0 ignores them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub untagged: BTreeSet<Digest>,
+    /// Whether each copy will find its attachments in the target. A core of 0.2.0 judges it without them.
+    #[serde(default)]
+    pub brings_attachments: bool,
     /// The content of those manifests of which `from` has only the blobs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub contents: BTreeMap<Tag, String>,
@@ -23,6 +29,23 @@ pub struct Check {
     pub besides: Usage,
     /// The answer to the previous check.
     pub growth: Growth,
+}
+
+impl Check {
+    /// A check of no copies, after one that was answered with `growth`.
+    pub fn new(from: RepositoryName, growth: Growth) -> Self {
+        Self {
+            from,
+            tags: BTreeMap::new(),
+            untagged: BTreeSet::new(),
+            brings_attachments: false,
+            contents: BTreeMap::new(),
+            counted: BTreeSet::new(),
+            later: BTreeSet::new(),
+            besides: Usage::default(),
+            growth,
+        }
+    }
 }
 
 /// What copies would add to each quota, by the name below which it applies.

@@ -52,7 +52,6 @@ impl RegistryClient {
             let blobs = entries.iter().flat_map(|entry| entry.manifest.blobs()).map(|blob| blob.digest);
             let contents: BTreeSet<_> = blobs.chain(entries.iter().map(|entry| entry.digest)).collect();
             let check = Check {
-                from: from.clone(),
                 tags: entries.iter().map(|entry| (entry.tag.clone(), entry.digest)).collect(),
                 contents: entries
                     .iter()
@@ -64,8 +63,7 @@ impl RegistryClient {
                     .filter(|entry| !is_content(entry))
                     .map(|entry| entry.tag.clone())
                     .collect(),
-                besides: Usage::default(),
-                growth: checked.growth.clone(),
+                ..Check::new(from.clone(), checked.growth.clone())
             };
             checked.growth = self.check(to, &check).await?;
             if !checked.growth.is_empty() {
@@ -82,9 +80,7 @@ impl RegistryClient {
         besides: Usage,
         checked: Checked,
     ) -> Result<(), ClientError> {
-        let (tags, contents, counted, later) = Default::default();
-        let check =
-            Check { from: to.clone(), tags, contents, counted, later, besides, growth: checked.growth };
+        let check = Check { besides, ..Check::new(to.clone(), checked.growth) };
         self.check(to, &check).await.map(drop)
     }
 

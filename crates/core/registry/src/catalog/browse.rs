@@ -1,6 +1,6 @@
 //! What the registry requires of the catalog for browsing.
 
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{Digest, RepositoryName};
 
 use crate::Error;
 use crate::model::browse::{DigestRow, FileRow, FileScan, RepositoryRow, TagRow};
@@ -12,6 +12,9 @@ pub(crate) trait BrowseCatalog {
     fn tag_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<TagRow>, Error>;
 
     fn digest_rows(&self, repository: &RepositoryName, after: &str) -> Result<Vec<DigestRow>, Error>;
+
+    /// The digests that referrers name as their subject.
+    fn subjects(&self, repository: &RepositoryName, after: &str) -> Result<Vec<Digest>, Error>;
 
     /// `None` while some tags lack their rows.
     fn file_rows(&self, repository: &RepositoryName, scan: &FileScan) -> Result<Option<Vec<FileRow>>, Error>;

@@ -1,6 +1,6 @@
 //! What the registry knows of an artifact, as the admission policy sees it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_oci::{Descriptor, Digest, Manifest, Reference, RepositoryName};
@@ -13,6 +13,7 @@ use super::allowance::Allowance;
 use super::attachment::{self, Kind};
 use super::cosign::Verified;
 use super::package::Package;
+use super::source::Coming;
 use super::verifier::{self, Verifier};
 use crate::responses::problem::Problem;
 
@@ -47,19 +48,28 @@ struct Sum {
 struct Repository<'a> {
     registry: &'a Registry,
     name: &'a RepositoryName,
+    coming: Option<Coming<'a>>,
     verifier: &'a Verifier,
     allowance: &'a mut Allowance,
+}
+
+/// The referrers of one manifest.
+#[derive(Default)]
+struct Referrers<'a> {
+    described: Vec<Value>,
+    /// The repository that has each.
+    places: BTreeMap<Digest, &'a RepositoryName>,
 }
 
 /// The value of `input.access.artifact`. The manifest need not be stored yet.
 pub(super) async fn describe(
     registry: &Registry,
     verifier: &Verifier,
-    name: &RepositoryName,
+    (name, coming): (&RepositoryName, Option<Coming<'_>>),
     stored: &StoredManifest,
     allowance: &mut Allowance,
 ) -> Result<Value, Problem> {
-    let mut repository = Repository { registry, name, verifier, allowance };
+    let mut repository = Repository { registry, name, coming, verifier, allowance };
     let manifest = &stored.manifest;
     let mut artifact = repository.with_attachments(stored).await?;
     let config =
@@ -99,7 +109,7 @@ pub(super) fn set_kind(artifact: &mut Value, manifest: &Manifest, kind: Kind) {
     }
 }
 
-impl Repository<'_> {
+impl<'a> Repository<'a> {
     /// `artifact_type` is empty if there is none: a condition such as `!=` on a missing key would never hold.
     async fn part(&mut self, descriptor: &Descriptor) -> Result<Value, Problem> {
         let annotations = descriptor.annotations.iter().map(|(key, value)| key.len() + value.len());
@@ -144,7 +154,7 @@ impl Repository<'_> {
         loop {
             self.allowance.take(counted * DIGEST_BYTES).await?;
             let Some(child) = sum.unread.pop() else { return Ok(sum.bytes) };
-            let found = self.find(Reference::Digest(child)).await?;
+            let found = self.find(child).await?;
             counted = found.map_or(Ok(0), |found| sum.add(&found.manifest))?;
         }
     }
@@ -154,11 +164,15 @@ impl Repository<'_> {
         let mut described = self.part(&stored.descriptor()).await?;
         let tags = self.registry.tags_of(self.name, &stored.digest).await.map_err(unread)?;
         self.allowance.take(tags.iter().map(|tag| tag.as_str().len()).sum()).await?;
-        let (referrers, digests) = self.referrers(stored.digest).await?;
-        let Verified { signatures, attestations } = self.verified(stored.digest, digests).await?;
+        let mut referrers = Referrers::default();
+        self.add_referrers(self.name, stored.digest, &mut referrers).await?;
+        if let Some(coming) = self.coming {
+            self.add_referrers(coming.from, stored.digest, &mut referrers).await?;
+        }
+        let Verified { signatures, attestations } = self.verified(stored.digest, referrers.places).await?;
         let more = [
             ("tags", json!(tags)),
-            ("referrers", referrers.into()),
+            ("referrers", referrers.described.into()),
             ("signatures", signatures.into()),
             ("attestations", attestations.into()),
         ];
@@ -169,7 +183,11 @@ impl Repository<'_> {
     }
 
     /// A copy of a signature is no further one.
-    async fn verified(&mut self, subject: Digest, referrers: BTreeSet<Digest>) -> Result<Verified, Problem> {
+    async fn verified(
+        &mut self,
+        subject: Digest,
+        referrers: BTreeMap<Digest, &'a RepositoryName>,
+    ) -> Result<Verified, Problem> {
         let mut all = Verified::default();
         if !self.verifier.has_keys() {
             return Ok(all);
@@ -177,8 +195,10 @@ impl Repository<'_> {
         let mut layers = BTreeSet::new();
         let mut bytes = 0;
         let mut proven = BTreeSet::new();
-        for referrer in referrers {
-            let Some(found) = self.find(Reference::Digest(referrer)).await? else { continue };
+        for (referrer, place) in referrers {
+            let Some(found) = find(self.registry, place, Reference::Digest(referrer)).await? else {
+                continue;
+            };
             for layer in found.manifest.layers() {
                 if !self.verifier.reads(layer) || !layers.insert(verifier::key(subject, layer)) {
                     continue;
@@ -187,7 +207,7 @@ impl Repository<'_> {
                 within_limit(layers.len(), "signatures and attestations")?;
                 within_limit(bytes >> 20, "MiB of signatures and attestations")?;
                 let proof =
-                    self.verifier.verify(self.registry, self.name, subject, layer).await.map_err(unread)?;
+                    self.verifier.verify(self.registry, place, subject, layer).await.map_err(unread)?;
                 self.allowance.take(proof.bytes).await?;
                 let Verified { signatures, attestations } = &proof.verified;
                 all.signatures
@@ -198,17 +218,21 @@ impl Repository<'_> {
         Ok(all)
     }
 
-    /// Their descriptions, and their digests.
-    async fn referrers(&mut self, subject: Digest) -> Result<(Vec<Value>, BTreeSet<Digest>), Problem> {
-        let mut referrers = Vec::new();
-        let mut digests = BTreeSet::new();
+    /// Adds the referrers that `place` has.
+    async fn add_referrers(
+        &mut self,
+        place: &'a RepositoryName,
+        subject: Digest,
+        referrers: &mut Referrers<'a>,
+    ) -> Result<(), Problem> {
         let mut page = Page::default();
         loop {
-            let listing = self.registry.referrers(self.name, &subject, None, &page).await.map_err(unread)?;
-            within_limit(referrers.len() + listing.items.len(), "referrers")?;
-            referrers.extend(self.parts(&listing.items).await?);
-            digests.extend(listing.items.iter().map(|referrer| referrer.digest));
+            let listing = self.registry.referrers(place, &subject, None, &page).await.map_err(unread)?;
             page.after = listing.items.last().map(|last| last.digest.to_string());
+            let mut new = listing.items;
+            new.retain(|referrer| referrers.add(referrer.digest, place));
+            within_limit(referrers.described.len() + new.len(), "referrers")?;
+            referrers.described.extend(self.parts(&new).await?);
             if !listing.more {
                 break;
             }
@@ -217,13 +241,13 @@ impl Repository<'_> {
             let Ok(tag) = format!("{}-{}.{suffix}", subject.algorithm(), subject.hex()).parse() else {
                 continue;
             };
-            let Some(found) = self.find(Reference::Tag(tag)).await? else { continue };
-            digests.insert(found.digest);
-            referrers.push(
-                self.part(&Descriptor { artifact_type: kind.parse().ok(), ..found.descriptor() }).await?,
-            );
+            let Some(found) = find(self.registry, place, Reference::Tag(tag)).await? else { continue };
+            if referrers.add(found.digest, place) {
+                let descriptor = Descriptor { artifact_type: kind.parse().ok(), ..found.descriptor() };
+                referrers.described.push(self.part(&descriptor).await?);
+            }
         }
-        Ok((referrers, digests))
+        Ok(())
     }
 
     /// The indexes above a manifest, at any depth. An image for several platforms is signed by its index, and pulled
@@ -233,13 +257,13 @@ impl Repository<'_> {
         let mut open = vec![digest];
         let mut indexes = Vec::new();
         while let Some(child) = open.pop() {
-            let parents = self.registry.parents(self.name, &child, RELATED_MAX + 1).await.map_err(unread)?;
+            let parents = self.parents(&child).await?;
             for parent in parents {
                 if !seen.insert(parent) {
                     continue;
                 }
                 within_limit(seen.len(), "indexes")?;
-                let Some(found) = self.find(Reference::Digest(parent)).await? else { continue };
+                let Some(found) = self.find(parent).await? else { continue };
                 // A manifest can also be named as a layer.
                 if found.manifest.children().iter().all(|listed| listed.digest != child) {
                     continue;
@@ -251,8 +275,35 @@ impl Repository<'_> {
         Ok(indexes)
     }
 
-    async fn find(&self, reference: Reference) -> Result<Option<Arc<StoredManifest>>, Problem> {
-        find(self.registry, self.name, reference).await
+    /// The manifests that name `child`. One that is in both repositories is listed twice.
+    async fn parents(&self, child: &Digest) -> Result<Vec<Digest>, Problem> {
+        let mut parents = self.registry.parents(self.name, child, RELATED_MAX + 1).await.map_err(unread)?;
+        if let Some(Coming { from, manifests }) = self.coming
+            && !manifests.is_empty()
+        {
+            let mut more = self.registry.parents(from, child, RELATED_MAX + 1).await.map_err(unread)?;
+            within_limit(more.len(), "indexes")?;
+            more.retain(|parent| manifests.contains(parent));
+            parents.extend(more);
+        }
+        Ok(parents)
+    }
+
+    async fn find(&self, digest: Digest) -> Result<Option<Arc<StoredManifest>>, Problem> {
+        let found = find(self.registry, self.name, Reference::Digest(digest)).await?;
+        match self.coming {
+            Some(coming) if found.is_none() => {
+                find(self.registry, coming.from, Reference::Digest(digest)).await
+            }
+            Some(_) | None => Ok(found),
+        }
+    }
+}
+
+impl<'a> Referrers<'a> {
+    /// Returns false if the referrer is known from the other repository.
+    fn add(&mut self, digest: Digest, place: &'a RepositoryName) -> bool {
+        *self.places.entry(digest).or_insert(place) == place
     }
 }
 

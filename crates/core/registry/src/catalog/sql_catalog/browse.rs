@@ -1,6 +1,6 @@
 //! The reads for browsing.
 
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{Digest, RepositoryName};
 
 use super::{SqlCatalog, read};
 use crate::Error;
@@ -59,6 +59,19 @@ impl BrowseCatalog for SqlCatalog {
             rows(connection, &sql, &[repository.as_str(), after].map(ValueRef::Text), |row| {
                 let is_reachable = row.get::<Option<i64>>("reached")?.is_some();
                 Ok(DigestRow { digest: parsed(row, "digest")?, pushed: time(row, "pushed")?, is_reachable })
+            })
+        })
+    }
+
+    fn subjects(&self, repository: &RepositoryName, after: &str) -> Result<Vec<Digest>, Error> {
+        let sql = format!(
+            "SELECT DISTINCT subject FROM referrers
+            WHERE repository = (SELECT id FROM repositories WHERE name = ?1) AND subject > ?2
+            ORDER BY subject LIMIT {SLICE}"
+        );
+        self.readers.with(|connection| {
+            rows(connection, &sql, &[repository.as_str(), after].map(ValueRef::Text), |row| {
+                parsed(row, "subject")
             })
         })
     }

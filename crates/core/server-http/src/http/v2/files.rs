@@ -46,6 +46,7 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
     match (call.method(), call.query.get("tag")) {
         (&Method::GET, Some(tag)) => get(&call, &repository, tag.parse()?).await,
+        (&Method::GET, None) if call.query.get("subjects").is_some() => subjects(&call, &repository).await,
         (&Method::GET, None) => list(&call, &repository).await,
         (&Method::POST, _) if call.query.get("check").is_some() => {
             check::answer(&call, &repository, body).await
@@ -67,6 +68,13 @@ async fn list(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, 
     let Parameters(query) = Parameters::<Query>::try_from_uri(&call.parts.uri)
         .map_err(|error| Failure::Invalid(error.body_text()))?;
     Ok(Json(call.registry().files(repository, &query).await?).into_response())
+}
+
+/// Answers a page of the digests that have referrers, so that a promotion need not ask about each of its files.
+async fn subjects(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, Failure> {
+    call.require(Action::Pull, repository).await?;
+    let after = call.query.get("after").unwrap_or_default();
+    Ok(Json(call.registry().subjects(repository, after).await?).into_response())
 }
 
 async fn put_blobs(

@@ -158,7 +158,7 @@ async fn put(
 }
 
 /// Checks the manifest as a push to the tag.
-pub(super) async fn allowed(
+async fn allowed(
     call: &Call<'_>,
     repository: &RepositoryName,
     tag: &Tag,
@@ -176,10 +176,15 @@ pub(super) async fn allowed(
         author: manifests::author(call),
     };
     pushes::require_content(call, &mut push, from.as_ref()).await?;
-    if Deployment::of_push(&push).is_some() {
+    require_file(&push)?;
+    Ok(Put { manifest, from, may_replace: push.kept.is_empty() })
+}
+
+pub(super) fn require_file(push: &PutManifest) -> Result<(), Failure> {
+    if Deployment::of_push(push).is_some() {
         return Err(invalid("a project of jobs is no file: deploy it with `gossamer job deploy`"));
     }
-    Ok(Put { manifest, from, may_replace: push.kept.is_empty() })
+    Ok(())
 }
 
 /// A delete takes the whole tag. If the caller has chosen that, it may have other content than the file that is meant.
@@ -252,7 +257,7 @@ async fn source(
     if copy.manifest.is_some_and(|expected| expected != manifest.digest) {
         return Err(unmet(format!("the file {name:?} of {from} has changed")));
     }
-    copies::manifest(call, (from, repository), tag, &manifest).await?;
+    copies::manifest(call, (from, repository), Some(tag), &manifest).await?;
     Ok(manifest)
 }
 

@@ -1,14 +1,14 @@
-//! The guards at the source of a mount or a promotion. Either is a pull, since other rules may hold at its target.
+//! The guards of a mount or a promotion. At its source, either is a pull, since other rules may hold at its target.
 
 use gossamer_events::owner_key;
 use gossamer_oci::{Digest, RepositoryName, Tag};
-use gossamer_registry::StoredManifest;
+use gossamer_registry::{Condition, PutManifest, StoredManifest};
 use gossamer_server_access::access::Action;
 use gossamer_server_gateway::admission::{Admission, Question, Refusal, Source};
 
-use super::{not_admitted, parts, pulls, snapshots};
-use crate::http::v2::Call;
+use super::{not_admitted, parts, pulls, pushes, snapshots};
 use crate::http::v2::error::Failure;
+use crate::http::v2::{Call, manifests};
 
 /// Among so many manifests of a blob, one with a tag is looked for.
 const PARENTS_MAX: usize = 16;
@@ -19,7 +19,7 @@ type Between<'a> = (&'a RepositoryName, &'a RepositoryName);
 pub(in crate::http::v2) async fn manifest(
     call: &Call<'_>,
     (from, to): Between<'_>,
-    tag: &Tag,
+    tag: Option<&Tag>,
     manifest: &StoredManifest,
 ) -> Result<(), Failure> {
     parts::require_manifest(call, from, &manifest.digest.into()).await?;
@@ -28,7 +28,7 @@ pub(in crate::http::v2) async fn manifest(
     else {
         return Ok(());
     };
-    let tags = std::slice::from_ref(tag);
+    let tags = tag.map(std::slice::from_ref).unwrap_or_default();
     let question = Question { principal, action: Action::Pull, repository: from, tags, manifest };
     let Err(refusal) = admission.check(call.parts, question).await else { return Ok(()) };
     // A snapshot has all of its source. That gives nothing away if it is refused there too, both without its reports
@@ -42,7 +42,33 @@ pub(in crate::http::v2) async fn manifest(
     {
         return Ok(());
     }
-    Err(not_admitted(call, admission, refusal, Some((tag, manifest))))
+    Err(not_admitted(call, admission, refusal, tag.zip(Some(manifest))))
+}
+
+/// Checks the push that copies a manifest to `to`, and returns it. The caller has checked that anything may be pushed.
+pub(in crate::http::v2) async fn push(
+    call: &Call<'_>,
+    to: &RepositoryName,
+    tags: &[Tag],
+    manifest: &StoredManifest,
+    source: Source<'_>,
+) -> Result<PutManifest, Failure> {
+    let kept = pushes::kept(call, to, tags).await?;
+    let mut put = PutManifest {
+        repository: to.clone(),
+        reference: manifest.digest.into(),
+        tags: tags.to_vec(),
+        content_type: Some(manifest.manifest.media_type().clone()),
+        condition: Condition::default(),
+        kept,
+        content: manifest.content.clone(),
+        author: manifests::author(call),
+    };
+    pushes::require_copied_content(call, &mut put, source).await?;
+    for tag in &put.kept {
+        pushes::require_unmoved(call, to, tag, manifest.digest).await?;
+    }
+    Ok(put)
 }
 
 pub(in crate::http::v2) async fn blob(
@@ -56,16 +82,22 @@ pub(in crate::http::v2) async fn blob(
         return Ok(());
     }
     let Err(refusal) = pulls::content(call, from, digest).await else { return Ok(()) };
-    // Older plugins make a snapshot blob by blob.
-    if snapshots::is_for_snapshot(call) {
-        for parent in registry.parents(from, digest, PARENTS_MAX).await? {
-            if let Some(tag) = registry.tags_of(from, &parent).await?.first() {
-                return manifest(call, (from, to), tag, &*registry.manifest(from, &parent.into()).await?)
-                    .await;
-            }
+    // A snapshot gets its attachments blob by blob, and from older plugins everything.
+    if !snapshots::is_for_snapshot(call) {
+        return Err(refusal);
+    }
+    let parents = registry.parents(from, digest, PARENTS_MAX).await?;
+    let Some(mut parent) = parents.first().copied() else { return Err(refusal) };
+    let mut tag = None;
+    for other in parents {
+        tag = registry.tags_of(from, &other).await?.first().cloned();
+        if tag.is_some() {
+            parent = other;
+            break;
         }
     }
-    Err(refusal)
+    let stored = registry.manifest(from, &parent.into()).await?;
+    manifest(call, (from, to), tag.as_ref(), &stored).await
 }
 
 /// The parts of a plugin's repository are one place, between which the plugin moves what it stages.

@@ -31,9 +31,18 @@ pub(in crate::http::v2) async fn require_content(
     put: &mut PutManifest,
     from: Option<&RepositoryName>,
 ) -> Result<(), Failure> {
+    require_copied_content(call, put, from.map_or(Source::Nothing, Source::Blobs)).await
+}
+
+/// Like [`require_content`], for a manifest of which more than its blobs may still be in another repository.
+pub(super) async fn require_copied_content(
+    call: &Call<'_>,
+    put: &mut PutManifest,
+    source: Source<'_>,
+) -> Result<(), Failure> {
     parts::require_push(call, put).await?;
     require_deferred(call, put).await?;
-    require_admitted(call, put, from.map_or(Source::Nothing, Source::Blobs)).await
+    require_admitted(call, put, source).await
 }
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the
