@@ -10,7 +10,7 @@ use crate::{Descriptor, Digest, Manifest, Tag};
 const DIGITS: usize = 64;
 
 /// The manifests that one manifest may lead to. Admission judges no artifact with more than 1 000 of one kind.
-const RELATED_MAX: usize = 4_000;
+pub const RELATED_MAX: usize = 4_000;
 
 /// The tags of attachments in one repository. They are all in memory, with about 400 bytes each.
 const TAGS_MAX: usize = 500_000;
@@ -134,11 +134,8 @@ impl<'a> Walk<'a> {
     pub fn unread(&mut self) -> Option<Digest> {
         loop {
             match self.tasks.pop()? {
-                Task::Read(digest) => {
-                    if self.seen.insert(digest) {
-                        return Some(digest);
-                    }
-                }
+                Task::Read(digest) if self.seen.insert(digest) => return Some(digest),
+                Task::Read(_) => {}
                 Task::Finish(node) => self.finished.push(node),
             }
         }

@@ -57,6 +57,12 @@ impl Delegation {
         CURRENT.scope(self, work)
     }
 
+    /// The same user, for work that may be refused. Such a refusal is not taken for the cause of a later failure.
+    pub(crate) fn apart(&self) -> Self {
+        let Some(headers) = &self.0 else { return Self(None) };
+        Self(Some(Arc::new(Headers { delegation: headers.delegation.clone(), refusal: OnceLock::new() })))
+    }
+
     /// Adds the user to a request to the registry.
     pub(crate) fn attach(&self, request: &mut HeaderMap) {
         request.extend(self.0.iter().map(|headers| (DELEGATION, headers.delegation.clone())));

@@ -1,6 +1,7 @@
 //! What every hosted format can do: promotion from one repository to another, immutable snapshots, and keeping the last
 //! versions.
 
+mod attachments;
 mod copy;
 mod hosted;
 mod newest;
@@ -20,6 +21,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::sync::Notify;
 
+use self::attachments::Brought;
 use self::copy::is_marked_as_snapshot;
 pub use self::copy::is_snapshot;
 use self::hosted::AnyHosted;
@@ -33,7 +35,7 @@ use crate::{Context, Effect, Event, RepositoryName, TagEntry};
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
 
-/// What a tag is to a copy of its repository.
+/// What a tag is to a copy of its repository. Signatures and other attachments need no role: they go with their file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Promoted, and in snapshots.
@@ -314,10 +316,10 @@ impl Fields {
 async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
     let (source, target) = this.source_and_target(&fields)?;
     let selection = this.select(&source, &target, &fields).await?;
-    let (copied, present) = this.promote(&source, &target, &fields, selection.as_deref()).await?;
+    let ((copied, present), brought) = this.promote(&source, &target, &fields, selection.as_deref()).await?;
     let mut answer = vec![("copied", json!(copied)), ("present", json!(present))];
+    answer.extend(brought.fields(selection.as_ref().and_then(|selection| selection.warning())));
     if let Some(selection) = selection {
-        answer.extend(selection.warning().map(|warning| ("warning", json!(warning))));
         answer.extend(fields.allow_deletions.then(|| ("deleted", json!(selection.deleted()))));
     }
     Ok(Answer(answer.into_iter().collect()))
@@ -328,7 +330,11 @@ async fn snapshot(
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
     let (source, target) = this.source_and_target(fields.without_options()?)?;
-    Ok(Answer(json!({ "copied": this.snapshot(&source, &target).await? })))
+    let mut brought = Brought::default();
+    let copied = this.snapshot(&source, &target, &mut brought).await?;
+    let mut answer = vec![("copied", json!(copied))];
+    answer.extend(brought.fields(None));
+    Ok(Answer(answer.into_iter().collect()))
 }
 
 async fn delete_snapshot(

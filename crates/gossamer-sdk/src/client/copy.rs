@@ -1,5 +1,6 @@
 //! Copies artifacts between repositories. Their blobs are mounted, so no content moves.
 
+mod attachments;
 mod versions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -10,13 +11,14 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::files::check::{Check, Growth, Usage};
 use gossamer_oci::files::{Commit, CopyFile, File, PATH, Source, Unmet};
 use gossamer_oci::push::Step;
-use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use http::StatusCode;
 use http::header::CONTENT_LENGTH;
 use time::OffsetDateTime;
 
 use super::image::EncodedManifest;
 use super::{ClientError, Precondition, RegistryClient, TagEntry, expect, request_for};
+pub(crate) use attachments::Attachment;
 pub(crate) use versions::Copier;
 
 /// Enough for the core to commit them in groups.
@@ -36,6 +38,14 @@ pub(crate) struct Checked {
     counted: HashMap<RepositoryName, BTreeSet<Digest>>,
     /// For the next check: the manifests of which the source has only the blobs.
     pub(crate) unstored: BTreeMap<Tag, String>,
+    brings_attachments: bool,
+}
+
+impl Checked {
+    /// For copies that follow their attachments, and are judged with them.
+    pub(crate) fn with_attachments() -> Self {
+        Self { brings_attachments: true, ..Self::default() }
+    }
 }
 
 impl RegistryClient {
@@ -63,6 +73,7 @@ impl RegistryClient {
                     .filter(|entry| !is_content(entry))
                     .map(|entry| entry.tag.clone())
                     .collect(),
+                brings_attachments: checked.brings_attachments,
                 ..Check::new(from.clone(), checked.growth.clone())
             };
             checked.growth = self.check(to, &check).await?;
@@ -119,7 +130,7 @@ impl RegistryClient {
                 Err(error) => return Err(error),
             }
         }
-        // After the files, since signatures and the like refer to those.
+        // After the files, to which they may refer.
         self.copy_singly((from, to), others).await
     }
 
@@ -140,7 +151,7 @@ impl RegistryClient {
                     self.mount(from, to, &blob).await?;
                 }
                 let encoded = EncodedManifest { media_type: manifest.media_type().as_str(), content };
-                self.put_manifest(to, &tag, encoded, precondition).await.map(drop)
+                self.put_manifest(to, &Reference::Tag(tag), encoded, precondition).await.map(drop)
             });
         stream::iter(copies).buffer_unordered(COPIES_AT_ONCE).try_collect().await
     }

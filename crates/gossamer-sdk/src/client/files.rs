@@ -46,6 +46,23 @@ impl RegistryClient {
         Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
     }
 
+    /// Some of the digests after `after` that have referrers; empty at the end. None if the cores cannot tell.
+    pub(crate) async fn subjects(
+        &self,
+        repository: &RepositoryName,
+        after: Option<Digest>,
+    ) -> Result<Option<Vec<Digest>>, ClientError> {
+        let after = after.map(|digest| format!("&after={digest}")).unwrap_or_default();
+        let path = format!("{PATH}{repository}?subjects=true{after}");
+        match self.call(&|| Request::get(&path).body(Body::empty())).await {
+            Ok((page, _)) => Ok(Some(page)),
+            // A core of 0.2.0 takes this for a list of files with an unknown parameter.
+            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => Ok(None),
+            Err(error) if error.is_of_older_cores() => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Makes all changes or none. `Ok` means that they are durable and listed.
     ///
     /// [`ClientError::unmet`] tells which precondition does not hold.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use gossamer_events::Position;
 use gossamer_oci::files::Expected;
 use gossamer_oci::push::Step;
-use gossamer_oci::{Descriptor, Digest, MediaType, RepositoryName, Tag, media_type};
+use gossamer_oci::{Descriptor, Digest, MediaType, Reference, RepositoryName, Tag, media_type};
 use http::header::{CONTENT_LENGTH, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use serde_json::json;
 
@@ -173,18 +173,18 @@ impl RegistryClient {
         present: Precondition,
     ) -> Result<Tagged, ClientError> {
         let manifest = EncodedManifest { media_type: media_type::IMAGE_MANIFEST, content: image.manifest() };
-        self.put_manifest(repository, tag, manifest, present).await
+        self.put_manifest(repository, &Reference::Tag(tag.clone()), manifest, present).await
     }
 
     pub(super) async fn put_manifest(
         &self,
         repository: &RepositoryName,
-        tag: &Tag,
+        reference: &Reference,
         manifest: EncodedManifest<'_>,
         present: Precondition,
     ) -> Result<Tagged, ClientError> {
         let EncodedManifest { media_type, content } = manifest;
-        let step = Step::put_manifest(repository, tag, media_type);
+        let step = Step::put_manifest(repository, reference, media_type);
         let ask = || {
             let mut request = with_fence(request_for(&step)).header(CONTENT_LENGTH, content.len());
             if let Some((name, value)) = present.header() {

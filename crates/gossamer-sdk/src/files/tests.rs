@@ -1,5 +1,7 @@
 //! A format answers alike from the cores' catalog and, with older cores, from its table, and makes few calls.
 
+mod attachments;
+
 use std::sync::{Arc, Mutex};
 
 use axum::Router;

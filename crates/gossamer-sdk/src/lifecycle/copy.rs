@@ -7,6 +7,7 @@ use bytes::Bytes;
 use gossamer_oci::files::check::Usage;
 use serde::{Deserialize, Serialize};
 
+use super::attachments::{Attachments, Brought, is_attachment};
 use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
 use crate::beskar::ApiError;
 use crate::client::copy::{Checked, Copier};
@@ -95,14 +96,15 @@ impl AnyLifecycle {
         Ok(selection)
     }
 
-    /// Returns how many files were copied, and how many the target had already. All are checked before any is copied.
+    /// Returns how many files were copied, and how many the target had already. All are checked before any is copied,
+    /// and so are their attachments.
     pub(super) async fn promote(
         &self,
         source: &AnyRepository,
         target: &AnyRepository,
         fields: &Fields,
         selection: Option<&dyn Selection>,
-    ) -> Result<(u64, u64), ApiError> {
+    ) -> Result<((u64, u64), Brought), ApiError> {
         let pairs = self.pairs(source, target).await?;
         let mut counts = (0, 0);
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
@@ -110,8 +112,10 @@ impl AnyLifecycle {
         let mut steps = Vec::new();
         let mut promoted = Vec::new();
         let mut complete = Vec::new();
-        let mut checked = Checked::default();
+        let mut attached = Vec::new();
+        let mut checked = Checked::with_attachments();
         for (from, to) in &pairs {
+            let mut attachments = Attachments::new(&self.context.registry, (from, to), fields.force);
             let mut pages = Pages::of(&self.context, from);
             let mut present = Tags::of(&self.context, to);
             let before = counts;
@@ -121,19 +125,22 @@ impl AnyLifecycle {
                 unmatched.retain(|pattern| {
                     !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
                 });
-                let named = page.len() as u64;
+                let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
                 let due = self.due(page, &treatments, &mut present, fields.force).await?;
                 for (role, tags) in &mut roles {
                     let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
                     let its = its.map(|(entry, ..)| entry.tag.clone());
                     tags.extend(its.filter(|tag| treatments.get(tag) != Some(&Treatment::Publish)));
                 }
-                counts = (counts.0 + due.len() as u64, counts.1 + named - due.len() as u64);
+                counts = (counts.0 + due.len() as u64, counts.1 + (files.len() - due.len()) as u64);
                 let due: Vec<_> = due.into_iter().map(|(entry, ..)| entry).collect();
                 let is_content = |entry: &TagEntry| self.role(from, entry) == Role::Content;
                 self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
+                attachments.add(files, &due).await?;
                 self.format.admit(target, from, due).await?;
             }
+            attachments.check(&mut checked).await?;
+            attached.push(attachments);
             if counts.0 > before.0 {
                 steps.extend(roles.map(|(role, tags)| Step { from, to, role, tags }));
                 promoted.push(to.clone());
@@ -147,9 +154,25 @@ impl AnyLifecycle {
         if counts == (0, 0) {
             return Err(ApiError::NotFound(format!("anything to promote in {source}")));
         }
-        if fields.dry_run {
-            return Ok(counts);
+        let mut brought = Brought::default();
+        for attachments in attached {
+            attachments.copy(&mut brought, fields.dry_run).await?;
         }
+        if fields.dry_run {
+            return Ok((counts, brought));
+        }
+        self.carry_out_all(steps, fields, selection).await?;
+        // With nothing to copy, an earlier attempt may have ended before clients saw its files.
+        let parts = if promoted.is_empty() { complete } else { promoted };
+        self.format.settle(target, &parts).await.map(|()| (counts, brought))
+    }
+
+    async fn carry_out_all(
+        &self,
+        mut steps: Vec<Step<'_>>,
+        fields: &Fields,
+        selection: Option<&dyn Selection>,
+    ) -> Result<(), ApiError> {
         steps.retain(|step| !step.tags.is_empty());
         steps.sort_by_key(|step| step.role == Role::Pointer);
         for step in steps {
@@ -158,9 +181,7 @@ impl AnyLifecycle {
         if let Some(selection) = selection {
             selection.publish().await?;
         }
-        // With nothing to copy, an earlier attempt may have ended before clients saw its files.
-        let parts = if promoted.is_empty() { complete } else { promoted };
-        self.format.settle(target, &parts).await.map(|()| counts)
+        Ok(())
     }
 
     /// Those of the entries that are promoted, and how.
@@ -248,6 +269,7 @@ impl AnyLifecycle {
         &self,
         source: &AnyRepository,
         target: &AnyRepository,
+        brought: &mut Brought,
     ) -> Result<u64, ApiError> {
         let registry = &self.context.registry;
         let marks = target.part(SNAPSHOT_PART)?;
@@ -273,7 +295,7 @@ impl AnyLifecycle {
         }
         let mut copied = 0;
         for _ in 0..INDEX_WAITS_MAX {
-            copied += self.copy_until_equal(source, target).await?;
+            copied += self.copy_until_equal(source, target, brought).await?;
             if self.format.is_indexed(source, target).await? {
                 FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
                 let parts = parts_of(&self.context, target.as_str()).await?;
@@ -291,7 +313,7 @@ impl AnyLifecycle {
         source: &AnyRepository,
         target: &AnyRepository,
     ) -> Result<Checked, ApiError> {
-        let mut checked = Checked::default();
+        let mut checked = Checked::with_attachments();
         for (from, to) in &self.pairs(source, target).await? {
             let mut pages = Pages::of(&self.context, from);
             while let Some(page) = pages.next().await? {
@@ -300,8 +322,30 @@ impl AnyLifecycle {
                 let is_content = |entry: &TagEntry| self.role(from, entry) == Role::Content;
                 self.context.registry.check_copies((from, to), &due, is_content, &mut checked).await?;
             }
+            let attachments = self.attachments_of_snapshot(from, to).await?;
+            attachments.check(&mut checked).await?;
         }
         Ok(checked)
+    }
+
+    /// The attachments that one part of a snapshot still lacks.
+    async fn attachments_of_snapshot<'a>(
+        &'a self,
+        from: &'a RepositoryName,
+        to: &'a RepositoryName,
+    ) -> Result<Attachments<'a>, ApiError> {
+        let mut attachments = Attachments::new(&self.context.registry, (from, to), true);
+        if !attachments.may_exist().await? {
+            return Ok(attachments);
+        }
+        let mut pages = Pages::of(&self.context, from);
+        while let Some(page) = pages.next().await? {
+            let mut entries: Vec<_> = page.into_iter().map(|(entry, _)| entry).collect();
+            entries.retain(|entry| self.role(from, entry) != Role::Private);
+            let files: Vec<_> = entries.iter().map(|entry| entry.digest).collect();
+            attachments.add(files, &entries).await?;
+        }
+        Ok(attachments)
     }
 
     /// Returns how many tags were copied.
@@ -309,10 +353,16 @@ impl AnyLifecycle {
         &self,
         source: &AnyRepository,
         target: &AnyRepository,
+        brought: &mut Brought,
     ) -> Result<u64, ApiError> {
         let mut copied = 0;
         for _ in 0..PASSES_MAX {
-            let (added, was_equal) = self.make_equal(&self.pairs(source, target).await?).await?;
+            let pairs = self.pairs(source, target).await?;
+            for (from, to) in &pairs {
+                let attachments = self.attachments_of_snapshot(from, to).await?;
+                attachments.copy(brought, false).await?;
+            }
+            let (added, was_equal) = self.make_equal(&pairs).await?;
             copied += added;
             if was_equal {
                 return Ok(copied);
@@ -377,7 +427,8 @@ impl AnyLifecycle {
         let mut original = Tags::of(&self.context, from);
         while let Some(page) = pages.next().await? {
             for (entry, _) in page {
-                if self.role(to, &entry) != Role::Private && original.at(&entry.tag).await?.is_none() {
+                let is_copy = self.role(to, &entry) != Role::Private || is_attachment(&entry);
+                if is_copy && original.at(&entry.tag).await?.is_none() {
                     self.context.registry.delete(to, &entry.tag.into()).await?;
                     removed += 1;
                 }
@@ -415,11 +466,15 @@ impl AnyLifecycle {
     }
 
     fn role(&self, part: &RepositoryName, entry: &TagEntry) -> Role {
+        // It is not copied for its own sake, but with its subject.
+        if is_attachment(entry) {
+            return Role::Private;
+        }
         self.format.role(last(part), entry)
     }
 }
 
-fn title(manifest: &Manifest) -> &str {
+pub(super) fn title(manifest: &Manifest) -> &str {
     manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
 }
 

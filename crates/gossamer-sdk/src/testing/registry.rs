@@ -16,7 +16,7 @@ use axum::routing::any;
 use axum::{Json, Router};
 use bytes::Bytes;
 use gossamer_events::{Action, Event, Occasion, Origin, Sequence};
-use gossamer_oci::{Digest, Manifest, MediaType, Tag, media_type};
+use gossamer_oci::{Descriptor, Digest, Manifest, MediaType, Tag, media_type};
 use gossamer_wire::contents::{self, CONTENTS_PATH, TAGGED_MAX, Tagged};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -175,6 +175,10 @@ impl Registry {
     async fn upload(&self, path: &str, request: Request) -> Response {
         let query = request.uri().query().unwrap_or_default();
         let digest = query.split('&').find_map(|part| part.strip_prefix("digest=")?.parse::<Digest>().ok());
+        let mount = query.split('&').find_map(|part| part.strip_prefix("mount=")?.parse::<Digest>().ok());
+        if mount.is_some_and(|blob| self.contents().blobs.contains_key(&blob)) {
+            return StatusCode::CREATED.into_response();
+        }
         let Ok(content) = to_bytes(request.into_body(), CONTENT_BYTES_MAX).await else {
             return StatusCode::BAD_REQUEST.into_response();
         };
@@ -204,6 +208,13 @@ impl Registry {
         Json(json!({ "repositories": names })).into_response()
     }
 
+    fn referrers(&self, repository: &str, subject: &str) -> Response {
+        let mut all = self.contents().referrers(repository);
+        all.retain(|(named, _)| named.to_string() == subject);
+        let manifests: Vec<_> = all.into_iter().map(|(_, referrer)| referrer).collect();
+        Json(json!({ "schemaVersion": 2, "manifests": manifests })).into_response()
+    }
+
     fn tags(&self, repository: &str) -> Response {
         let contents = self.contents();
         let tags: Vec<_> = contents.of(repository, "").map(|(tag, _)| tag).collect();
@@ -225,6 +236,9 @@ async fn answer(State(registry): State<Registry>, Path(path): Path<String>, requ
         let blob =
             digest.parse().ok().and_then(|digest: Digest| registry.contents().blobs.get(&digest).cloned());
         return blob.map_or(StatusCode::NOT_FOUND.into_response(), IntoResponse::into_response);
+    }
+    if let Some((repository, subject)) = path.split_once("/referrers/") {
+        return registry.referrers(repository, subject);
     }
     match path.strip_suffix("/tags/list") {
         Some(repository) => registry.tags(repository),
@@ -300,6 +314,16 @@ impl Contents {
 
     fn manifest(&self, repository: &str, tag: &str) -> Option<Bytes> {
         self.manifests.get(&(repository.to_owned(), tag.to_owned())).cloned()
+    }
+
+    /// The manifests that were pushed by their digest and have a subject, each after that subject.
+    fn referrers(&self, repository: &str) -> Vec<(Digest, Descriptor)> {
+        let referrer = |(reference, content): (&str, &Bytes)| {
+            let digest: Digest = reference.parse().ok()?;
+            let manifest = parsed(content)?;
+            Some((manifest.subject()?.digest, manifest.descriptor(digest, content.len() as u64)))
+        };
+        self.of(repository, "sha256:").filter_map(referrer).collect()
     }
 
     /// The manifest with this digest.

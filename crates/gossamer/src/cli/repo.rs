@@ -24,7 +24,7 @@ pub(crate) enum Repo {
         /// The repository, with its format: `npm/team`.
         repository: String,
     },
-    /// Add the files of one repository to another of the same format. No bytes are copied.
+    /// Add the files of one repository to another of the same format, with their signatures. No bytes are copied.
     Promote {
         /// The source, with its plugin: `yum/testing`.
         from: String,

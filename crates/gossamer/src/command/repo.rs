@@ -39,14 +39,14 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
                 text(&answer, "copied"),
                 text(&answer, "present"),
             );
-            (answer, format!("{done} {copied} files to {to}, which had {present} already.{lost}"))
+            let attached = attached(&answer);
+            (answer, format!("{done} {copied} files to {to}, which had {present} already.{attached}{lost}"))
         }
         Repo::Snapshot { from, to } => {
             let (from, to) = pair(api, from, to)?;
-            (
-                to.call(Method::POST, "/snapshot", json!({ "from": from.name })).await?,
-                format!("{to} is a snapshot of {from}."),
-            )
+            let answer = to.call(Method::POST, "/snapshot", json!({ "from": from.name })).await?;
+            show_warning(&answer);
+            (answer, format!("{to} is a snapshot of {from}."))
         }
         Repo::DeleteSnapshot { repository } => {
             let repository = Managed::parse(api, repository)?;
@@ -80,6 +80,12 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
         }
     };
     show(&answer, &sentence, output)
+}
+
+/// The line about what comes along with a promotion, if anything does.
+fn attached(answer: &Value) -> String {
+    let count = answer.get("attachments").and_then(Value::as_u64).filter(|count| *count > 0);
+    count.map(|count| format!("\nSignatures and other attachments: {count}.")).unwrap_or_default()
 }
 
 fn show(answer: &Value, sentence: &str, output: Output) -> anyhow::Result<()> {

@@ -21,7 +21,7 @@ const WARNINGS_MAX: usize = 10;
 pub(super) struct Versions {
     tags: BTreeSet<Tag>,
     matched: BTreeSet<String>,
-    /// Then what is no file goes along, such as a signature.
+    /// Then what is no file goes along.
     is_whole: bool,
     warning: Option<String>,
 }

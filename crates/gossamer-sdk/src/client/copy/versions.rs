@@ -16,7 +16,7 @@ pub(crate) struct Copier<'a> {
     from: &'a RepositoryName,
     to: &'a RepositoryName,
     versions: BTreeMap<(Package, Version), Vec<Waiting>>,
-    /// What is no file, such as a signature, follows the files.
+    /// What is no file follows the files.
     others: Vec<Original>,
 }
 

@@ -1,5 +1,7 @@
 //! The calls for files, answered from the manifests in memory.
 
+use std::collections::BTreeSet;
+
 use axum::Json;
 use axum::body::to_bytes;
 use axum::extract::{Path, Query as Parameters, Request, State};
@@ -50,10 +52,19 @@ pub(super) async fn answer(
         Ok(Json(Growth::new()).into_response()) // there are neither rights nor quotas here
     } else if request.method() == Method::POST {
         commit(&registry, &repository, request).await
+    } else if request.uri().query().is_some_and(|query| query.starts_with("subjects=")) {
+        Ok(subjects(&registry.contents(), &repository, &super::after(&request, "after=")))
     } else {
         read(&mut registry.contents(), &repository, &request)
     };
     ([(CALLS_HEADER, "1")], answer).into_response()
+}
+
+fn subjects(contents: &Contents, repository: &str, last: &str) -> Response {
+    let referrers = contents.referrers(repository);
+    let mut all: BTreeSet<_> = referrers.iter().map(|(subject, _)| subject.to_string()).collect();
+    all.retain(|subject| subject.as_str() > last);
+    Json(all).into_response()
 }
 
 fn read(contents: &mut Contents, repository: &str, request: &Request) -> Result<Response, Refusal> {
