@@ -9,6 +9,9 @@ use crate::SubscriberName;
 /// The length of a node's random ID, in bytes.
 const NODE_BYTES: usize = 16;
 
+/// Ends the name of the marks of a snapshot.
+const MARKS: &str = "/gossamer.snapshot";
+
 /// The node that owns something: the 16 bytes of its ID, written as 32 lower-case hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner([u8; NODE_BYTES]);
@@ -43,9 +46,19 @@ pub fn owner_key(repository: &RepositoryName) -> &str {
     parent.filter(|_| repository.plugin().is_some()).filter(is_below_plugin).unwrap_or(whole)
 }
 
-/// The part of a plugin's repository whose tags say that it is a snapshot, or is becoming one. `repository` is any part.
+/// The OCI repository whose tags say that a repository is a snapshot, or is becoming one. It is directly below that
+/// repository, for images as for a plugin. `repository` is any part, or the marks themselves.
 pub fn snapshot_marks(repository: &RepositoryName) -> Option<RepositoryName> {
-    repository.plugin().and_then(|_| format!("{}/gossamer.snapshot", owner_key(repository)).parse().ok())
+    if is_marks_of_images(repository) {
+        return Some(repository.clone());
+    }
+    format!("{}{MARKS}", owner_key(repository)).parse().ok()
+}
+
+/// Whether these are the [`snapshot_marks`] of a repository of images. They are no repository to users.
+#[doc(hidden)]
+pub fn is_marks_of_images(repository: &RepositoryName) -> bool {
+    repository.as_str().ends_with(MARKS) && repository.plugin().is_none()
 }
 
 // === impl Owner ===
@@ -108,6 +121,20 @@ mod tests {
             ("x", "x"),
         ] {
             assert_eq!(owner_key(&repository.parse().unwrap()), key);
+        }
+    }
+
+    #[test]
+    fn the_marks_of_a_snapshot_are_directly_below_it() {
+        for (repository, snapshot) in [
+            ("artifacts/yum/then/packages", "artifacts/yum/then"),
+            ("artifacts/yum/then/gossamer.snapshot", "artifacts/yum/then"),
+            ("shop/then", "shop/then"),
+            ("shop/then/gossamer.snapshot", "shop/then"),
+            ("shop/then/below", "shop/then/below"),
+        ] {
+            let marks = snapshot_marks(&repository.parse().unwrap()).unwrap();
+            assert_eq!(marks.as_str().strip_suffix(MARKS), Some(snapshot));
         }
     }
 

@@ -114,7 +114,8 @@ fn kind_by_author(event: &Event) -> ContentKind {
     // A file is gone with its tag. The collector removes its manifest later, when the name may be in use again.
     let is_remainder =
         is_collector && event.action == Action::ManifestDelete && event.repository.plugin().is_some();
-    if is_note_of_cache || is_remainder {
+    // No user can push to the marks of a snapshot.
+    if is_note_of_cache || is_remainder || crate::is_marks_of_images(&event.repository) {
         ContentKind::Derived
     } else if is_cache {
         ContentKind::Fetched
@@ -251,6 +252,7 @@ mod tests {
             ("cache/hub", Action::TagPut, "hub/gossamer.cache", ContentKind::Derived),
             ("collector", Action::TagDelete, "hub/gossamer.cache", ContentKind::Derived),
             ("user/dev", Action::TagPut, "team/gossamer.cache", ContentKind::Published),
+            ("user/dev", Action::TagPut, "team/then/gossamer.snapshot", ContentKind::Derived),
             ("collector", Action::ManifestDelete, "artifacts/npm/shop/files", ContentKind::Derived),
             ("collector", Action::TagDelete, "artifacts/static/shop/files", ContentKind::Published),
             ("collector", Action::ManifestDelete, "team/app", ContentKind::Published),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_events::owner_key;
+use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::RepositoryName;
 use gossamer_policy::{Presentation, Shows};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
@@ -39,6 +39,7 @@ impl Place {
     pub(crate) fn is_internal(&self) -> bool {
         self.presentation.as_ref().is_some_and(|presentation| matches!(presentation.shows, Shows::Nothing))
             || self.repository.ends_with("/gossamer.cache")
+            || is_marks_of_images(&self.stored)
     }
 
     /// False for indexes, settings and the like.

@@ -7,7 +7,7 @@ use gossamer_server::backup::SnapshotEntry;
 /// pypi writes these pages anew from the files.
 const PAGE_TYPE: &str = "application/vnd.gossamer.pypi.page.v1.config+json";
 
-/// The part that marks a plugin's repository as a snapshot.
+/// The part that marks a repository as a snapshot.
 pub(super) const MARKS: &str = "gossamer.snapshot";
 
 /// Each begins when the one before it is complete.
@@ -71,8 +71,8 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>, filled: &BTreeSet<Str
         (Some("yum" | "ostree" | "mirror"), ..) if part.ends_with(".staged") => return None,
         (_, "index", _) if of_format("index") && !copies.contains(owner) => return None,
         (.., None) => Phase::Untagged,
-        (Some(_), MARKS, Some("begun")) => Phase::Begin,
-        (Some(_), MARKS, _) => Phase::Freeze,
+        (_, MARKS, Some("begun")) => Phase::Begin,
+        (_, MARKS, _) => Phase::Freeze,
         (_, "upstream.index", _) if of_format("index") => Phase::Generated,
         (_, "upstream", _) if of_format("upstream") => Phase::Fetched,
         (_, "settings", _) if of_format("settings") => Phase::Index,

@@ -213,9 +213,12 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
 /// Whether `repository` must wait for what has failed, which is named as `<repository>: …` or `<repository>:<tag>: …`.
 pub(super) fn is_needed_by(failure: &str, repository: &str) -> bool {
     let parent = |name: &str| name.rsplit_once('/').map(|(parent, _)| parent.to_owned());
-    let is_last = repository.starts_with("artifacts/")
-        && ["/repodata", "/gossamer.snapshot"].iter().any(|part| repository.ends_with(part));
-    is_last && failure.split(':').next().and_then(parent) == parent(repository)
+    let failed = failure.split(':').next();
+    if !repository.starts_with("artifacts/") {
+        return repository.strip_suffix("/gossamer.snapshot") == failed;
+    }
+    let is_last = ["/repodata", "/gossamer.snapshot"].iter().any(|part| repository.ends_with(part));
+    is_last && failed.and_then(parent) == parent(repository)
 }
 
 /// The plugin and its repository to which an OCI repository belongs, if that has settings outside the registry.

@@ -5,7 +5,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gossamer_events::owner_key;
+use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::RepositoryName;
 use reqwest::Method;
 use serde_json::json;
@@ -29,7 +29,9 @@ pub(in crate::command) async fn search(
 ) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
     let mut found = BTreeMap::<_, Vec<_>>::new();
     for part in names::search(api, words).await? {
-        found.entry(owner_key(&part).to_owned()).or_default().push(part);
+        if !is_marks_of_images(&part) {
+            found.entry(owner_key(&part).to_owned()).or_default().push(part);
+        }
     }
     Ok(found)
 }

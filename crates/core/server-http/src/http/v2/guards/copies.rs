@@ -35,7 +35,7 @@ pub(in crate::http::v2) async fn manifest(
     // and once it has them again.
     let there = Question { repository: to, ..question };
     let is_denied = |checked: Result<(), Refusal>| checked.is_err_and(|refusal| refusal.is_denial());
-    if snapshots::is_for_snapshot(call)
+    if snapshots::is_for_snapshot(call, to)
         && refusal.is_denial()
         && is_denied(admission.check(call.parts, there).await)
         && is_denied(admission.check_copy(call.parts, there, Source::Everything(from)).await)
@@ -83,7 +83,7 @@ pub(in crate::http::v2) async fn blob(
     }
     let Err(refusal) = pulls::content(call, from, digest).await else { return Ok(()) };
     // A snapshot gets its attachments blob by blob, and from older plugins everything.
-    if !snapshots::is_for_snapshot(call) {
+    if !snapshots::is_for_snapshot(call, to) {
         return Err(refusal);
     }
     let parents = registry.parents(from, digest, PARENTS_MAX).await?;

@@ -85,7 +85,7 @@ pub(in crate::http::v2) async fn repository(
     repository: &RepositoryName,
 ) -> Result<(), Failure> {
     call.refuse(call.check_delegated(Action::Delete, repository, None).await).await?;
-    if !snapshots::is_for_snapshot(call) {
+    if !snapshots::is_for_snapshot(call, repository) {
         snapshots::require_mutable(call, repository).await?;
     }
     let guard = &call.state.guard;

@@ -9,7 +9,11 @@ use http::Method;
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
 
-/// How far a plugin's repository is a snapshot, by the tags of its marks.
+/// In the extensions of a request with which the core itself takes or deletes a snapshot of images.
+#[derive(Clone, Copy)]
+pub(in crate::http::v2) struct OfImages;
+
+/// How far a repository is a snapshot, by the tags of its marks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Mutable,
@@ -17,25 +21,26 @@ enum State {
     Frozen,
 }
 
-/// A plugin that acts for nobody may still write: it makes the indexes of a snapshot.
+/// A plugin that acts for nobody may still write to the snapshot of a format: it makes its indexes.
 pub(in crate::http::v2) async fn require_mutable(
     call: &Call<'_>,
     repository: &RepositoryName,
 ) -> Result<(), Failure> {
-    let is_plugin = matches!(call.principal, Principal::Plugin(_));
+    let is_plugin = matches!(call.principal, Principal::Plugin(_)) && repository.plugin().is_some();
     if is_plugin && call.delegated.is_none() {
         return Ok(());
     }
-    let key = owner_key(repository);
+    let key = owner_key(repository).trim_end_matches("/gossamer.snapshot");
     let is_marks = snapshot_marks(repository).as_ref() == Some(repository);
     if is_marks && !is_plugin && call.principal.holder() != Principal::Admin {
+        let maker = if repository.plugin().is_some() { "its plugin" } else { "the core" };
         return Err(Failure::ReadOnly(format!(
-            "only its plugin makes a snapshot of {key}: use `gossamer repo snapshot`"
+            "only {maker} makes a snapshot of {key}: use `gossamer repo snapshot`"
         )));
     }
     match state(call, repository).await? {
         State::Mutable => Ok(()),
-        State::Begun if is_marks || is_for_snapshot(call) => Ok(()),
+        State::Begun if is_marks || is_for_snapshot(call, repository) => Ok(()),
         // `gossamer import` continues what it has first found unfinished.
         State::Begun if call.principal.holder() == Principal::Admin && call.method() != Method::DELETE => {
             Ok(())
@@ -50,13 +55,20 @@ pub(in crate::http::v2) async fn require_mutable(
     }
 }
 
-/// Whether a plugin makes or deletes a snapshot for its user. An older core does not tell what it has forwarded.
-pub(super) fn is_for_snapshot(call: &Call<'_>) -> bool {
+/// Whether the core or a plugin makes or deletes this snapshot for a user.
+pub(super) fn is_for_snapshot(call: &Call<'_>, snapshot: &RepositoryName) -> bool {
+    if snapshot.plugin().is_none() {
+        return call.parts.extensions.get::<OfImages>().is_some();
+    }
+    // An older core does not tell what it has forwarded.
     call.delegated
         .is_some_and(|delegated| delegated.purpose().is_none_or(|purpose| purpose == Purpose::Snapshot))
 }
 
-pub(super) async fn is_snapshot(call: &Call<'_>, repository: &RepositoryName) -> Result<bool, Error> {
+pub(in crate::http::v2) async fn is_snapshot(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+) -> Result<bool, Error> {
     Ok(state(call, repository).await? != State::Mutable)
 }
 
