@@ -305,6 +305,7 @@ const PURE: &[&str] = &[
     "crates/core/server-resources/src/resources/view.rs",
     "crates/core/server-gateway/src/admission/attachment.rs",
     "crates/core/server-gateway/src/admission/runtimes.rs",
+    "crates/core/server-http/src/http/v2/repositories/images/selection.rs",
     "crates/core/server/src/binding/rule.rs",
     "crates/core/server-issuer/src/issuer/workloads/rules.rs",
     "crates/core/server-routing/src/directory/record.rs",

@@ -21,6 +21,7 @@ export function actions(repository, subject) {
 async function buttons(repository, subject) {
   const isWhole = !subject.name && !subject.package && !subject.digest && !subject.tag;
   if (!repository.plugin) {
+    if (repository.is_snapshot) return isWhole && repositoryDeletion(repository);
     if (isWhole) return repository.rights.includes("administer") && repositoryDeletion(repository);
     return subject.digest && [subject.tag && tagDeletion(repository, subject), manifestDeletion(repository, subject)];
   }

@@ -54,7 +54,8 @@ export function repositoryDeletion(repository) {
   /** @param {URLSearchParams} values */
   const remove = async (values) => {
     if (values.get("name")?.trim() !== name) throw new Error(`Nothing was deleted: type ${name} to confirm.`);
-    if (repository.is_snapshot) await manage(repository, "DELETE", "snapshot", { repository: repository.repository });
+    if (repository.is_snapshot && !repository.plugin) await send(`api/v1/images/snapshots/${repository.repository}`, { method: "DELETE" });
+    else if (repository.is_snapshot) await manage(repository, "DELETE", "snapshot", { repository: repository.repository });
     else if (repository.plugin) await declared(repository, "delete_repository");
     else await send(`api/v1/repositories/${repository.repository}`, { method: "DELETE" });
     if (await exists(repository)) throw new Error(`${name} still exists. Something may have written to it meanwhile: delete it again.`);

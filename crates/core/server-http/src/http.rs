@@ -102,6 +102,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
     let AppState { v2, gateway, admin, health } = state;
     let certificate = Extension(health.certificate);
     let entrance = entrance(&v2, &gateway);
+    let images = v2::repositories::images::router(v2.clone(), &gateway);
     let mut api =
         admin::router(admin, search).route_layer(certificate).route_layer(Extension(health.configuration));
     if let Some(Subsystems { resources, activity, .. }) = subsystems {
@@ -117,6 +118,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
     }
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
+        .merge(images)
         .merge(api)
         .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))

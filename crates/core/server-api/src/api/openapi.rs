@@ -88,6 +88,18 @@ const OPERATIONS: &[Operation] = &[
     with::<ArtifactBlobQuery, Value>("get content/blob 200", "A layer, such as an SBOM. Needs `pull`"),
     with::<SearchQuery, SearchResults>("get search 200", "Finds names and digests that the caller may pull"),
     plain::<DeletedRepository>("delete repositories/{name} 202", "Deletes a repository with all that it has"),
+    with::<PromoteImages, CopiedImages>(
+        "post images/promote 200",
+        "Promotes images. Needs `pull` and `create`",
+    ),
+    with::<SnapshotImages, CopiedImages>(
+        "post images/snapshots 200",
+        "Takes a snapshot of images. Needs `pull` and `create`",
+    ),
+    plain::<DeletedRepository>(
+        "delete images/snapshots/{name} 200",
+        "Deletes a snapshot of images. Needs `delete`",
+    ),
     plain::<Members>("get members 200", "The members of the cluster"),
     plain::<Traffic>("get traffic 200", "How many requests each core has answered, by plugin"),
     plain::<Evicted>("post members/{node}/evict 200", "Removes a node from the mesh"),

@@ -71,6 +71,12 @@ pub(in crate::http) enum Failure {
     /// A snapshot or a cache.
     #[error("{0}")]
     ReadOnly(String),
+    /// What a promotion or a snapshot names does not exist.
+    #[error("{0}")]
+    Unknown(String),
+    /// What a repository holds keeps a promotion or a snapshot from going on.
+    #[error("{0}")]
+    Conflict(String),
     /// A call for files that can never succeed.
     #[error("{0}")]
     Invalid(String),
@@ -129,7 +135,7 @@ impl Failure {
 
     fn response(&self) -> ErrorResponse {
         match self {
-            Self::NotFound => response(StatusCode::NOT_FOUND, ErrorCode::NameUnknown),
+            Self::NotFound | Self::Unknown(_) => response(StatusCode::NOT_FOUND, ErrorCode::NameUnknown),
             Self::MethodNotAllowed { allow } => {
                 response(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::Unsupported)
                     .with(ALLOW, HeaderValue::from_static(allow))
@@ -158,7 +164,7 @@ impl Failure {
             Self::ManifestTooLarge { .. } => {
                 response(StatusCode::PAYLOAD_TOO_LARGE, ErrorCode::ManifestInvalid)
             }
-            Self::ReadOnly(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
+            Self::ReadOnly(_) | Self::Conflict(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
             Self::Invalid(_) => response(StatusCode::BAD_REQUEST, ErrorCode::Unsupported),
             Self::Unmet(..) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
             Self::NotYet(_) => our_fault(StatusCode::SERVICE_UNAVAILABLE),
@@ -194,6 +200,8 @@ impl Failure {
             | Self::TooManyTags
             | Self::ManifestTooLarge { .. }
             | Self::ReadOnly(_)
+            | Self::Unknown(_)
+            | Self::Conflict(_)
             | Self::Invalid(_)
             | Self::Unmet(..)
             | Self::NotYet(_)

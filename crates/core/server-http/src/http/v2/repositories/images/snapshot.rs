@@ -1,0 +1,163 @@
+//! Takes and deletes a snapshot of images. It has the same marks as a plugin's snapshot, so the same guards protect it.
+
+use bytes::Bytes;
+use gossamer_events::{Sequence, snapshot_marks};
+use gossamer_oci::files::check::Usage;
+use gossamer_oci::media_type::IMAGE_MANIFEST;
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
+use gossamer_registry::{Condition, Error, Page, PutManifest};
+use gossamer_server_access::access::Action;
+use http::request::Parts;
+use serde_json::json;
+
+use super::TURNS;
+use super::plan::{Counts, Plan, find, select};
+use super::selection::Selection;
+use crate::http::v2::error::Failure;
+use crate::http::v2::guards::{deletes, pushes, snapshots};
+use crate::http::v2::repositories::call_of;
+use crate::http::v2::{Call, Shared, manifests};
+
+const MARK_TYPE: &str = "application/vnd.gossamer.snapshot.v1+json";
+
+/// Set before the first image is copied. From then on, only a repetition of this call changes the snapshot.
+const BEGUN: &str = "begun";
+
+/// Set after the last one. From then on, nothing does.
+const FROZEN: &str = "frozen";
+
+/// Continues a snapshot of the same source that is unfinished.
+pub(super) async fn take(
+    state: &Shared,
+    mut parts: Parts,
+    from: &RepositoryName,
+    to: &RepositoryName,
+) -> Result<Counts, Failure> {
+    parts.extensions.insert(snapshots::OfImages);
+    let call = call_of(state, &parts)?;
+    call.require(Action::Pull, from).await?;
+    pushes::require_push(&call, to).await?;
+    let marks = marks_of(to)?;
+    call.require_name(&marks)?;
+    let _turn = TURNS.acquire().await;
+    let mark = mark(from);
+    let begun = find(&call, &marks, Reference::Tag(BEGUN.parse()?)).await?;
+    let is_new = begun.is_none_or(|begun| begun.content != mark);
+    if is_new {
+        require_unused(&call, to).await?;
+    }
+    let selection = select(&call, from, &[]).await?;
+    let plan = Plan::checked(&call, (from, to), &selection, true).await?;
+    let room = if is_new {
+        Usage { bytes: mark.len() as u64, manifests: 1, tags: 2 }
+    } else {
+        Usage { bytes: 0, manifests: 0, tags: 1 }
+    };
+    plan.check_room(&call, &marks, room).await?;
+    if is_new {
+        // Again, since what is pushed during the check would be deleted.
+        require_unused(&call, to).await?;
+        set_mark(&call, &marks, BEGUN.parse()?, &mark).await?;
+    }
+    plan.carry_out(&call).await?;
+    remove_surplus(&call, to, &selection).await?;
+    set_mark(&call, &marks, FROZEN.parse()?, &mark).await?;
+    Ok(plan.counts)
+}
+
+/// Returns the event of the deletion. The marks go last, so that no part of a snapshot is ever open to changes.
+pub(super) async fn delete(
+    state: &Shared,
+    mut parts: Parts,
+    repository: &RepositoryName,
+) -> Result<Option<Sequence>, Failure> {
+    parts.extensions.insert(snapshots::OfImages);
+    let call = call_of(state, &parts)?;
+    call.require(Action::Delete, repository).await?;
+    if !snapshots::is_snapshot(&call, repository).await? {
+        return Err(Failure::Unknown(format!(
+            "{repository} is no snapshot; `gossamer repo delete` deletes other repositories"
+        )));
+    }
+    let sequence = match deletes::repository(&call, repository).await {
+        Ok(()) => call.registry().delete_repository(repository, manifests::author(&call)).await?,
+        // The deletion was interrupted, or the snapshot was before its first image.
+        Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => None,
+        Err(failure) => return Err(failure),
+    };
+    let marks = marks_of(repository)?;
+    call.registry().delete_repository(&marks, manifests::author(&call)).await?;
+    Ok(sequence)
+}
+
+fn marks_of(snapshot: &RepositoryName) -> Result<RepositoryName, Failure> {
+    snapshot_marks(snapshot).ok_or_else(|| {
+        Failure::Invalid(format!("{snapshot} is too long for a snapshot: choose a shorter name"))
+    })
+}
+
+/// The manifest of both marks, which names the source.
+fn mark(from: &RepositoryName) -> Bytes {
+    let manifest = json!({
+        "schemaVersion": 2,
+        "mediaType": IMAGE_MANIFEST,
+        "config": { "mediaType": MARK_TYPE, "digest": Digest::sha256(b""), "size": 0 },
+        "layers": [],
+        "annotations": { "dev.gossamer.snapshot": json!({ "from": from }).to_string() },
+    });
+    Bytes::from(manifest.to_string())
+}
+
+/// Images without a tag count too: they would be frozen with the snapshot, and deleted with it.
+async fn require_unused(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    let stored = call.registry().digest_rows(repository.clone(), String::new()).await?;
+    if !stored.is_empty() || snapshots::is_snapshot(call, repository).await? {
+        return Err(Failure::Conflict(format!("{repository} exists: give the snapshot a new name")));
+    }
+    Ok(())
+}
+
+/// The marks are the core's own record, so neither rights nor admission apply to them.
+async fn set_mark(call: &Call<'_>, marks: &RepositoryName, tag: Tag, mark: &Bytes) -> Result<(), Failure> {
+    let config = futures::stream::empty::<Result<Bytes, Error>>();
+    call.registry().put_blob(marks, &call.principal.name(), &Digest::sha256(b""), config).await?;
+    let put = PutManifest {
+        repository: marks.clone(),
+        reference: Reference::Tag(tag.clone()),
+        tags: Vec::new(),
+        content_type: IMAGE_MANIFEST.parse().ok(),
+        condition: Condition::default(),
+        kept: vec![tag],
+        content: mark.clone(),
+        author: manifests::author(call),
+    };
+    match call.registry().put_manifest(put).await {
+        Ok(_) => Ok(()),
+        Err(Error::TagKept(_)) => Err(Failure::Conflict(
+            "a snapshot of another source has just got this name: choose a new one".to_owned(),
+        )),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Deletes the tags that the source has lost since an interrupted attempt copied them.
+async fn remove_surplus(
+    call: &Call<'_>,
+    snapshot: &RepositoryName,
+    selection: &Selection,
+) -> Result<(), Failure> {
+    let mut page = Page::default();
+    loop {
+        let tags = call.registry().tag_digests(snapshot, &page).await?;
+        page.after = tags.last().map(|(last, _)| last.to_string());
+        if page.after.is_none() {
+            return Ok(());
+        }
+        for (tag, _) in tags {
+            if !selection.tags.contains_key(&tag) {
+                deletes::manifest(call, snapshot, &Reference::Tag(tag.clone())).await?;
+                call.registry().delete_tag(snapshot, &tag, manifests::author(call)).await?;
+            }
+        }
+    }
+}
