@@ -303,6 +303,8 @@ mod tests {
     fn metadata_waits_for_the_packages_of_its_own_repository() {
         let failure = "artifacts/yum/a/packages:0f: the source answers 500";
         assert!(is_needed_by(failure, "artifacts/yum/a/repodata"));
+        assert!(is_needed_by("shop/then:v1: it is refused", "shop/then/gossamer.snapshot"));
+        assert!(!is_needed_by("shop/web:v1: it is refused", "shop/then/gossamer.snapshot"));
         assert!(
             !is_needed_by(failure, "artifacts/yum/ab/repodata")
                 && !is_needed_by(failure, "artifacts/yum/a/files")

@@ -5,7 +5,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gossamer_events::{is_marks_of_images, owner_key};
+use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use reqwest::Method;
 use serde_json::json;
@@ -29,9 +29,9 @@ pub(in crate::command) async fn search(
 ) -> anyhow::Result<BTreeMap<String, Vec<RepositoryName>>> {
     let mut found = BTreeMap::<_, Vec<_>>::new();
     for part in names::search(api, words).await? {
-        if !is_marks_of_images(&part) {
-            found.entry(owner_key(&part).to_owned()).or_default().push(part);
-        }
+        // The marks of a snapshot of images are a part of it, as those of a plugin's are.
+        let repository = owner_key(&part).trim_end_matches("/gossamer.snapshot").to_owned();
+        found.entry(repository).or_default().push(part);
     }
     Ok(found)
 }
