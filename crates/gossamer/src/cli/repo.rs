@@ -24,16 +24,16 @@ pub(crate) enum Repo {
         /// The repository, with its format: `npm/team`.
         repository: String,
     },
-    /// Add the files of one repository to another of the same format, with their signatures. No bytes are copied.
+    /// Add the files or images of one repository to another of the same format, with their signatures. No bytes are copied.
     Promote {
-        /// The source, with its plugin: `yum/testing`.
+        /// The source, with its plugin: `yum/testing`. Or a repository of images: `team/app`.
         from: String,
         /// The target: `yum/stable`.
         to: String,
-        /// Only the files with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
+        /// Only the files or tags with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
         /// npm, maven, apt, cargo and go take `PACKAGE[@VERSION]`.
         names: Vec<String>,
-        /// Replace files of the target that have other content.
+        /// Replace files, tags and signatures of the target that have other content.
         #[arg(long)]
         force: bool,
         /// Delete the refs of an OSTree target that the source lacks.
@@ -45,14 +45,14 @@ pub(crate) enum Repo {
     },
     /// Make a copy of a repository as it is now. The copy never changes.
     Snapshot {
-        /// The source, with its plugin: `yum/stable`.
+        /// The source, with its plugin: `yum/stable`. Or a repository of images: `team/app`.
         from: String,
         /// The new repository: `yum/stable-2026-q1`.
         to: String,
     },
     /// Delete a snapshot with everything in it.
     DeleteSnapshot {
-        /// The snapshot, with its plugin: `yum/stable-2026-q1`.
+        /// The snapshot, with its plugin: `yum/stable-2026-q1`. Or one of images: `team/app-2026`.
         repository: String,
     },
     /// Show or set how many versions of each package or file a repository keeps. Older ones are deleted, now and later.

@@ -1,6 +1,7 @@
 //! `gossamer repo`: lists, deletes, settings, promotion, snapshots and retention, for all formats.
 
 pub(super) mod catalog;
+mod images;
 mod settings;
 mod tags;
 
@@ -15,6 +16,9 @@ use crate::cli::{Output, Repo};
 use crate::print;
 
 pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Result<()> {
+    if let Some((answer, sentence)) = images::run(&command, api).await? {
+        return show(&answer, &sentence, output);
+    }
     let (answer, sentence) = match &command {
         Repo::List { words } => return catalog::list(api, words, output).await,
         Repo::Set(change) => return settings::set(api, change, output).await,
