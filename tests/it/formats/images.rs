@@ -1,12 +1,14 @@
 //! The commands of `gossamer repo` for images, and the signatures that promotions take along in every format.
 
 use gossamer_oci::files::Naming;
-use gossamer_tests::oci::Artifact;
-use reqwest::StatusCode;
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::oci::{self, Artifact};
+use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::World;
 use super::lifecycle::{refuses, run};
+use crate::PROGRAMS;
 
 /// What is no attachment can be neither pushed to nor pulled from `prod` unless it is signed, or an index above it is.
 const SIGNED: &str = r#"package admission
@@ -41,6 +43,26 @@ fn demanding_signatures(plugins: &[&str]) -> Option<World> {
 
 fn image(content: &str) -> Artifact {
     Artifact { config_type: "application/vnd.example.config", ..Artifact::file("layer", content) }
+}
+
+async fn tags(mesh: &TestMesh, repository: &str) -> Value {
+    mesh.api(&format!("/v2/{repository}/tags/list")).await["tags"].clone()
+}
+
+/// Attaches a referrer with this content, and returns its digest.
+async fn attach(mesh: &TestMesh, repository: &str, subject: &str, content: &str) -> String {
+    oci::put_blob(mesh.client(), &mesh.base(), repository, content.as_bytes()).await;
+    let mut manifest = image(content).manifest();
+    manifest["subject"] = json!({ "mediaType": manifest["mediaType"], "digest": subject, "size": 1 });
+    let manifest = manifest.to_string();
+    let digest = oci::digest(manifest.as_bytes());
+    let answer = oci::put_manifest(mesh.client(), &mesh.base(), repository, &digest, &manifest).await;
+    assert_eq!(answer.status(), StatusCode::CREATED);
+    digest
+}
+
+async fn has(mesh: &TestMesh, repository: &str, reference: &str) -> bool {
+    mesh.get(&format!("/v2/{repository}/manifests/{reference}")).await.status() == StatusCode::OK
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -92,4 +114,118 @@ fn a_file_arrives_with_its_signatures_where_a_push_needs_one() {
             stored(repository, "tag")
         ));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_of_images_is_checked_as_a_whole_and_brings_what_is_attached() {
+    let mesh =
+        TestMesh::start_with(PROGRAMS, "registry.quotas = [{ below = 'shop/full', manifests = 3 }]\n").await;
+    let first = mesh.push("shop/web", "v1", &image("1")).await;
+    let second = mesh.push("shop/web", "v2", &image("2")).await;
+    let sbom = attach(&mesh, "shop/web", &first, "sbom").await;
+    let signature = attach(&mesh, "shop/web", &sbom, "signature").await;
+    mesh.push("shop/prod", "v2", &image("other")).await;
+
+    refuses(&mesh, "repo promote shop/web shop/prod", "shop/prod:v2 names another image");
+    refuses(&mesh, "repo promote shop/web shop/prod v1 v3*", "no tag of shop/web matches \"v3*\"");
+    refuses(&mesh, "repo promote shop/none shop/prod", "shop/none has no tags");
+    refuses(&mesh, "repo promote shop/web:v1 shop/prod", "without a host and a tag");
+    refuses(&mesh, "repo promote shop/web static/prod", "different plugins");
+    refuses(&mesh, "repo promote shop/web shop/full", "the quota of 3 manifests");
+    assert!(run(&mesh, "repo promote shop/web shop/prod v1 --dry-run").starts_with("Would promote 1 tags"));
+    assert_eq!(tags(&mesh, "shop/prod").await, json!(["v2"]));
+    assert!(!has(&mesh, "shop/prod", &signature).await);
+    assert!(!mesh.api("/v2/_catalog").await.to_string().contains("shop/full"));
+
+    let promote = |more: &str| -> Value {
+        serde_json::from_str(&run(&mesh, &format!("repo promote shop/web shop/prod {more} --output json")))
+            .unwrap()
+    };
+    assert_eq!(promote("v1"), json!({ "copied": 1, "present": 0, "attachments": 2 }));
+    assert!(has(&mesh, "shop/prod", &signature).await);
+    let layer = mesh.get(&format!("/v2/shop/prod/blobs/{}", oci::digest(b"sbom"))).await;
+    assert_eq!(layer.text().await.unwrap(), "sbom");
+    attach(&mesh, "shop/web", &first, "later").await;
+    assert_eq!(promote("v* --force"), json!({ "copied": 1, "present": 1, "attachments": 1 }));
+    assert!(has(&mesh, "shop/prod", &second).await);
+    assert_eq!(promote("v*"), json!({ "copied": 0, "present": 2, "attachments": 0 }));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_changes_a_snapshot_of_images() {
+    let rule =
+        "registry.collection.rules = [{ repositories = 'shop/.*', keep_newest = 1, untagged_days = 0 }]\n";
+    let mesh = TestMesh::start_with(PROGRAMS, rule).await;
+    let first = mesh.push("shop/web", "v1", &image("1")).await;
+    mesh.push("shop/web", "v2", &image("2")).await;
+    mesh.push("other", "v1", &image("other")).await;
+    let sbom = attach(&mesh, "shop/web", &first, "sbom").await;
+    refuses(&mesh, "repo snapshot shop/web other", "other exists");
+    assert_eq!(run(&mesh, "repo snapshot shop/web shop/then"), "shop/then is a snapshot of shop/web.");
+
+    for (method, path) in [
+        (Method::PUT, "/v2/shop/then/manifests/v3".to_owned()),
+        (Method::POST, format!("/v2/shop/then/blobs/uploads/?mount={}&from=other", oci::digest(b"other"))),
+        (Method::DELETE, format!("/v2/shop/then/manifests/{sbom}")),
+        (Method::DELETE, format!("/v2/shop/then/blobs/{}", oci::digest(b"1"))),
+        (Method::DELETE, "/v2/shop/then/gossamer.snapshot/manifests/frozen".to_owned()),
+        (Method::DELETE, "/api/v1/repositories/shop/then/gossamer.snapshot".to_owned()),
+        (Method::PUT, "/v2/shop/web/gossamer.snapshot/manifests/frozen".to_owned()),
+    ] {
+        let answer = mesh.request(method.clone(), &path).send().await.unwrap();
+        assert_eq!(answer.status(), StatusCode::CONFLICT, "{method} {path}");
+    }
+    for command in [
+        "delete shop/then:v1 --yes",
+        "delete shop/then --yes",
+        "promote other shop/then --force",
+        "snapshot shop/web shop/then",
+    ] {
+        refuses(&mesh, &format!("repo {command}"), "shop/then is a snapshot");
+    }
+    run(&mesh, "gc --grace-seconds 0");
+    assert_eq!(tags(&mesh, "shop/web").await, json!(["v2"]));
+    assert_eq!(tags(&mesh, "shop/then").await, json!(["v1", "v2"]));
+    assert!(has(&mesh, "shop/then", &sbom).await);
+    assert!(!run(&mesh, "repo list").contains("gossamer.snapshot"));
+    assert_eq!(mesh.api("/api/v1/content/repository?repository=shop/then").await["is_snapshot"], true);
+    mesh.push("shop/then/below", "v1", &image("1")).await;
+
+    refuses(&mesh, "repo delete-snapshot shop/web", "shop/web is no snapshot");
+    run(&mesh, "repo delete-snapshot shop/then");
+    mesh.push("shop/then", "new", &image("3")).await;
+    assert_eq!(tags(&mesh, "shop/then").await, json!(["new"]));
+    assert!(has(&mesh, "shop/then/below", "v1").await);
+}
+
+#[test]
+fn a_signed_index_arrives_with_its_platforms_where_a_push_needs_a_signature() {
+    let Some(world) = demanding_signatures(&[]) else { return };
+    world.sh(r#"oras login --plain-http -u ada -p a-long-password $HERE
+        for name in amd arm unsigned; do echo $name >$name; oras push --plain-http $HERE/shop/web:$name $name:application/x-layer; done
+        for name in amd arm; do oras manifest fetch --plain-http --descriptor $HERE/shop/web:$name; done |
+            jq -s '{schemaVersion: 2, mediaType: "application/vnd.oci.image.index.v1+json", manifests: .}' |
+            oras manifest push --plain-http $HERE/shop/web:v1 -
+        sign $HERE/shop/web:v1; sign $TAGS $HERE/shop/web:v1"#);
+    let promote = "gossamer repo promote shop/web shop/prod";
+    world.refuses(&format!("GOSSAMER_TOKEN=bob:a-long-password {promote} v1"), "403");
+    world.refuses(&format!("{promote} v1 unsigned --dry-run"), "it is not signed");
+    // The index that signs it would not come along.
+    world.refuses(&format!("{promote} amd"), "it is not signed");
+    assert!(!world.get("/v2/_catalog").contains("shop/prod"));
+
+    let said = world.sh(&format!("{promote} v1"));
+    assert_eq!(
+        said,
+        "Promoted 1 tags to shop/prod, which had 0 already.\nSignatures and other attachments: 2."
+    );
+    world.sh("gossamer repo snapshot shop/prod shop/prod-2026
+        for name in prod prod-2026; do verify $HERE/shop/$name:v1; verify $TAGS $HERE/shop/$name:v1; done
+        oras pull --plain-http --output pulled $HERE/shop/prod-2026@$(oras resolve --plain-http $HERE/shop/web:arm)");
+    assert_eq!(world.read("pulled/arm"), "arm\n");
+
+    // A restore brings the snapshot back as one.
+    world.sh("gossamer repo snapshot shop/web shop/then; gossamer backup saved --config core.toml
+        gossamer repo delete-snapshot shop/then; for again in 1 2; do GOSSAMER_TOKEN_FILE=admin.token gossamer restore saved --repository shop/then; done");
+    world.refuses("gossamer repo delete shop/then:v1 --yes", "shop/then is a snapshot, and does not change");
 }
