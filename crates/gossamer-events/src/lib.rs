@@ -31,9 +31,9 @@ pub use log::Details;
 /// The released name of [`LeaseRequest`].
 pub use log::LeaseRequest as Wish;
 pub use log::{Backfill, Cursors, EventLog, Found, LeaseRequest};
-#[doc(hidden)]
-pub use ownership::is_marks_of_images;
 pub use ownership::{Holding, Owner, Ownership, owner_key, snapshot_marks};
+#[doc(hidden)]
+pub use ownership::{is_marks_of_images, snapshot_marks_of_any};
 pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;

@@ -46,16 +46,21 @@ pub fn owner_key(repository: &RepositoryName) -> &str {
     parent.filter(|_| repository.plugin().is_some()).filter(is_below_plugin).unwrap_or(whole)
 }
 
-/// The OCI repository whose tags say that a repository is a snapshot, or is becoming one. It is directly below that
-/// repository, for images as for a plugin. `repository` is any part, or the marks themselves.
+/// The part of a plugin's repository whose tags say that it is a snapshot, or is becoming one. `repository` is any part.
 pub fn snapshot_marks(repository: &RepositoryName) -> Option<RepositoryName> {
+    repository.plugin().and_then(|_| snapshot_marks_of_any(repository))
+}
+
+/// Like [`snapshot_marks`], also for a repository of images, directly below which its marks are.
+#[doc(hidden)]
+pub fn snapshot_marks_of_any(repository: &RepositoryName) -> Option<RepositoryName> {
     if is_marks_of_images(repository) {
         return Some(repository.clone());
     }
     format!("{}{MARKS}", owner_key(repository)).parse().ok()
 }
 
-/// Whether these are the [`snapshot_marks`] of a repository of images. They are no repository to users.
+/// Whether these are the marks of a snapshot of a repository of images. They are no repository to users.
 #[doc(hidden)]
 pub fn is_marks_of_images(repository: &RepositoryName) -> bool {
     repository.as_str().ends_with(MARKS) && repository.plugin().is_none()
@@ -133,7 +138,7 @@ mod tests {
             ("shop/then/gossamer.snapshot", "shop/then"),
             ("shop/then/below", "shop/then/below"),
         ] {
-            let marks = snapshot_marks(&repository.parse().unwrap()).unwrap();
+            let marks = snapshot_marks_of_any(&repository.parse().unwrap()).unwrap();
             assert_eq!(marks.as_str().strip_suffix(MARKS), Some(snapshot));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_events::{owner_key, snapshot_marks};
+use gossamer_events::{owner_key, snapshot_marks_of_any};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::browse::RepositoryRow;
@@ -88,7 +88,7 @@ pub(crate) async fn describe(
             || access.might_create_below(principal, &format!("artifacts/{plugin}/"))
     });
     let mut marks = Vec::new();
-    if let Some(part) = snapshot_marks(&place.stored) {
+    if let Some(part) = snapshot_marks_of_any(&place.stored) {
         marks =
             gateway.registry.tag_digests(&part, &Page::default()).await.map_err(|error| failed(&error))?;
     }

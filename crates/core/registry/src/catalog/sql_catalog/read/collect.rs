@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gossamer_events::snapshot_marks;
+use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
@@ -120,7 +120,7 @@ fn empty_inventory(
 }
 
 fn is_snapshot(connection: &Connection, repository: &RepositoryName) -> sql::Result<bool> {
-    let Some(marks) = snapshot_marks(repository) else { return Ok(false) };
+    let Some(marks) = snapshot_marks_of_any(repository) else { return Ok(false) };
     connection
         .prepare_cached(
             "SELECT 1 FROM tags t JOIN repositories r ON r.id = t.repository WHERE r.name = ?1 LIMIT 1",

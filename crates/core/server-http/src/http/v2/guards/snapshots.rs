@@ -1,6 +1,6 @@
 //! Keeps users from changing a snapshot, whether they ask the registry or a plugin asks for them.
 
-use gossamer_events::{owner_key, snapshot_marks};
+use gossamer_events::{owner_key, snapshot_marks_of_any};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::{Error, Page};
 use gossamer_server_access::access::{Principal, Purpose};
@@ -31,7 +31,7 @@ pub(in crate::http::v2) async fn require_mutable(
         return Ok(());
     }
     let key = owner_key(repository).trim_end_matches("/gossamer.snapshot");
-    let is_marks = snapshot_marks(repository).as_ref() == Some(repository);
+    let is_marks = snapshot_marks_of_any(repository).as_ref() == Some(repository);
     if is_marks && !is_plugin && call.principal.holder() != Principal::Admin {
         let maker = if repository.plugin().is_some() { "its plugin" } else { "the core" };
         return Err(Failure::ReadOnly(format!(
@@ -73,7 +73,7 @@ pub(in crate::http::v2) async fn is_snapshot(
 }
 
 async fn state(call: &Call<'_>, repository: &RepositoryName) -> Result<State, Error> {
-    let Some(marks) = snapshot_marks(repository) else { return Ok(State::Mutable) };
+    let Some(marks) = snapshot_marks_of_any(repository) else { return Ok(State::Mutable) };
     let tags = match call.registry().tags(&marks, &Page::default()).await {
         Err(Error::NameUnknown(_)) => return Ok(State::Mutable),
         tags => tags?,

@@ -152,6 +152,9 @@ impl Promotion {
         let call = call_of(state, parts)?;
         call.require(Action::Pull, from).await?;
         pushes::require_push(&call, to).await?;
+        if let Some(access) = state.guard.access() {
+            call.refuse(access.require_promotion(call.principal, to).await).await?;
+        }
         // The guard lets the administrator push to an unfinished one, but only so that an import can finish it.
         if snapshots::is_snapshot(&call, to).await? {
             return Err(Failure::ReadOnly(format!("{to} is a snapshot, and does not change")));

@@ -1,7 +1,7 @@
 //! Takes and deletes a snapshot of images. It has the same marks as a plugin's snapshot, so the same guards protect it.
 
 use bytes::Bytes;
-use gossamer_events::{Sequence, snapshot_marks};
+use gossamer_events::{Sequence, snapshot_marks_of_any};
 use gossamer_oci::files::check::Usage;
 use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
@@ -91,7 +91,7 @@ pub(super) async fn delete(
 }
 
 fn marks_of(snapshot: &RepositoryName) -> Result<RepositoryName, Failure> {
-    snapshot_marks(snapshot).ok_or_else(|| {
+    snapshot_marks_of_any(snapshot).ok_or_else(|| {
         Failure::Invalid(format!("{snapshot} is too long for a snapshot: choose a shorter name"))
     })
 }
