@@ -1,7 +1,7 @@
 //! Access control with the real binary: passwords, the core's own tokens, and the decisions of the policy.
 
 mod flood;
-mod issuer;
+pub(crate) mod issuer;
 mod public;
 mod rights;
 mod stage;

@@ -65,6 +65,7 @@ mod sidecar;
 mod sinks;
 mod stores;
 mod subscribers;
+mod teams;
 mod tidy;
 mod units;
 mod upkeep;

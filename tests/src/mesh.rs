@@ -34,6 +34,7 @@ pub struct TestMesh {
     settings: String,
     /// Lines of every core's `[access]` table, besides its mode.
     access: String,
+    is_private: bool,
     environment: Environment,
     addresses: Addresses,
     client: Client,
@@ -47,8 +48,8 @@ pub struct Environment {
     pub enter: Vec<String>,
 }
 
-/// Token of the administrator, for cores that listen beyond the loopback interface and so cannot be open.
-const ADMIN_TOKEN: &str = "the-administrator-of-the-test";
+/// Token of the administrator, for private cores. Those that listen beyond the loopback interface cannot be open.
+pub const ADMIN_TOKEN: &str = "the-administrator-of-the-test";
 
 #[derive(Clone, Debug)]
 struct Addresses {
@@ -131,8 +132,21 @@ impl TestMesh {
 
     /// A mesh whose core has not been started, for a test that prepares its files or its access first.
     pub fn new(programs: Programs, settings: &str, environment: Environment) -> Self {
+        let is_private = !environment.is_loopback();
+        Self::of_mode(programs, settings, environment, is_private)
+    }
+
+    /// Starts a private core with these lines in `[access]`. The mesh's client is the administrator.
+    pub async fn start_private(programs: Programs, settings: &str, access: &str) -> Self {
+        let mut mesh = Self::of_mode(programs, settings, Environment::loopback(), true);
+        mesh.set_access(access);
+        mesh.start_core();
+        mesh
+    }
+
+    fn of_mode(programs: Programs, settings: &str, environment: Environment, is_private: bool) -> Self {
         let mut headers = reqwest::header::HeaderMap::new();
-        if !environment.is_loopback() {
+        if is_private {
             headers.insert("authorization", format!("Bearer {ADMIN_TOKEN}").parse().unwrap());
         }
         let client = Client::builder().tls_certs_only([]).redirect(reqwest::redirect::Policy::none());
@@ -144,6 +158,7 @@ impl TestMesh {
             further: BTreeMap::new(),
             settings: settings.to_owned(),
             access: String::new(),
+            is_private,
             addresses: Addresses::reserve(&environment),
             environment,
             client: client.build().unwrap(),
@@ -212,8 +227,9 @@ impl TestMesh {
     fn core_config(&self, name: &str, addresses: &Addresses) -> String {
         let Addresses { http, mesh, cluster } = addresses;
         let (data, settings, access) = (self.path(name), &self.settings, &self.access);
-        let mode = if self.environment.is_loopback() { "open" } else { "private" };
-        if !self.environment.is_loopback() {
+        let is_private = self.is_private || !self.environment.is_loopback();
+        let mode = if is_private { "private" } else { "open" };
+        if is_private {
             std::fs::create_dir_all(&data).unwrap();
             std::fs::write(data.join("admin.token"), ADMIN_TOKEN).unwrap();
         }

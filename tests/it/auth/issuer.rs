@@ -21,17 +21,17 @@ use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
 use super::stage::{Stage, bearer, close};
 
 /// A signing key with a name.
-pub(super) struct Key {
+pub(crate) struct Key {
     name: &'static str,
     pair: KeyPair,
 }
 
 impl Key {
-    pub(super) fn generate(name: &'static str) -> Self {
+    pub(crate) fn generate(name: &'static str) -> Self {
         Self { name, pair: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap() }
     }
 
-    pub(super) fn jwk(&self) -> Value {
+    pub(crate) fn jwk(&self) -> Value {
         let point = self.pair.der_bytes();
         let number = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         json!({
@@ -55,7 +55,7 @@ impl Key {
         digest(&STANDARD.decode(self.certificate()).unwrap())
     }
 
-    pub(super) fn sign(&self, header: &Value, claims: &Value) -> String {
+    pub(crate) fn sign(&self, header: &Value, claims: &Value) -> String {
         let message = format!("{}.{}", close(header), close(claims));
         let key = EncodingKey::from_ec_der(&self.pair.serialize_der());
         let signature = jsonwebtoken::crypto::sign(message.as_bytes(), &key, Algorithm::ES256).unwrap();

@@ -5,6 +5,7 @@
 
 mod formats;
 mod repository;
+mod roles;
 
 use futures::future::join_all;
 use gossamer_tests::mesh::TestMesh;
