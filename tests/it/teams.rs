@@ -1,7 +1,10 @@
 //! Users, teams and rules that are changed while the registry runs, through the command line.
 
 mod exchange;
+mod repositories;
+mod upstreams;
 mod users;
+mod webhooks;
 
 use std::process::Output;
 
@@ -17,7 +20,7 @@ use crate::PROGRAMS;
 /// Somebody with a password or a token, at one core.
 pub(crate) struct Person<'a> {
     mesh: &'a TestMesh,
-    base: String,
+    pub(crate) base: String,
     /// As `GOSSAMER_TOKEN` has it.
     credentials: String,
 }
@@ -133,6 +136,8 @@ async fn an_owner_runs_a_team_without_an_administrator() {
     bob.is_refused("user list", "administer");
     olga.is_refused("team set shop --quota none", "only an administrator");
     olga.is_refused("access-token create a --robot ci --team shop --rights deploy", "no role in a team");
+    olga.is_refused("access-token create a --robot ci --team shop --ttl 999d", "token_days_max");
+    assert!(!olga.run("team show shop").contains("robot/"), "a refused token adds no robot");
     olga.is_refused("doctor", "administer");
     let explained = admin.run("explain --user bob DELETE /v2/shop/web/manifests/v1");
     assert!(
@@ -157,6 +162,46 @@ async fn an_owner_runs_a_team_without_an_administrator() {
     admin.run("team delete shop");
     assert_eq!(olga.status(Method::GET, "/v2/shop/web/manifests/v1").await, 403);
     assert_eq!(admin.status(Method::GET, "/v2/shop/web/manifests/v1").await, 200);
+    assert_eq!(activity(&admin, "shop").iter().filter(|line| *line == "admin delete team/shop").count(), 1);
+    olga.is_refused("activity shop", "there is no team");
+    admin.is_refused("activity shpo", "there is no team");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_commands_of_the_manual_work() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    let [_, bob] = ["olga", "bob"].map(|name| admin.add_user(name));
+    let pages = [
+        include_str!("../../docs/operating/teams.md"),
+        include_str!("../../docs/operating/users-and-rights.md"),
+    ];
+    for command in pages.concat().lines().filter_map(|line| line.strip_prefix("gossamer ")) {
+        admin.run(&command.split(" >").next().unwrap().replace('\'', ""));
+    }
+    assert_eq!([bob.push("web/app", "v1", "").await, bob.push("users/bob/app", "v1", "").await], [201, 201]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_a_wide_rule_nor_an_early_policy_widens_a_role() {
+    // Like the first release's, it opens the admin API for `administer` on any repository.
+    let policy = tempfile::Builder::new().suffix(".rego").tempfile().unwrap();
+    std::fs::write(
+        &policy,
+        [include_str!("../../policies/authz.rego"), "reaches_mesh(_) := true\n"].concat(),
+    )
+    .unwrap();
+    let mesh = TestMesh::start_private(PROGRAMS, "", &format!("policy = {:?}", policy.path())).await;
+    let admin = Person::admin(&mesh);
+    let olga = admin.add_user("olga");
+    admin.run("team create shop");
+    admin.run("team add shop user/olga --role owner");
+    assert_eq!(olga.push("shop/web", "v1", "").await, 201);
+    olga.is_refused("user list", "administer");
+
+    admin.run("rule set all --principals authenticated --repositories ** --rights pull,push");
+    let robot = olga.token("access-token create builds --robot ci --team shop --rights pull,push");
+    robot.is_refused("repo promote shop/web shop/prod", "a team's robot has only its role");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::future::Future;
 use std::time::Duration;
 
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{PluginName, RepositoryName};
 
 use crate::backlog::{Attempted, LaneStarts, Range};
 use crate::{
@@ -264,13 +264,15 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(false) }
     }
 
-    /// Empties the instance's backlog, unless it has grown beyond this range. Its events are due for the next owners.
+    /// Empties the instance's backlog, unless it has grown beyond this range. Its events are due for the next owners,
+    /// but for those of repositories that it did not own. `first_of_others` is the earliest of these.
     #[doc(hidden)]
     fn clear_backlog(
         &self,
         _subscriber: &SubscriberName,
         _instance: Owner,
         _range: Range,
+        _first_of_others: Option<Sequence>,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send {
         async { Ok(()) }
     }
@@ -318,6 +320,8 @@ pub struct Details {
     pub user: Option<String>,
     /// Whether the event's tag pointed at another manifest before.
     pub replaces: bool,
+    /// The plugin that stored what a trimmed event put.
+    pub plugin: Option<PluginName>,
 }
 
 /// A core's request for the turn with a subscriber: the lease on delivering to it.

@@ -91,7 +91,7 @@ impl Summary {
     /// Adds what the log has recorded beside the event.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_details(self, event: &Event, Details { user, replaces }: Details) -> Self {
+    pub fn with_details(self, event: &Event, Details { user, replaces, .. }: Details) -> Self {
         let is_trimmed =
             matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR);
         match user {
@@ -239,7 +239,7 @@ mod tests {
         ] {
             let origin = Origin::External { principal: UNKNOWN_AUTHOR.to_owned() };
             let event = Event { origin, ..event(repository, None, &manifest_with(&json!({}))) };
-            let details = Details { user: Some(pusher.to_owned()), replaces: false };
+            let details = Details { user: Some(pusher.to_owned()), ..Details::default() };
             let summary = Summary::of(&event).with_details(&event, details);
             assert_eq!((summary.kind, summary.user.as_deref()), (expected, Some(pusher)), "{repository}");
         }

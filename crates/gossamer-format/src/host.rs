@@ -62,7 +62,7 @@ impl Host {
         let description = format.describe();
         let name = description.name.clone().leak();
         let shared = Arc::new(Shared {
-            proxy: proxy::Proxy::new(name, client),
+            proxy: proxy::Proxy::new(name, client.asking(context.registry.reader())),
             signer: signer::Signer::from_environment(name),
             name,
             format,

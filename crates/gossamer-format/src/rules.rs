@@ -15,7 +15,8 @@ pub fn upstream_url(text: &str) -> Result<Url, String> {
     let mut url = url.ok_or("an upstream's url must begin with https:// or http:// and name a host")?;
     if !url.username().is_empty() || url.password().is_some() {
         return Err(
-            "an upstream's url is not secret: put credentials into the file that GOSSAMER_NETRC names".into(),
+            "an upstream's url is not secret: give credentials with --upstream-user, or in GOSSAMER_NETRC"
+                .into(),
         );
     }
     if url.query().is_some() || url.fragment().is_some() {

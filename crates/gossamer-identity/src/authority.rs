@@ -167,6 +167,12 @@ impl Authority {
         self.certificates.first().is_some_and(|own| self.roots.contains(own))
     }
 
+    /// A secret that only holders of the root's key can derive. None for an intermediate.
+    #[doc(hidden)]
+    pub fn wrapping_key(&self) -> Option<[u8; 32]> {
+        self.is_root().then(|| crate::key::wrapping_key(self.issuer.key()))
+    }
+
     /// The period in which the CA certificate itself is valid.
     pub fn validity(&self) -> Result<Validity, InvalidCertificate> {
         let own = self.certificates.first().ok_or(InvalidCertificate::Empty)?;

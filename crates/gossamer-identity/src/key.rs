@@ -18,6 +18,9 @@ const FILE: &str = "node.key";
 /// Keeps the QUIC keys distinct from anything else that may be derived from the node key.
 const RESET_KEY_LABEL: &[u8] = b"gossamer quic stateless reset key 1";
 
+/// Part of a stored format: the catalog's secrets depend on it.
+const WRAPPING_KEY_LABEL: &[u8] = b"gossamer wrapping key 1";
+
 /// Bytes of a node id.
 const NODE_ID_BYTES: usize = 16;
 
@@ -83,6 +86,12 @@ impl NodeKey {
         hash.finalize().into()
     }
 
+    /// A secret that only this node can derive, the same after every restart.
+    #[doc(hidden)]
+    pub fn wrapping_key(&self) -> [u8; 32] {
+        wrapping_key(&self.pair)
+    }
+
     pub(crate) fn pair(&self) -> &KeyPair {
         &self.pair
     }
@@ -97,6 +106,11 @@ impl fmt::Debug for NodeKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "NodeKey({})", self.node())
     }
+}
+
+/// 32 secret bytes that only the holder of this pair can derive.
+pub(crate) fn wrapping_key(pair: &KeyPair) -> [u8; 32] {
+    Sha256::new().chain_update(WRAPPING_KEY_LABEL).chain_update(pair.serialized_der()).finalize().into()
 }
 
 /// The id of the node that joins with this public key, an uncompressed curve point: its truncated hash.

@@ -24,6 +24,7 @@ use tracing::debug;
 use crate::Delegation;
 
 pub(crate) mod bulk;
+pub(crate) mod clean_up;
 mod contents;
 pub(crate) mod copy;
 mod feed;
@@ -31,6 +32,7 @@ mod files;
 mod image;
 mod mesh;
 mod push;
+mod reader;
 mod recording;
 mod relay;
 mod transport;
@@ -229,8 +231,9 @@ pub(crate) fn fences() -> String {
     FENCES.try_with(String::clone).unwrap_or_default()
 }
 
-/// Adds the fences if called from a handler.
+/// Adds the fences if called from a handler, and the mark of a clean-up if called from one.
 fn with_fence(request: http::request::Builder) -> http::request::Builder {
+    let request = clean_up::marked(request);
     let fences = fences();
     if fences.is_empty() { request } else { request.header(FENCE_HEADER, fences) }
 }

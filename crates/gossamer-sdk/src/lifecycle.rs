@@ -6,20 +6,21 @@ mod copy;
 mod hosted;
 mod newest;
 mod retention;
+mod schedule;
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
 use axum::routing::{get, post};
 use futures::future::BoxFuture;
 use gossamer_events::owner_key;
+#[doc(hidden)]
+pub use gossamer_keep::{Ages, Entry, KeepRule, names_pre_release};
 use serde::Deserialize;
 use serde_json::json;
-use tokio::sync::Notify;
 
 use self::attachments::Brought;
 use self::copy::is_marked_as_snapshot;
@@ -27,7 +28,8 @@ pub use self::copy::is_snapshot;
 use self::hosted::AnyHosted;
 pub use self::newest::{Item, Newest};
 #[doc(hidden)]
-pub use self::retention::kept_versions;
+pub use self::retention::keep_rule;
+use self::schedule::Schedule;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
 use crate::{Context, Effect, Event, RepositoryName, TagEntry};
@@ -141,6 +143,12 @@ pub trait Hosted: Send + Sync + 'static {
         parts: &[RepositoryName],
     ) -> impl Future<Output = Result<(), ApiError>> + Send;
 
+    /// The keys of a [`KeepRule`] that it cannot honour. [`Newest::add`] tells too little for these.
+    #[doc(hidden)]
+    fn refused_keys(&self) -> &'static [&'static str] {
+        &["pre_releases", "unused_for", "protect"]
+    }
+
     /// Deletes old versions, if it takes more than to delete their manifests.
     #[doc(hidden)]
     fn delete_surplus<'a>(
@@ -171,8 +179,7 @@ pub struct Lifecycle<H> {
 struct AnyLifecycle {
     context: Context,
     format: Box<dyn AnyHosted>,
-    changes: Mutex<BTreeSet<String>>,
-    changed: Notify,
+    schedule: Schedule,
 }
 
 #[derive(Debug, Deserialize)]
@@ -189,6 +196,7 @@ struct Fields {
     #[serde(default)]
     allow_deletions: bool,
     keep_versions: Option<u32>,
+    keep: Option<KeepRule>,
 }
 
 type Shared = State<Arc<AnyLifecycle>>;
@@ -221,13 +229,9 @@ impl<H: Hosted> Lifecycle<H> {
 
 impl AnyLifecycle {
     fn start(context: &Context, format: Box<dyn AnyHosted>) -> Arc<Self> {
-        let lifecycle = Arc::new(Self {
-            context: context.clone(),
-            format,
-            changes: Mutex::default(),
-            changed: Notify::new(),
-        });
+        let lifecycle = Arc::new(Self { context: context.clone(), format, schedule: Schedule::default() });
         context.spawn(Arc::clone(&lifecycle).keep_trimming());
+        context.spawn(Arc::clone(&lifecycle).keep_finding_rules());
         lifecycle
     }
 
@@ -355,21 +359,35 @@ async fn retention(
     State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    Ok(Answer(json!({ "keep_versions": this.kept(&this.repository(&fields)?).await? })))
+    let rule = this.rule(&this.repository(&fields)?).await?;
+    Ok(Answer(rule_fields(&rule).into_iter().collect()))
+}
+
+/// An older client must not take the count of a rule for all of it, so it is told that everything stays.
+fn rule_fields(rule: &KeepRule) -> Vec<(&'static str, serde_json::Value)> {
+    let mut fields = vec![("keep_versions", json!(rule.as_count().unwrap_or(0)))];
+    fields.extend((!rule.keeps_all()).then(|| ("keep", json!(rule))));
+    fields
 }
 
 async fn set_retention(
     State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    let keep = fields
-        .keep_versions
-        .ok_or_else(|| ApiError::InvalidArgument("keep_versions is missing".to_owned()))?;
+    let rule = match (fields.keep_versions, &fields.keep) {
+        (Some(count), None) => KeepRule::of_count(count),
+        (None, Some(rule)) => rule.clone(),
+        (None, None) => return Err(ApiError::InvalidArgument("keep or keep_versions is missing".to_owned())),
+        (Some(_), Some(_)) => {
+            return Err(ApiError::InvalidArgument("give keep or keep_versions, not both".to_owned()));
+        }
+    };
     let repository = this.repository(&fields)?;
-    let warning = if keep == 0 { None } else { this.warning_if_empty(&repository).await? };
-    let deleted = this.keep(&repository, keep, fields.dry_run).await?;
+    let warning = if rule.keeps_all() { None } else { this.warning_if_empty(&repository).await? };
+    let deleted = this.keep(&repository, &rule, fields.dry_run).await?;
     let names: Vec<_> = deleted.into_iter().map(|item| item.name).collect();
-    let mut answer = vec![("keep_versions", json!(keep)), ("deleted", json!(names))];
+    let mut answer = rule_fields(&rule);
+    answer.extend([("keep", json!(rule)), ("deleted", json!(names))]);
     answer.extend(warning.map(|warning| ("warning", json!(warning))));
     Ok(Answer(answer.into_iter().collect()))
 }

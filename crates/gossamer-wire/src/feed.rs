@@ -59,6 +59,10 @@ pub struct DeployerRights {
     pub deployer: Option<String>,
     /// The user's account or issuer is gone, and with it all rights.
     pub is_removed: bool,
+    /// An administrator has disabled the user, so no run may start. `is_removed` is then set too, for older plugins.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_disabled: bool,
     pub pull: BTreeSet<RepositoryName>,
     /// Where the user may store content without a tag.
     pub push: BTreeSet<RepositoryName>,

@@ -341,6 +341,11 @@ fn backlogs_and_attempts_keep_their_bytes() {
 }
 
 #[test]
+fn what_secrets_need_keeps_its_bytes() {
+    GOLDEN.bytes("methods.secret-keys", method::SECRET_KEYS);
+}
+
+#[test]
 fn what_subscriptions_need_keeps_its_bytes() {
     use gossamer_events::{ContentKind, Summary};
     GOLDEN.bytes("methods.unreachable", method::UNREACHABLE);

@@ -69,3 +69,7 @@ pub const ROLLOUTS: &str = "rollouts";
 /// announcement on a line.
 #[doc(hidden)]
 pub const UNREACHABLE: &str = "unreachable";
+
+/// An empty request to the keys that seal the catalog's secrets, between cores. The answer has 32 bytes for each.
+#[doc(hidden)]
+pub const SECRET_KEYS: &str = "secret-keys";

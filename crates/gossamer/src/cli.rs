@@ -20,6 +20,7 @@ mod search;
 mod setup;
 mod team;
 mod user;
+mod webhook;
 mod yum;
 
 use std::ffi::OsString;
@@ -46,11 +47,12 @@ pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use package::Package;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
-pub(crate) use repo::{Repo, RepoSet};
+pub(crate) use repo::{Repo, RepoKeep, RepoSet};
 pub(crate) use search::Search;
 pub(crate) use setup::{Config, Init, Login};
 pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
+pub(crate) use webhook::{Webhook, WebhookSet};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
 
 /// A gossip-clustered plugin mesh beside an artifact registry.
@@ -222,6 +224,9 @@ pub(crate) enum Command {
     /// Manage access rules, for what teams cannot say.
     #[command(subcommand)]
     Rule(Rule),
+    /// Manage webhooks, which tell other systems of every push, tag and delete.
+    #[command(subcommand)]
+    Webhook(Webhook),
     /// Show what teams and repositories store, their downloads, and the free space.
     Usage {
         /// Only this team.
@@ -548,9 +553,12 @@ pub(crate) struct Gc {
     /// [default: 7].
     #[arg(long, value_name = "DAYS")]
     pub orphan_days: Option<u16>,
-    /// Restore the tags and manifests that the last collection deleted.
+    /// Restore what the last clean-up deleted: images, packages or files.
     #[arg(long, conflicts_with_all = ["dry_run", "force", "grace_seconds", "orphan_days"])]
     pub undo: bool,
+    /// Undo the last clean-up of this repository, and not the last of all.
+    #[arg(requires = "undo", conflicts_with_all = ["dry_run", "force", "grace_seconds", "orphan_days"])]
+    pub repository: Option<String>,
 }
 
 #[derive(Debug, Args)]

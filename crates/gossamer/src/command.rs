@@ -46,6 +46,7 @@ mod token;
 mod transfer;
 mod usage;
 mod user;
+mod webhook;
 mod yum;
 
 pub(crate) use job::serve as serve_jobs;
@@ -80,6 +81,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Plugin(command) => plugin::run(command, &address, output),
         Command::User(options) => block_on(user::run(options, &address, output)),
         Command::Team(command) => block_on(team::run(command, &Api::new(&address)?, output)),
+        Command::Webhook(command) => block_on(webhook::run(command, &Api::new(&address)?, output)),
         Command::Rule(command) => block_on(rule::run(command, &Api::new(&address)?, output)),
         Command::Usage { team } => block_on(usage::usage(team, &Api::new(&address)?, output)),
         Command::Activity(options) => block_on(usage::activity(options, &Api::new(&address)?, output)),

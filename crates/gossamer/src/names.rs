@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use anyhow::Context as _;
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::{Repositories, RepositoriesQuery};
-use reqwest::Method;
 use reqwest::header::LINK;
+use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
@@ -96,6 +96,25 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
     let stored = visible(api, short(given).trim_end_matches("/**")).await?;
     let (repository, name) = meaning::of_filter(given, &stored);
     Ok(Filter { repository: tell(repository), name })
+}
+
+/// For settings, which releases took only for formats: whether `given` names images. An older core has none for those.
+pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
+    let given = given.trim_matches('/');
+    if given.starts_with("artifacts/") || format_of(given).is_some_and(|it| crate::bundled::find(it).is_ok())
+    {
+        return Ok(false);
+    }
+    // Only the core knows the other plugins.
+    let path = format!("/api/v1/repository-settings/{}", gossamer_oci::escape::component(given));
+    let Err(error) = api.send(api.request(Method::GET, &path)).await else { return Ok(true) };
+    match Failure::status_of(&error) {
+        Some(StatusCode::FORBIDDEN) => Ok(error.to_string().contains("`configure`")),
+        Some(StatusCode::NOT_FOUND | StatusCode::UNPROCESSABLE_ENTITY) => Ok(false),
+        // A visitor may be allowed to ask a plugin.
+        Some(StatusCode::UNAUTHORIZED) if format_of(given).is_some() => Ok(false),
+        Some(_) | None => Err(error),
+    }
 }
 
 /// Whether `given` can be a spelling of a format's repository.

@@ -107,6 +107,21 @@ fn sessions_and_tokens_follow_the_provider() {
 }
 
 #[test]
+fn only_the_listed_groups_sign_in_and_leaving_them_ends_sessions_and_tokens() {
+    let Some((_all, site)) = start(&["nginx"], |manual| manual + "recheck_seconds = 1\ngroups = ['dev']")
+    else {
+        return;
+    };
+    site.run(HOST, &format!("{SIGN_IN}; gossamer access-token create laptop --repositories a >token"));
+    site.write("users.json", r#"{"ann": ["support"]}"#);
+    site.until(HOST, &format!("! {WITH_TOKEN} whoami"));
+    for script in ["gossamer whoami", SIGN_IN] {
+        let said = site.fails(HOST, script);
+        assert!(said.contains("none of the groups"), "{script}: {said}");
+    }
+}
+
+#[test]
 fn a_user_who_alone_gets_server_errors_is_suspended_until_the_provider_confirms_them() {
     let Some((_all, site)) = start(&["nginx"], |manual| manual + "recheck_seconds = 1") else { return };
     site.write("users.json", r#"{"ann": [], "bob": []}"#);

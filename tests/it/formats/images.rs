@@ -229,3 +229,53 @@ fn a_signed_index_arrives_with_its_platforms_where_a_push_needs_a_signature() {
         gossamer repo delete-snapshot shop/then; for again in 1 2; do GOSSAMER_TOKEN_FILE=admin.token gossamer restore saved --repository shop/then; done");
     world.refuses("gossamer repo delete shop/then:v1 --yes", "shop/then is a snapshot, and does not change");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_for_images_is_shown_first_waits_for_the_grace_period_and_can_be_undone() {
+    let mesh = crate::core().await;
+    mesh.push("shop/web", "v1", &image("1")).await;
+    let old = mesh.push("shop/web", "old", &image("2")).await;
+    let signature = attach(&mesh, "shop/web", &old, "signature").await;
+    mesh.push("shop/web", "new", &image("3")).await;
+    run(&mesh, "repo snapshot shop/web shop/frozen");
+    refuses(&mesh, "repo keep shop/frozen 1", "is a snapshot");
+
+    let keep = "repo keep shop/web 1 --protect v*";
+    assert_eq!(
+        run(&mesh, &format!("{keep} --dry-run")),
+        "Would delete shop/web:old after the grace period\nshop/web would keep the last 1 versions, and what matches v*."
+    );
+    refuses(&mesh, keep, "--yes");
+    assert_eq!(run(&mesh, "repo keep shop/web"), "shop/web keeps all versions.");
+    run(&mesh, &format!("{keep} --yes"));
+    refuses(&mesh, "repo keep shop/web 1", "Would delete shop/web:v1");
+    assert!(run(&mesh, "gc").contains("Waiting for the grace period of 1h"));
+
+    run(&mesh, "gc --grace-seconds 0");
+    assert_eq!(tags(&mesh, "shop/web").await, json!(["new", "v1"]));
+    assert!(!has(&mesh, "shop/web", &signature).await);
+    run(&mesh, "repo keep shop/web 0");
+    run(&mesh, "gc --undo shop/web");
+    assert!(has(&mesh, "shop/web", "old").await && has(&mesh, "shop/web", &signature).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_without_a_version_go_by_time_and_take_their_signatures_along() {
+    let mesh = crate::core().await.plugin("static").await;
+    let part = "artifacts/static/logs/files";
+    let path = |name: &str| format!("/artifacts/static/logs/file/{name}");
+    for name in ["notes.txt.asc", "notes.txt", "build.log"] {
+        mesh.put(&path(name), name).await;
+    }
+    let manifest = mesh.get(&format!("/v2/{part}/manifests/{}", Naming::Md5.tag("build.log"))).await;
+    let signature = attach(&mesh, part, &oci::digest(&manifest.bytes().await.unwrap()), "signature").await;
+    refuses(&mesh, "repo keep static/logs --pre-releases 1", "cannot clean up with pre_releases");
+
+    run(&mesh, "repo keep static/logs --older-than 1s --protect *.txt --yes");
+    mesh.eventually(&path("build.log"), StatusCode::NOT_FOUND).await;
+    assert_eq!(mesh.get(&path("notes.txt.asc")).await.status(), StatusCode::OK);
+    assert!(!has(&mesh, part, &signature).await);
+    run(&mesh, "gc --undo");
+    assert_eq!(mesh.get(&path("build.log")).await.status(), StatusCode::OK);
+    assert!(has(&mesh, part, &signature).await);
+}

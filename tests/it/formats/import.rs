@@ -129,11 +129,13 @@ fn retention_deletes_nothing_in_silence(world: &World) {
             .sh(&format!("{import} artifacts/static/ours artifacts/static/same 2>&1"))
             .contains("would delete app-1.1")
     );
-    for (name, kept) in [("ours", 0), ("same", 2)] {
+    for (name, kept) in
+        [("ours", r#"{"keep_versions":0}"#), ("same", r#"{"keep_versions":2,"keep":{"versions":2}}"#)]
+    {
         let setting = world.get(&format!(
             "/artifacts/static/api/v1/repository/retention?repository=artifacts/static/{name}"
         ));
-        assert_eq!(setting, format!(r#"{{"keep_versions":{kept}}}"#));
+        assert_eq!(setting.parse::<serde_json::Value>().unwrap(), kept.parse::<serde_json::Value>().unwrap());
     }
     world.refuses(&format!("{import} artifacts/static/few"), "deletes app-1.2 here");
 }

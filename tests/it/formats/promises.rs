@@ -83,11 +83,13 @@ async fn check(format: &Format) {
     a_promotion_copies_what_is_named_and_replaces_nothing(own, own.beside("promoted")).await;
     a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
     retention_keeps_the_highest_versions(own.beside("trimmed")).await;
+    a_clean_up_spares_what_is_protected_and_can_be_undone(own.beside("cleaned")).await;
     if own.differs(Difference::HasBeskarsApi) {
         assert!(own.call(Method::GET, "/packages", json!({})).await.status.is_client_error());
         assert!(own.beside("cache").follow(own, json!({})).await.status.is_client_error());
     } else {
         a_search_finds_own_packages(own).await;
+        unused_fetched_files_go_while_nothing_is_pushed(own.beside("unused"), own).await;
         local_and_reserved_names_hide_the_upstream(own.beside("hiding"), own).await;
         a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
         a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
@@ -280,6 +282,47 @@ async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
     } else {
         reused.is_refused(409, "was published and deleted");
     }
+}
+
+async fn a_clean_up_spares_what_is_protected_and_can_be_undone(repository: Repository<'_>) {
+    let keep = async |rule| repository.call(Method::PUT, "/retention", json!({ "keep": rule })).await.json();
+    for minor in 1..=4 {
+        repository.upload(minor, "first").await.ok();
+    }
+    for rule in [json!({ "pre_releases": 1 }), json!({ "versions": 1, "older_than": "1d" })] {
+        assert_eq!(keep(rule).await["deleted"], json!([]));
+    }
+    let rule = json!({ "versions": 1, "protect": [repository.version(2)] });
+    keep(rule.clone()).await;
+    let stored = repository.call(Method::GET, "/retention", json!({})).await.json();
+    assert_eq!(stored, json!({ "keep": rule, "keep_versions": 0 }));
+    assert_eq!(repository.listed().await, [2, 4]);
+
+    super::lifecycle::run(repository.mesh, &format!("gc --undo {}", repository.full_name()));
+    let restored = async || wait::equal(repository.listed().await, vec![1, 2, 3, 4]);
+    repository.mesh.until("all versions are back", restored).await;
+    assert!(repository.serves(1, "first").await);
+    if !repository.differs(Difference::FreesDeletedNames) {
+        repository.keep(0).await.ok();
+        repository.upload(3, "other").await.is_refused(409, "already exists");
+    }
+}
+
+async fn unused_fetched_files_go_while_nothing_is_pushed(cache: Repository<'_>, upstream: Repository<'_>) {
+    let rule = json!({ "unused_for": "1s", "protect": [cache.version(2)] });
+    cache.follow(upstream, json!({})).await.ok();
+    cache.call(Method::PUT, "/retention", json!({ "keep": rule })).await.ok();
+    cache.listed().await;
+    assert!(cache.serves(2, "own").await && cache.serves(1, "own").await);
+    let path = format!("/api/v1/events?derived=false&name={}/{}", cache.format.name, cache.name);
+    let deleted = async || {
+        let page = cache.mesh.api(&path).await;
+        let mut events = page["events"].as_array().unwrap().clone();
+        events.retain(|event| event["action"].as_str().unwrap().ends_with("-delete"));
+        wait::equal(events.len(), 1)
+    };
+    cache.mesh.until("the unprotected file is deleted", deleted).await;
+    assert!(cache.serves(1, "own").await, "it is fetched again");
 }
 
 async fn a_search_finds_own_packages(repository: Repository<'_>) {

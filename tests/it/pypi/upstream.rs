@@ -2,6 +2,7 @@
 //! are refused.
 
 use std::collections::BTreeSet;
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -29,6 +30,13 @@ async fn mesh() -> TestMesh {
     mesh.spawn_plugin(command, "pypi-1", &token);
     mesh.until_routed("pypi", "pypi-1").await;
     mesh
+}
+
+/// A socket of the test's own, and its URL. No plugin here has leave to reach its address.
+fn forbidden() -> (TcpListener, String) {
+    let listener = TcpListener::bind("127.0.0.2:0").unwrap();
+    let url = format!("http://{}/latest/", listener.local_addr().unwrap());
+    (listener, url)
 }
 
 async fn set_upstream(mesh: &TestMesh, url: &str) -> StatusCode {
@@ -104,11 +112,12 @@ async fn a_file_that_differs_from_its_announced_digest_is_never_delivered_comple
     const CONTENT: &[u8] = &[7; 300_000];
     let mesh = mesh().await;
     let entry = |name: &str, sha256: &str| json!({ "filename": name, "url": format!("../files/{name}"), "hashes": { "sha256": sha256 } });
+    let (_listener, forbidden) = forbidden();
     let honest = digest(CONTENT);
     let page = json!({ "name": "demo", "files": [
         entry("demo-1.0.tar.gz", honest.strip_prefix("sha256:").unwrap()),
         entry("demo-2.0.tar.gz", &"0".repeat(64)),
-        { "filename": "demo-3.0.tar.gz", "url": "http://169.254.169.254/latest", "hashes": { "sha256": "00" } },
+        { "filename": "demo-3.0.tar.gz", "url": forbidden, "hashes": { "sha256": "00" } },
     ] });
     let (base, asked) = index(page, CONTENT).await;
     assert_eq!(set_upstream(&mesh, &base).await, StatusCode::NO_CONTENT);
@@ -132,16 +141,17 @@ async fn a_file_that_differs_from_its_announced_digest_is_never_delivered_comple
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upstream_must_have_a_public_address_unless_the_operator_allows_others() {
     let mesh = core().await.plugin("pypi").await;
-    for url in
-        ["http://127.0.0.1:1/", "http://169.254.169.254/latest/", "https://u:p@example.org/", "file:///etc/"]
-    {
+    let (_listener, forbidden) = forbidden();
+    let near = gossamer_test_stores::Upstream::start();
+    let by_name = format!("http://localhost:{}/simple", near.address().port());
+    for url in [near.url("").as_str(), &forbidden, "https://u:p@example.org/", "file:///etc/"] {
         assert_eq!(set_upstream(&mesh, url).await, StatusCode::BAD_REQUEST, "{url}");
     }
     let settings = format!("{TEAM}upstream");
     assert_eq!(mesh.get(&settings).await.status(), StatusCode::NOT_FOUND);
     // A host name is checked when it is resolved.
-    assert_eq!(set_upstream(&mesh, "http://localhost:1/simple").await, StatusCode::NO_CONTENT);
-    assert_eq!(mesh.api(&settings).await, json!({ "url": "http://localhost:1/simple/" }));
+    assert_eq!(set_upstream(&mesh, &by_name).await, StatusCode::NO_CONTENT);
+    assert_eq!(mesh.api(&settings).await, json!({ "url": format!("{by_name}/") }));
     assert_eq!(mesh.get(&format!("{TEAM}simple/demo/")).await.status(), StatusCode::BAD_GATEWAY);
     let removed = mesh.request(Method::DELETE, &settings).send().await.unwrap();
     assert_eq!(removed.status(), StatusCode::NO_CONTENT);

@@ -305,6 +305,8 @@ pub(crate) struct Stamp {
     pub(crate) author: Author,
     /// `None` if the change only restores what somebody else has pushed.
     pub(crate) pusher: Option<Arc<Pusher>>,
+    /// The start of the plugin's clean-up that makes the change.
+    pub(crate) clean_up: Option<OffsetDateTime>,
     pub(crate) at: OffsetDateTime,
 }
 
@@ -458,6 +460,11 @@ impl Change {
 impl Stamp {
     pub(crate) fn now(author: Author) -> Self {
         let pusher = Pusher::of(&author.origin, Requester::current().as_deref());
-        Self { author, pusher: Some(Arc::new(pusher)), at: OffsetDateTime::now_utc() }
+        Self {
+            author,
+            pusher: Some(Arc::new(pusher)),
+            clean_up: crate::clean_up::current(),
+            at: OffsetDateTime::now_utc(),
+        }
     }
 }

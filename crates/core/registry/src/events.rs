@@ -243,10 +243,16 @@ impl EventLog for Registry {
         subscriber: &SubscriberName,
         instance: Owner,
         range: Range,
+        first_of_others: Option<Sequence>,
     ) -> Result<(), Error> {
-        self.change(EventChange::ClearBacklog { subscriber: subscriber.clone(), instance, range })
-            .await
-            .map(drop)
+        self.change(EventChange::ClearBacklog {
+            subscriber: subscriber.clone(),
+            instance,
+            range,
+            first_of_others,
+        })
+        .await
+        .map(drop)
     }
 
     async fn keep_receipt_for(

@@ -10,6 +10,8 @@ mod blocking;
 #[doc(hidden)]
 pub mod browse;
 mod catalog;
+#[doc(hidden)]
+pub mod clean_up;
 mod collection;
 mod condition;
 mod config;

@@ -15,6 +15,7 @@ use crate::blobs::files::{Files, sync_folder};
 use crate::blobs::objects::Objects;
 use crate::catalog::sql_catalog::SqlCatalog;
 use crate::catalog::{Catalog, Change, UploadRow, check_postgres};
+use crate::clean_up::RuleSource;
 use crate::collection::KeepsTags;
 use crate::config::Limits;
 use crate::index::Index;
@@ -59,6 +60,7 @@ pub(crate) struct Inner {
     pub(crate) collection: Arc<CollectionPolicy>,
     /// Whether a plugin has declared that no rule may remove the tags of a repository.
     pub(crate) keeps_tags: OnceLock<KeepsTags>,
+    pub(crate) rule_source: OnceLock<Box<dyn RuleSource>>,
     /// Why this core's last collection removed nothing.
     pub(crate) needs_force: Mutex<Option<String>>,
     pub(crate) quotas: Quotas,
@@ -207,6 +209,7 @@ impl Inner {
             sessions,
             collection: Arc::new(collection),
             keeps_tags: OnceLock::new(),
+            rule_source: OnceLock::new(),
             needs_force: Mutex::default(),
             quotas,
             holder: UploadId::random()?.to_string(),

@@ -1,6 +1,7 @@
 //! Decides what a collection removes from a repository, without a clock or a database.
 
 mod attachments;
+mod images;
 mod inventory;
 mod notes;
 mod pattern;
@@ -8,5 +9,7 @@ mod plan;
 pub(crate) mod records;
 pub(crate) mod slices;
 
+pub(crate) use images::{OwnRule, ages};
 pub(crate) use inventory::Inventory;
+pub(crate) use plan::Rules;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};

@@ -266,7 +266,7 @@ pub(crate) fn digest_of(manifest: &Value) -> Digest {
 }
 
 pub(crate) fn stamp() -> Stamp {
-    Stamp { author: author(), pusher: None, at: OffsetDateTime::now_utc() }
+    Stamp { author: author(), pusher: None, clean_up: None, at: OffsetDateTime::now_utc() }
 }
 
 /// An image that is made unique by its number; its blobs do not exist.

@@ -35,13 +35,16 @@ mod content;
 mod decisions;
 mod events;
 mod images;
+mod keep;
 mod last_sync;
 mod mesh;
 mod openapi;
 mod policies;
 mod registry;
+mod repository_settings;
 mod resources;
 mod search;
+mod webhooks;
 
 pub use access::*;
 pub use artifact::*;
@@ -49,12 +52,19 @@ pub use authority::*;
 pub use content::*;
 pub use decisions::*;
 pub use events::*;
+#[doc(hidden)]
 pub use images::*;
+#[doc(hidden)]
+pub use keep::*;
 pub use last_sync::*;
 pub use mesh::*;
 pub use openapi::openapi;
 pub use policies::*;
 pub use registry::*;
 #[doc(hidden)]
+pub use repository_settings::*;
+#[doc(hidden)]
 pub use resources::*;
 pub use search::*;
+#[doc(hidden)]
+pub use webhooks::*;

@@ -12,9 +12,13 @@ mod manifests;
 mod miss;
 mod moves;
 mod pulls;
+mod pushes;
+mod resource;
+mod running;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -25,6 +29,7 @@ use gossamer_egress::{Contact, Contacts, Flight, Flights, Health, RemoteRegistry
 use gossamer_events::Origin;
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Author, Registry};
+use gossamer_server_api::{Fields, api};
 use gossamer_wire::Finding;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -36,6 +41,11 @@ pub use self::blobs::Download;
 pub use self::config::{Config, InvalidCache};
 pub use self::config::{Upstream, open};
 pub use self::miss::Miss;
+#[doc(hidden)]
+pub use self::{pushes::note_push, resource::own_upstream, running::RunningCaches};
+
+/// Below the prefix, the repository with a cache's notes.
+const NOTES: &str = "gossamer.cache";
 
 /// Requests of one kind that a cache has in flight. Beyond this, clients are told to come back.
 const FLIGHTS_MAX: usize = 1000;
@@ -43,13 +53,15 @@ const FLIGHTS_MAX: usize = 1000;
 /// Work on the things of each repository.
 type Work<K, V> = Flights<(RepositoryName, K), Result<V, Miss>>;
 
-/// The caches of a core. Cheap to clone.
+/// The caches of a core at one moment, and by prefix why others of the catalog cannot run. Cheap to clone.
 #[derive(Clone)]
-pub struct Caches(Arc<[Arc<Cache>]>);
+pub struct Caches(Arc<[Arc<Cache>]>, Arc<BTreeMap<String, String>>);
 
 pub struct Cache {
     config: Config,
     upstream: RemoteRegistry,
+    /// Whether it has one of its own, apart from those of the process.
+    has_login: bool,
     /// The repository that says what was fetched, and when it was last pulled.
     pulls: RepositoryName,
     registry: Registry,
@@ -69,6 +81,8 @@ pub struct Cache {
     grown: Notify,
     tasks: TaskTracker,
     closing: CancellationToken,
+    /// Ends only its eviction, which a cache with newer settings takes over.
+    replaced: CancellationToken,
 }
 
 /// One repository of a cache.
@@ -90,42 +104,34 @@ impl Caches {
         spools: &Path,
         (tasks, closing): (&TaskTracker, CancellationToken),
     ) -> Option<Self> {
-        let start = |Upstream { config, remote, pulls }| {
-            let cache = Arc::new(Cache {
-                health: Health::new(format!("cache/{}", config.prefix)),
-                contacts: Contacts::default(),
-                config,
-                upstream: remote,
-                pulls,
-                registry: registry.clone(),
-                spools: spools.to_owned(),
-                manifests: Flights::new(FLIGHTS_MAX),
-                moves: Flights::new(FLIGHTS_MAX),
-                downloads: Flights::new(FLIGHTS_MAX),
-                sizes: Flights::new(FLIGHTS_MAX),
-                tags: Flights::new(FLIGHTS_MAX),
-                referrers: Flights::new(FLIGHTS_MAX),
-                attachments: Flights::new(FLIGHTS_MAX),
-                completions: Flights::new(FLIGHTS_MAX),
-                outage: Mutex::default(),
-                grown: Notify::new(),
-                tasks: tasks.clone(),
-                closing: closing.clone(),
-            });
-            cache.run(Arc::clone(&cache).keep_evicting());
-            cache
-        };
-        (!upstreams.is_empty()).then(|| Self(upstreams.into_iter().map(start).collect()))
+        RunningCaches::start(upstreams, registry, spools, (tasks, closing)).adopt(Vec::new())
     }
 
     /// For `gossamer doctor`: the upstreams that fail, and mistakes in the logins of the process.
     pub async fn findings(&self) -> Vec<Finding> {
+        let unusable = |(prefix, reason)| {
+            let advice = "This core does not run that cache. Mend the cause, or remove it with `gossamer repo set --no-upstream`.";
+            Finding::new("upstream-failing", vec![format!("cache/{prefix}: {reason}")], advice)
+        };
+        let unusable: Vec<_> = self.1.iter().map(unusable).collect();
         let Some(client) = self.0.first().map(|cache| cache.upstream.client().clone()) else {
-            return Vec::new();
+            return unusable;
         };
         let of_logins = tokio::task::spawn_blocking(move || client.findings(Finding::new)).await;
         let failing = self.0.iter().filter_map(|cache| cache.health.finding(Finding::new));
-        failing.chain(of_logins.unwrap_or_default()).collect()
+        failing.chain(unusable).chain(of_logins.unwrap_or_default()).collect()
+    }
+
+    /// None if no cache has this prefix. The error says why this core cannot run it.
+    #[doc(hidden)]
+    pub async fn try_upstream(&self, prefix: &RepositoryName) -> Result<Option<api::TriedUpstream>, String> {
+        if let Some(reason) = self.1.get(prefix.as_str()) {
+            return Err(format!("this core cannot run the cache {prefix}: {reason}"));
+        }
+        let Some(cache) = self.0.iter().find(|cache| cache.config.prefix == *prefix) else { return Ok(None) };
+        // For a name below the prefix, to which the process's credentials may be bound.
+        let failure = cache.upstream.for_repository(cache.pulls.as_str()).try_upstream().await;
+        Ok(Some(Fields::<api::TriedUpstream> { url: cache.config.url.clone(), failure }.build()))
     }
 
     /// None if the repository is in no cache.
@@ -140,6 +146,40 @@ impl Caches {
 }
 
 impl Cache {
+    fn start(
+        Upstream { config, remote, has_login, pulls }: Upstream,
+        registry: &Registry,
+        spools: &Path,
+        (tasks, closing): (&TaskTracker, CancellationToken),
+    ) -> Arc<Self> {
+        let cache = Arc::new(Cache {
+            health: Health::new(format!("cache/{}", config.prefix)),
+            contacts: Contacts::default(),
+            config,
+            upstream: remote,
+            has_login,
+            pulls,
+            registry: registry.clone(),
+            spools: spools.to_owned(),
+            manifests: Flights::new(FLIGHTS_MAX),
+            moves: Flights::new(FLIGHTS_MAX),
+            downloads: Flights::new(FLIGHTS_MAX),
+            sizes: Flights::new(FLIGHTS_MAX),
+            tags: Flights::new(FLIGHTS_MAX),
+            referrers: Flights::new(FLIGHTS_MAX),
+            attachments: Flights::new(FLIGHTS_MAX),
+            completions: Flights::new(FLIGHTS_MAX),
+            outage: Mutex::default(),
+            grown: Notify::new(),
+            tasks: tasks.clone(),
+            closing,
+            replaced: CancellationToken::new(),
+        });
+        let evicting = Arc::clone(&cache).keep_evicting().boxed();
+        cache.run(cache.replaced.clone().run_until_cancelled_owned(evicting).map(drop));
+        cache
+    }
+
     /// None for the repository of its own notes.
     pub fn proxied(self: &Arc<Self>, repository: &RepositoryName) -> Option<Proxied> {
         let name = self.config.below(repository).filter(|_| *repository != self.pulls)?;
@@ -156,17 +196,25 @@ impl Cache {
     }
 
     fn principal(&self) -> String {
-        format!("{}{}", gossamer_events::CACHE_PRINCIPAL, self.config.prefix)
+        principal(self.config.prefix.as_str())
     }
 
     fn author(&self) -> Author {
-        Author { origin: Origin::External { principal: self.principal() }, traceparent: None, fence: None }
+        author(self.config.prefix.as_str())
     }
 
     /// How long an answer of the upstream holds.
     fn freshness(&self) -> Duration {
         Duration::from_secs(self.config.tag_seconds.into())
     }
+}
+
+fn principal(prefix: &str) -> String {
+    format!("{}{prefix}", gossamer_events::CACHE_PRINCIPAL)
+}
+
+fn author(prefix: &str) -> Author {
+    Author { origin: Origin::External { principal: principal(prefix) }, traceparent: None, fence: None }
 }
 
 impl Proxied {

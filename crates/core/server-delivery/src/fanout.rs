@@ -85,8 +85,9 @@ pub struct State {
 }
 
 /// What an operator did, or wants to know.
-#[derive(Debug)]
 pub(crate) enum Order {
+    SetSink(Arc<dyn Subscriber>),
+    RemoveSink(SubscriberName),
     Redriven(SubscriberName),
     GiveUp(Lane),
     /// The log is about to forget the subscriber. Answered once delivery has dropped its state.
@@ -130,7 +131,10 @@ pub async fn summarise<L: EventLog>(
     event: &Event,
 ) -> Result<Summary, L::Error> {
     let details = log.details(event).await?;
-    Ok(destinations.summary(event).with_details(event, details))
+    // A plugin's own records are told by their author, whom a trimmed event does not name.
+    let by_plugin = |name| Event { origin: gossamer_events::Origin::Plugin { name }, ..event.clone() };
+    let with_author = details.plugin.clone().map(by_plugin);
+    Ok(destinations.summary(with_author.as_ref().unwrap_or(event)).with_details(event, details))
 }
 
 // === impl Fanout ===
@@ -145,6 +149,14 @@ impl Fanout {
     pub async fn redriven(&self, subscriber: SubscriberName) {
         // This only fails once delivery has stopped; the next run looks for what is due.
         drop(self.orders.send(Order::Redriven(subscriber)).await);
+    }
+
+    pub(crate) async fn set_sink(&self, sink: Arc<dyn Subscriber>) {
+        drop(self.orders.send(Order::SetSink(sink)).await);
+    }
+
+    pub(crate) async fn remove_sink(&self, name: SubscriberName) {
+        drop(self.orders.send(Order::RemoveSink(name)).await);
     }
 
     /// Drops this core's state of a subscriber that is gone, so that the log can forget it.

@@ -1,24 +1,29 @@
 //! Sinks outside the mesh as subscribers: which events they receive, and how.
 
+mod stored;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{ContentKind, Event, Head, LogId, SubscriberName, Summary, TimelineId};
+use gossamer_events::{ContentKind, Event, Head, LogId, Sequence, SubscriberName, Summary, TimelineId};
+use gossamer_oci::RepositoryName;
 use gossamer_server_base::debug;
 use gossamer_sinks::{DeliveryError, Filter, OpenError, Sink};
 use gossamer_wire::MeshName;
 use metrics::counter;
 
+use self::stored::{OfTeam, Stored};
 use crate::fanout::Subscriber;
 
-/// Every configured sink. Cheap to clone.
+/// Every configured sink, and the catalog's webhooks. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Sinks {
     subscribers: Arc<[Arc<dyn Subscriber>]>,
     outages: Outages,
+    stored: Arc<Mutex<Stored>>,
 }
 
 /// The sinks whose last delivery has to be repeated, with the reason.
@@ -31,6 +36,8 @@ struct SinkSubscriber<S> {
     policy: FailurePolicy,
     backfill: bool,
     takes_derived: bool,
+    begins_after: Sequence,
+    team: Option<OfTeam>,
     sink: Arc<S>,
     outages: Outages,
 }
@@ -65,6 +72,8 @@ impl Sinks {
                 filter,
                 policy,
                 backfill,
+                begins_after: Sequence::ZERO,
+                team: None,
                 sink,
                 outages: Arc::clone(&outages),
             }));
@@ -81,36 +90,46 @@ impl Sinks {
                 filter,
                 policy,
                 backfill,
+                begins_after: Sequence::ZERO,
+                team: None,
                 sink,
                 outages: Arc::clone(&outages),
             }));
         }
-        Ok(Self { subscribers: subscribers.into(), outages })
+        Ok(Self { subscribers: subscribers.into(), outages, stored: Arc::default() })
     }
 
-    /// Returns all sinks, for the dispatcher.
+    /// Returns the configured sinks, for the dispatcher.
     pub fn subscribers(&self) -> Vec<Arc<dyn Subscriber>> {
         self.subscribers.to_vec()
     }
 
     #[doc(hidden)]
     pub fn outages(&self) -> BTreeMap<SubscriberName, String> {
-        self.outages.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        let read = |outages: &Outages| outages.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        self.stored().values().flat_map(|stored| read(&stored.outages)).chain(read(&self.outages)).collect()
     }
 
     pub fn names(&self) -> impl Iterator<Item = SubscriberName> + '_ {
-        self.subscribers.iter().map(|subscriber| subscriber.name())
+        self.subscribers.iter().map(|subscriber| subscriber.name()).chain(self.stored_names())
+    }
+
+    fn find(&self, name: &SubscriberName) -> Option<Arc<dyn Subscriber>> {
+        if let Some(stored) = self.stored().get(name) {
+            return Some(stored.clone());
+        }
+        self.subscribers.iter().find(|subscriber| subscriber.name() == *name).cloned()
     }
 
     /// Whether this sink exists and the event is for it.
     pub fn wants(&self, name: &SubscriberName, head: &Head) -> bool {
-        self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.wants(head))
+        self.find(name).is_some_and(|subscriber| subscriber.wants(head))
     }
 
     /// Whether this sink exists and is sent an event that it [wants](Self::wants).
     #[doc(hidden)]
     pub fn takes(&self, name: &SubscriberName, summary: &Summary) -> bool {
-        self.subscribers.iter().any(|subscriber| subscriber.name() == *name && subscriber.takes(summary))
+        self.find(name).is_some_and(|subscriber| subscriber.takes(summary))
     }
 }
 
@@ -130,7 +149,19 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
     }
 
     fn wants(&self, head: &Head) -> bool {
-        self.filter.wants(head)
+        self.may_read(&head.repository) && self.filter.wants(head)
+    }
+
+    fn begins_after(&self) -> Sequence {
+        self.begins_after
+    }
+
+    fn may_read(&self, repository: &RepositoryName) -> bool {
+        self.team.as_ref().is_none_or(|team| team.shares.owner(repository.as_str()).is_some())
+    }
+
+    fn is_overdue(&self, event: &Event) -> bool {
+        self.team.as_ref().is_some_and(|team| team.is_overdue(event))
     }
 
     fn deliver(&self, log: LogId, event: Arc<Event>) -> BoxFuture<'static, Result<(), Failure>> {

@@ -4,6 +4,8 @@ pub mod admin;
 pub mod artifacts;
 pub mod authenticate;
 mod author;
+#[doc(hidden)]
+pub mod caches;
 mod challenge;
 #[doc(hidden)]
 pub mod compat;
@@ -22,6 +24,7 @@ mod revalidate;
 mod seen;
 pub mod token;
 mod unhandled;
+mod upstreams;
 pub mod v2;
 
 use std::sync::Arc;
@@ -33,7 +36,6 @@ use axum::{Extension, Router};
 use crate::activity::Activity;
 use crate::health::Health;
 use crate::search::Search;
-use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::sandbox;
@@ -59,6 +61,7 @@ pub struct Subsystems {
     pub search: Arc<Search>,
     pub resources: Arc<Resources>,
     pub activity: Arc<Activity>,
+    pub caches: caches::LiveCaches,
 }
 
 /// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
@@ -66,12 +69,9 @@ pub fn routers(
     state: AppState,
     subsystems: &Subsystems,
     admission: Option<&Admission>,
-    caches: Option<&Caches>,
     are_metrics_public: bool,
 ) -> [Router; 3] {
-    let caching = |router: Router| {
-        caches.into_iter().fold(router, |router, caches| router.layer(Extension(caches.clone())))
-    };
+    let caching = |router: Router| subsystems.caches.provide(router);
     let admitting = |router: Router| match admission {
         Some(admission) => router.layer(Extension(admission.clone())),
         None => router,
@@ -79,7 +79,7 @@ pub fn routers(
     let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
     let routers = [
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
-        for_nodes(state.clone()),
+        for_nodes(state.clone()).merge(upstreams::router(&subsystems.resources, &state.v2.registry)),
         for_cores(state, &subsystems.search),
     ];
     routers.map(admitting).map(caching)
@@ -94,7 +94,8 @@ pub fn monitoring(state: &AppState) -> Router {
 /// The router for the calls that other cores pass on.
 fn for_cores(state: AppState, search: &Arc<Search>) -> Router {
     let compared = admin::doctor::cores::router(state.admin.cluster.clone(), state.health.configuration);
-    admin::router(state.admin, search).merge(compared)
+    let outages = admin::events::webhooks::for_cores(&state.admin);
+    admin::router(state.admin, search).merge(compared).merge(outages)
 }
 
 /// A router that an embedding program has put together has no `subsystems`, and so no calls about resources.
@@ -103,9 +104,10 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
     let certificate = Extension(health.certificate);
     let entrance = entrance(&v2, &gateway);
     let images = v2::repositories::images::router(v2.clone(), &gateway);
-    let mut api =
-        admin::router(admin, search).route_layer(certificate).route_layer(Extension(health.configuration));
-    if let Some(Subsystems { resources, activity, .. }) = subsystems {
+    let mut api = admin::router(Arc::clone(&admin), search)
+        .route_layer(certificate)
+        .route_layer(Extension(health.configuration));
+    if let Some(Subsystems { resources, caches, activity, .. }) = subsystems {
         let reports = admin::usage::Reports {
             gateway: Arc::clone(&gateway),
             resources: Arc::clone(resources),
@@ -113,7 +115,9 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
         };
         api = api
             .route_layer(Extension(Arc::clone(resources)))
-            .merge(admin::resources::router(resources, &gateway.access))
+            .merge(admin::resources::router(resources, &gateway))
+            .merge(admin::events::webhooks::for_users(&admin, resources))
+            .merge(admin::try_upstream::router(&gateway, resources, caches))
             .merge(admin::usage::router(&reports));
     }
     v2::router(v2)

@@ -74,6 +74,7 @@ struct IssuerState {
     has_met_unknown_root: AtomicBool,
     /// The id of this core, derived from its key.
     node: NodeId,
+    key: NodeKey,
     /// The connection to the other cores, once there is one.
     cluster: OnceLock<Cluster>,
     directory: PathBuf,
@@ -114,7 +115,7 @@ impl Issuer {
         let authority = ArcSwap::from_pointee(Authority::open_or_create(directory, mesh)?);
         let ledger = Mutex::new(LedgerFile::open(&directory.join(LEDGER_FILE))?);
         let evictions = Mutex::new(EvictionsFile::open(&directory.join(EVICTIONS_FILE))?);
-        let node = NodeKey::load_or_create(directory)?.node();
+        let key = NodeKey::load_or_create(directory)?;
         let state = IssuerState {
             authority,
             ledger,
@@ -123,7 +124,8 @@ impl Issuer {
             news: watch::Sender::default(),
             differs: AtomicBool::default(),
             has_met_unknown_root: AtomicBool::default(),
-            node,
+            node: key.node(),
+            key,
             cluster: OnceLock::new(),
             directory: directory.to_owned(),
             lifetimes,
@@ -133,6 +135,23 @@ impl Issuer {
         };
         state.complete_pins();
         Ok(Self { state: Arc::new(state) })
+    }
+
+    /// Secrets that this core can derive again after a restart or a restore.
+    #[doc(hidden)]
+    pub fn wrapping_keys(&self) -> Vec<[u8; 32]> {
+        match &self.state.settings.root {
+            // Such a core may have a new key of its own at each start.
+            Some(root) => vec![root.wrapping_key()],
+            None => self
+                .state
+                .authority
+                .load()
+                .wrapping_key()
+                .into_iter()
+                .chain([self.state.key.wrapping_key()])
+                .collect(),
+        }
     }
 
     /// Returns the identity of this core itself. Blocks on the disk. [`own::keep`] renews it.

@@ -1,35 +1,50 @@
 //! Reads and changes the resources of the catalog, and keeps this core's access control and quotas up to date with them.
 
 mod calls;
+mod checks;
 mod draft;
+mod formats;
+mod in_force;
+mod keep;
+mod keys;
+mod reading;
+mod repositories;
 mod rules;
+mod secrets;
 mod state;
 mod teams;
 #[cfg(test)]
 mod tests;
+mod upstreams;
 mod users;
 mod view;
+mod webhooks;
+mod writing;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_node::Chain;
 use gossamer_registry::Registry;
-use gossamer_registry::management::{HistoryEntry, ResourceChange};
+use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
 use gossamer_server_access::access::{Access, Action, AuthzError, Principal};
 use gossamer_server_api::api;
 use gossamer_server_base::tracing::info;
 use gossamer_server_base::warn;
 use time::OffsetDateTime;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use draft::{Caller, Draft, Now, Outcome};
-pub use state::Kind;
+pub use formats::{Client, FormatCall};
+pub use in_force::InForce;
+use repositories::Rights;
+use secrets::Keyring;
 use state::State;
+pub use state::{Defined, Kind};
 pub use view::Document;
 
 /// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
@@ -39,13 +54,25 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const ATTEMPTS_MAX: usize = 100;
 
 type Formats = Box<dyn Fn() -> BTreeSet<String> + Send + Sync>;
+type WrappingKeys = Box<dyn Fn() -> Vec<secrets::Key> + Send + Sync>;
+
+/// What resources need to know of the core that keeps them.
+pub struct Surroundings {
+    /// The names of the plugins, at any time.
+    pub formats: Formats,
+    /// Keys that the core has again after a restart or a restore.
+    pub wrapping_keys: WrappingKeys,
+    pub defined: Defined,
+}
 
 pub struct Resources {
     registry: Registry,
     access: Arc<Access>,
     formats: Formats,
-    /// What is in force. It is locked while it is read again, so that an older reading never replaces a newer one.
-    state: Mutex<Arc<State>>,
+    wrapping_keys: WrappingKeys,
+    in_force: watch::Sender<InForce>,
+    /// Keeps an older reading from replacing a newer one.
+    reading: Mutex<()>,
     changing: Mutex<()>,
     /// A hash takes 19 MiB.
     hashing: Mutex<()>,
@@ -68,6 +95,15 @@ pub enum Error {
     Registry(#[from] gossamer_registry::Error),
     #[error("cannot compile the access policy with these resources")]
     Policy(#[from] AuthzError),
+    /// A format has refused a call with this status, or was not reached.
+    #[error("{1}")]
+    Format(u16, String),
+    #[error("only some of the changes were made; repeat the command for the rest")]
+    Partial(#[source] Box<Self>),
+    #[error("{0} begins with the name of a format: write artifacts/{0}")]
+    ShortName(String),
+    #[error("cannot seal the secret")]
+    Sealing,
     #[error("the core is stopping")]
     Stopping,
 }
@@ -77,6 +113,14 @@ pub enum Error {
 struct Request<'a> {
     principal: &'a Principal,
     is_dry_run: bool,
+    /// What it writes.
+    wanted: &'a [Document],
+}
+
+impl<'a> Request<'a> {
+    fn of(principal: &'a Principal) -> Self {
+        Self { principal, is_dry_run: false, wanted: &[] }
+    }
 }
 
 // === impl Error ===
@@ -91,9 +135,25 @@ impl Error {
         Self::Unknown(format!("there is no {kind} {name:.80}: see `gossamer {kind} list`"))
     }
 
+    fn lacks_configure(principal: &str, repository: &str) -> Self {
+        Self::Forbidden(format!("{principal} lacks the right `configure` on {repository:.255}"))
+    }
+
+    fn outdated(kind: Kind, name: &str) -> Self {
+        Self::Outdated(format!("the {} {name:.80} has changed: read it again", kind.word()))
+    }
+
+    fn contended() -> Self {
+        Self::Conflict("too many changes are being made at other cores: try again".to_owned())
+    }
+
     /// Names the resource, since a file has many.
     fn about(mut self, kind: Kind, name: &str) -> Self {
-        if let Self::Invalid(reason) | Self::Conflict(reason) | Self::Forbidden(reason) = &mut self {
+        if let Self::Invalid(reason)
+        | Self::Conflict(reason)
+        | Self::Forbidden(reason)
+        | Self::Format(_, reason) = &mut self
+        {
             *reason = format!("{} {name:.80}: {reason}", kind.word());
         }
         self
@@ -103,17 +163,20 @@ impl Error {
 // === impl Resources ===
 
 impl Resources {
-    /// Puts the catalog's resources into force. `formats` gives the names of the plugins at any time.
+    /// Puts the catalog's resources into force.
     pub async fn open(
         registry: Registry,
         access: Arc<Access>,
-        formats: impl Fn() -> BTreeSet<String> + Send + Sync + 'static,
+        Surroundings { formats, wrapping_keys, defined }: Surroundings,
     ) -> Result<Self, Error> {
+        let state = State { defined: Arc::new(defined), ..State::default() };
         let resources = Self {
             registry,
             access,
-            formats: Box::new(formats),
-            state: Mutex::default(),
+            formats,
+            wrapping_keys,
+            in_force: watch::Sender::new(InForce(Arc::new(state))),
+            reading: Mutex::default(),
             changing: Mutex::default(),
             hashing: Mutex::default(),
         };
@@ -132,7 +195,7 @@ impl Resources {
             sleep(LOOK_EVERY).await;
             let refreshed = self.refresh().await;
             if let (Err(error), false) = (&refreshed, has_failed) {
-                warn!(error = %Chain(error), "Cannot read users, teams and rules; the last known ones stay in force");
+                warn!(error = %Chain(error), "Cannot read the catalog's resources; the last known ones stay in force");
             }
             has_failed = refreshed.is_err();
         }
@@ -143,27 +206,65 @@ impl Resources {
         (self.formats)()
     }
 
+    pub fn in_force(&self) -> InForce {
+        self.in_force.borrow().clone()
+    }
+
+    pub fn watch(&self) -> watch::Receiver<InForce> {
+        self.in_force.subscribe()
+    }
+
+    /// Like [`in_force`](Self::in_force), with every change that any core has acknowledged.
+    pub async fn latest(&self) -> Result<InForce, Error> {
+        self.refresh().await.map(InForce)
+    }
+
     async fn refresh(&self) -> Result<Arc<State>, Error> {
+        self.refresh_with(&Keyring::default()).await
+    }
+
+    async fn refresh_with(&self, learned: &Keyring) -> Result<Arc<State>, Error> {
         let version = self.registry.resources_version().await?;
-        let mut state = self.state.lock().await;
-        if version != state.version {
-            let rows = self.registry.resources().await?;
-            let (registry, access) = (self.registry.clone(), Arc::clone(&self.access));
-            let adopted = spawn_blocking(move || {
-                let read = State::read(rows);
-                access.adopt(Arc::new(read.managed()))?;
-                registry.share_among(read.shares());
-                Ok::<_, AuthzError>(read)
-            });
-            *state = Arc::new(adopted.await.map_err(|_| Error::Stopping)??);
+        let _alone = self.reading.lock().await;
+        let present = self.in_force().0;
+        let has_new_keys =
+            present.wrapped.open(&Keyring::default(), &[&present.keys, learned]) != present.keys;
+        if version == present.version && !has_new_keys {
+            return Ok(present);
         }
-        Ok(Arc::clone(&state))
+        let rows = self.registry.resources().await?;
+        let registry = self.registry.clone();
+        let access = Arc::clone(&self.access);
+        let adopted = spawn_blocking(move || {
+            let read = State::read(rows);
+            access.adopt(Arc::new(read.managed()))?;
+            registry.share_among(read.shares());
+            Ok::<_, AuthzError>(read)
+        });
+        let mut state = adopted.await.map_err(|_| Error::Stopping)??;
+        state.keys = state.wrapped.open(&self.wrapping(), &[&present.keys, learned]);
+        state.defined = Arc::clone(&present.defined);
+        let state = Arc::new(state);
+        self.in_force.send_replace(InForce(Arc::clone(&state)));
+        Ok(state)
+    }
+
+    async fn rights_in(&self, principal: &Principal, repository: &str) -> Rights {
+        let Ok(repository) = repository.parse() else { return Rights::default() };
+        Rights {
+            may_configure: self
+                .access
+                .require_configure(principal, Action::Update, &repository)
+                .await
+                .is_ok(),
+            may_delete: self.access.may_on_whole(principal, Action::Delete, &repository).await,
+        }
     }
 
     /// Makes the edits as one change. When it returns, the change is durable, and in force at this core.
     async fn change(
         &self,
-        Request { principal, is_dry_run }: Request<'_>,
+        Request { principal, is_dry_run, wanted }: Request<'_>,
         edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
     ) -> Result<api::ResourceChanges, Error> {
         let _alone = self.changing.lock().await;
@@ -171,9 +272,21 @@ impl Resources {
             let state = self.refresh().await?;
             let principal = self.as_now(principal)?;
             let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
+            let mut rights = BTreeMap::new();
+            for repository in wanted.iter().filter(|it| it.kind() == Kind::Repository && !is_administrator) {
+                rights.insert(
+                    repository.name().to_owned(),
+                    self.rights_in(&principal, repository.name()).await,
+                );
+            }
+            let log_head = self.log_head(wanted).await?;
             let now = OffsetDateTime::now_utc();
-            let Outcome { state: next, writes, report, ends_this_second } =
-                self.draft(&state, (&principal, is_administrator), now, edit)?;
+            let Outcome { state: next, writes, report, ends_this_second } = {
+                let role_in = |team: &str| self.access.role_in(&principal, team);
+                let caller =
+                    Caller { name: &principal.name(), is_administrator, role_in: &role_in, rights: &rights };
+                self.draft(&state, &caller, (now, log_head), edit)?
+            };
             if writes.is_empty() {
                 return Ok(report);
             } else if is_administrator
@@ -186,8 +299,9 @@ impl Resources {
             } else if is_dry_run {
                 return Ok(report);
             }
+            let shares = next.shares();
             let history =
-                report.changes.iter().map(|change| history_entry(change, &principal, now)).collect();
+                report.changes.iter().map(|change| history_entry(change, &shares, &principal, now)).collect();
             if self
                 .registry
                 .change_resources(ResourceChange { expected: state.version, writes, history })
@@ -202,7 +316,13 @@ impl Resources {
                 return Ok(report);
             }
         }
-        Err(Error::Conflict("too many changes are being made at other cores: try again".to_owned()))
+        Err(Error::contended())
+    }
+
+    /// Where a new webhook begins.
+    async fn log_head(&self, wanted: &[Document]) -> Result<u64, Error> {
+        let has_webhook = wanted.iter().any(|it| it.kind() == Kind::Webhook);
+        Ok(if has_webhook { self.registry.log_extent().await?.head.get() } else { 0 })
     }
 
     /// A change that came first may have taken the caller's groups, or disabled them.
@@ -216,15 +336,15 @@ impl Resources {
     fn draft(
         &self,
         state: &State,
-        (principal, is_administrator): (&Principal, bool),
-        now: OffsetDateTime,
+        caller: &Caller<'_>,
+        (now, log_head): (OffsetDateTime, u64),
         edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
     ) -> Result<Outcome, Error> {
         let (files, formats) = (self.access.files(), self.formats());
         let now = Now { seconds: seconds(now), stamp: now.unix_timestamp_nanos().to_string() };
-        let role_in = |team: &str| self.access.role_in(principal, team);
         let mut draft = Draft::new(state, &files, &formats, now);
-        edit(&mut draft, &Caller { name: &principal.name(), is_administrator, role_in: &role_in })?;
+        draft.log_head = log_head;
+        edit(&mut draft, caller)?;
         draft.finish()
     }
 }
@@ -233,9 +353,21 @@ fn seconds(at: OffsetDateTime) -> u64 {
     u64::try_from(at.unix_timestamp()).unwrap_or_default()
 }
 
-fn history_entry(change: &api::ResourceChange, principal: &Principal, at: OffsetDateTime) -> HistoryEntry {
+fn history_entry(
+    change: &api::ResourceChange,
+    shares: &TeamShares,
+    principal: &Principal,
+    at: OffsetDateTime,
+) -> HistoryEntry {
     let item = format!("{}/{}", change.kind, change.name);
-    let team = (change.kind == Kind::Team.word()).then(|| change.name.clone());
+    let kind = Kind::ALL.into_iter().find(|kind| kind.word() == change.kind);
+    let team = match kind {
+        Some(Kind::Team) => Some(change.name.clone()),
+        Some(Kind::Repository) => shares.owner(&change.name).map(|share| share.team.to_string()),
+        Some(Kind::Webhook) => change.name.split_once('/').map(|(team, _)| team.to_owned()),
+        Some(Kind::User | Kind::Rule) | None => None,
+    };
+    let repository = (kind == Some(Kind::Repository)).then(|| change.name.clone());
     let mut entry = api::ActivityEntry::default();
     entry.time = seconds(at);
     entry.user = principal.name().into_owned();
@@ -244,7 +376,7 @@ fn history_entry(change: &api::ResourceChange, principal: &Principal, at: Offset
     entry.resource = Some(item.clone());
     entry.before.clone_from(&change.before);
     entry.after.clone_from(&change.after);
-    HistoryEntry { team, repository: None, item, record: serde_json::json!(entry).to_string() }
+    HistoryEntry { team, repository, item, record: serde_json::json!(entry).to_string() }
 }
 
 fn audit(

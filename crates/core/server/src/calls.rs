@@ -7,9 +7,10 @@ use bytes::Bytes;
 use gossamer_cluster::{Calls, ExaminerSlot, Refusal, RefusalKind};
 use gossamer_identity::Peer;
 use gossamer_oci::Digest;
+use gossamer_server_http::http::caches::LiveCaches;
+use gossamer_server_resources::resources::Resources;
 use gossamer_wire::{CoreDescription, Findings, PullRequest, PullResponse, Role, method};
 
-use crate::cache::Caches;
 use crate::directory::{Directory, Hint};
 use crate::fanout::Fanout;
 use crate::health::{Configuration, own_findings};
@@ -28,8 +29,9 @@ pub(crate) struct CoreCalls {
     pub(crate) admin_token: Option<Digest>,
     /// Set once the core serves.
     pub(crate) admin: Arc<OnceLock<Weak<Router>>>,
-    pub(crate) caches: Arc<OnceLock<Caches>>,
+    pub(crate) caches: Arc<OnceLock<LiveCaches>>,
     pub(crate) configuration: Arc<dyn Configuration>,
+    pub(crate) resources: Arc<Resources>,
 }
 
 impl CoreCalls {
@@ -37,7 +39,7 @@ impl CoreCalls {
     async fn findings(&self, peer: &Peer) -> Result<Findings, Refusal> {
         told(peer, &self.admin)?;
         let mut findings = own_findings(Arc::clone(&self.configuration)).await;
-        if let Some(caches) = self.caches.get() {
+        if let Some(caches) = self.caches.get().and_then(LiveCaches::current) {
             findings.extend(caches.findings().await);
         }
         Ok(Findings::new(findings))
@@ -68,6 +70,7 @@ impl Calls for CoreCalls {
             }
             method::ADMIN => other_cores::answer(told(&peer, &self.admin)?, &request).await,
             method::FINDINGS => Ok(self.findings(&peer).await?.encode()),
+            method::SECRET_KEYS => require_core(&peer).map(|()| self.resources.keys().into()),
             method::ENROL => self.issuer.enrol(&peer, &request).await,
             _ => Err(Refusal::new(RefusalKind::UnknownMethod, format!("cores do not support {method:?}"))),
         }
@@ -80,10 +83,15 @@ impl Calls for CoreCalls {
 
 /// Returns what only cores may ask about, once it exists.
 fn told<'a, T>(peer: &Peer, about: &'a OnceLock<T>) -> Result<&'a T, Refusal> {
+    require_core(peer)?;
+    known(about)
+}
+
+fn require_core(peer: &Peer) -> Result<(), Refusal> {
     if peer.id.role != Role::Core {
         return Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask this"));
     }
-    known(about)
+    Ok(())
 }
 
 fn known<T>(about: &OnceLock<T>) -> Result<&T, Refusal> {

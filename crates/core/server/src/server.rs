@@ -2,15 +2,18 @@
 
 mod in_force;
 mod keep;
+mod keep_rules;
 mod local;
 mod membership;
 mod mistakes;
 mod port;
 mod reload;
+mod secret_keys;
 mod services;
 mod setup;
 mod short_names;
 mod start;
+mod webhooks;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

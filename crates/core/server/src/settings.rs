@@ -274,6 +274,11 @@ pub(crate) struct Registry {
 // === impl Settings ===
 
 impl Settings {
+    /// The `[[caches]]` tables, as the API shows them.
+    pub(crate) fn defined_caches(&self) -> Vec<gossamer_server_api::api::RepositoryResource> {
+        self.caches.iter().map(cache::Config::to_resource).collect()
+    }
+
     /// The defaults, as for a file that has only these two keys.
     pub(crate) fn new(mesh: MeshName, data: PathBuf) -> Self {
         Self {

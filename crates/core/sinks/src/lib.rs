@@ -18,4 +18,6 @@ pub use nats::{Nats, NatsConfig};
 pub use retry::RetryPolicy;
 pub use sink::{DeliveryError, OpenError, Sink};
 pub use subject::{InvalidTemplate, Template};
+#[doc(hidden)]
+pub use webhook::{StoredWebhook, without_path};
 pub use webhook::{Webhook, WebhookConfig};

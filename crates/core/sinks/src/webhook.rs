@@ -1,6 +1,7 @@
 //! Delivers events over HTTP.
 
 mod config;
+mod stored;
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -11,7 +12,7 @@ use gossamer_events::{Event, LogId, Summary, TimelineId};
 use http::StatusCode;
 use reqwest::{Client, Response};
 use time::OffsetDateTime;
-use url::Host;
+use url::{Host, Url};
 
 use crate::envelope::Envelope;
 use crate::signature::{self, Secrets};
@@ -20,6 +21,7 @@ use gossamer_failure::chain;
 
 pub use self::config::WebhookConfig;
 pub(crate) use self::config::manifest_bytes_max;
+pub use self::stored::StoredWebhook;
 
 /// Long enough for a receiver on another continent, short enough that an unreachable one costs little.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,6 +31,9 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024;
 
 /// How much of a receiver's error message is kept.
 const REASON_CHARS_MAX: usize = 200;
+
+/// A shorter part of a URL is no secret, and may be a word of an error message.
+const SECRET_PART_BYTES_MIN: usize = 12;
 
 /// Idle time after which a connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -42,6 +47,20 @@ pub struct Webhook {
     config: WebhookConfig,
     routes: Routes,
     envelope: Envelope,
+    signing: Signing,
+}
+
+#[derive(Clone, Debug)]
+enum Signing {
+    SecretFile,
+    Given(Secrets),
+    Unsigned,
+}
+
+/// A URL as anybody may see it. Those of chat services have a secret in their path.
+#[doc(hidden)]
+pub fn without_path(url: &str) -> String {
+    Url::parse(url).map(|url| format!("{}/…", url.origin().ascii_serialization())).unwrap_or_default()
 }
 
 // === impl WebhookConfig ===
@@ -65,10 +84,23 @@ impl WebhookConfig {
             path: self.secret_file.clone(),
             source,
         })?;
-        let failed = |source| OpenError::Tls { sink: sink(), source };
-        let settings = Settings::from_env().map_err(|error| failed(error.into()))?.loopback_direct();
+        let settings =
+            Settings::from_env().map_err(|error| OpenError::Tls { sink: sink(), source: error.into() })?;
+        let trust = self.trust()?;
+        self.open_with(mesh, Signing::SecretFile, settings, trust)
+    }
+
+    fn open_with(
+        self,
+        mesh: &str,
+        signing: Signing,
+        settings: Settings,
+        trust: Option<Trust>,
+    ) -> Result<Webhook, OpenError> {
+        let failed = |source| OpenError::Tls { sink: self.name.clone(), source };
+        let guard = Guard::allowing(self.allow.clone());
         let timeout = self.timeout();
-        let routes = Routes::new(guard, settings, self.trust()?, move || {
+        let routes = Routes::new(guard, settings.loopback_direct(), trust, move || {
             Client::builder()
                 .user_agent(concat!("gossamer/", env!("CARGO_PKG_VERSION")))
                 .connect_timeout(CONNECT_TIMEOUT)
@@ -79,7 +111,7 @@ impl WebhookConfig {
         let client = routes.client(self.url.as_url()).map_err(|error| failed(error.into()))?;
         let envelope =
             Envelope { mesh: mesh.to_owned(), mode: self.mode, manifest_bytes_max: self.manifest_bytes_max };
-        Ok(Webhook { client, routes, envelope, config: self })
+        Ok(Webhook { client, routes, envelope, signing, config: self })
     }
 
     /// The authorities in `ca_file`, which replace the system's.
@@ -148,18 +180,28 @@ impl Sink for Webhook {
             DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
-        let signature = self.secrets().await?.sign(&message.id, timestamp, &message.body);
+        let signature = match &self.signing {
+            Signing::SecretFile => Some(self.secrets().await?.sign(&message.id, timestamp, &message.body)),
+            Signing::Given(secrets) => Some(secrets.sign(&message.id, timestamp, &message.body)),
+            Signing::Unsigned => None,
+        };
         let mut request = self.client.post(self.config.url.as_url().clone());
         for (name, value) in message.headers {
             request = request.header(name, value);
         }
+        if let Some(signature) = signature {
+            request = request.header(signature::SIGNATURE, signature);
+        }
         let request = request
             .header(signature::ID, message.id)
             .header(signature::TIMESTAMP, timestamp)
-            .header(signature::SIGNATURE, signature)
             .body(message.body);
         match request.send().await {
-            Ok(answer) => check_answer(answer.status(), &read_body(answer).await),
+            Ok(answer) => {
+                let status = answer.status();
+                let body = hide_url(&read_body(answer).await, self.config.url.as_url());
+                check_answer(status, body.as_bytes())
+            }
             Err(error) => Err(failure(error)),
         }
     }
@@ -175,6 +217,13 @@ async fn read_body(mut answer: Response) -> Vec<u8> {
         body.extend(chunk.iter().take(room));
     }
     body
+}
+
+/// Pages of errors often quote the path, and reasons go to the log.
+fn hide_url(body: &[u8], url: &Url) -> String {
+    let parts = url.path().split('/').chain(url.query().unwrap_or_default().split(['&', '=']));
+    let secrets = parts.filter(|part| part.len() >= SECRET_PART_BYTES_MIN);
+    secrets.fold(String::from_utf8_lossy(body).into_owned(), |text, part| text.replace(part, "…"))
 }
 
 /// Interprets an answer. Only four statuses reject the event itself, as with plugins; any other may be a temporary

@@ -42,6 +42,10 @@ pub struct Description {
     pub options: BTreeMap<String, String>,
     /// Patterns of groups of which retention leaves no trace, since their names are never used twice, and many.
     pub forgotten_groups: Vec<String>,
+    /// Patterns of the groups that have pre-releases, of which a clean-up can keep another number.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pre_release_groups: Vec<String>,
     /// Whether a repository can have an upstream.
     pub proxy: bool,
     /// Whether the format gives packages in lower case and with `-` for `_`. The host does that to what users type.

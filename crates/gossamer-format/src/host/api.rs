@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get};
+use axum::routing::{delete, get, post};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
@@ -39,6 +39,19 @@ struct NewSettings {
     repository: String,
     settings: Settings,
     revision: Option<String>,
+    #[serde(default)]
+    dry_run: bool,
+    /// For a dry run, in place of the stored leave to reach private networks.
+    allow: Option<Vec<String>>,
+    #[serde(default)]
+    defaults: bool,
+}
+
+#[derive(Deserialize)]
+struct SettingsQuery {
+    repository: String,
+    #[serde(default)]
+    defaults: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -78,6 +91,7 @@ pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
         .route(&path("repository/packages"), get(search).delete(delete_package))
         .route(&path("repository/fetched"), delete(purge))
         .route(&path("repository/last-sync"), get(last_sync))
+        .route(&path("repository/try-upstream"), post(try_upstream))
 }
 
 async fn describe(State(host): Host) -> Answer {
@@ -85,26 +99,46 @@ async fn describe(State(host): Host) -> Answer {
     Answer(json!({ "label": label, "commands": commands, "options": options, "proxy": proxy }))
 }
 
-async fn settings(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
-    show(&host, &host.repository(&call.repository)?).await
+async fn settings(
+    State(host): Host,
+    Parameters(call, _): Parameters<SettingsQuery>,
+) -> Result<Answer, Failure> {
+    Ok(show(&host.settings(&host.repository(&call.repository)?).await?, call.defaults))
 }
 
 async fn last_sync(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let remote = host.remote(&repository, host.settings(&repository).await?)?;
+    let remote = host.remote(&repository, host.settings(&repository).await?).await?;
     Ok(Answer(json!({ "sync_status": remote.map(|remote| remote.last_contact()) })))
 }
 
-async fn show(host: &Shared, repository: &Repository) -> Result<Answer, Failure> {
-    let settings = host.settings(repository).await?;
-    let revision = settings.revision.map(|revision| revision.to_string()).unwrap_or_default();
-    Ok(Answer(json!({ "settings": settings, "revision": revision })))
+async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let remote = host.remote(&repository, host.settings(&repository).await?).await?;
+    let remote = remote.ok_or_else(|| Error::not_found(format!("an upstream of {repository}")))?;
+    let (url, failure) = remote.try_once().await?;
+    Ok(Answer(json!({ "url": url, "failure": failure })))
+}
+
+fn show(settings: &Settings, has_defaults: bool) -> Answer {
+    let mut answer = vec![("settings", json!(settings)), ("revision", json!(revision(settings)))];
+    answer.extend(has_defaults.then(|| ("defaults", json!(Settings::default()))));
+    Answer(answer.into_iter().collect())
+}
+
+fn revision(settings: &Settings) -> String {
+    settings.revision.map(|revision| revision.to_string()).unwrap_or_default()
 }
 
 async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
     let settings = call.settings.checked(&host.description).map_err(Error::invalid)?;
-    host.remote(&repository, settings.clone())?.map(|remote| remote.check_address()).transpose()?;
+    if call.allow.is_some() && !call.dry_run {
+        return Err(Error::invalid("allow is only for a dry run: store it with --upstream-allow").into());
+    }
+    if let Some(remote) = host.remote(&repository, settings.clone()).await? {
+        remote.check_address(call.allow.as_deref()).await?;
+    }
     let options = host.options(&settings);
     host.call_in(&repository, move |format| format.check_options(&options)).await?;
     let expected = match call.revision.as_deref() {
@@ -112,10 +146,17 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
         Some(revision) => Some(Expected::Manifest(revision.parse().map_err(Error::invalid)?)),
         None => None,
     };
+    if call.dry_run {
+        let stored = host.settings(&repository).await?;
+        if call.revision.is_some_and(|expected| expected != revision(&stored)) {
+            return Err(Error::conflict("the settings have changed since that revision").into());
+        }
+        return Ok(show(&Settings { revision: stored.revision, ..settings }, call.defaults));
+    }
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
     host.proxy.forget(&repository);
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
-    show(&host, &repository).await
+    Ok(show(&host.settings(&repository).await?, call.defaults))
 }
 
 async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {

@@ -37,7 +37,7 @@ impl Shared {
         };
         let has_own = own.files().chain(also.iter().flat_map(|rows| rows.files())).next().is_some();
         let (options, revision) = (self.options(&settings), settings.revision);
-        let offer = match self.remote(repository, settings)? {
+        let offer = match self.remote(repository, settings).await? {
             Some(remote) => remote.offer(lookup, &own).boxed().await?,
             None => Offer::default(),
         };

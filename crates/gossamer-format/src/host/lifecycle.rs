@@ -1,5 +1,6 @@
 //! What promotion, snapshots and retention need to know about packages.
 
+mod fetched;
 mod promotion;
 mod retention;
 
@@ -64,15 +65,23 @@ impl Hosted for Packages {
         Ok(()) // indexes are rendered when they are read
     }
 
+    fn refused_keys(&self) -> &'static [&'static str] {
+        if self.0.description.pre_release_groups.is_empty() { &["pre_releases"] } else { &[] }
+    }
+
     fn delete_surplus<'a>(
         &'a self,
         repository: Repository,
         items: &'a [Item],
     ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
-        Some(Box::pin(async move { self.0.delete_surplus(&repository, items).await.map_err(in_api) }))
+        Some(Box::pin(async move {
+            self.0.delete_fetched(&repository, items).await.map_err(in_api)?;
+            self.0.delete_surplus(&repository, items).await.map_err(in_api)
+        }))
     }
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<usize>) -> Result<(), ApiError> {
+        self.0.count_fetched(repository, newest).await.map_err(in_api)?;
         self.0.count_versions(repository, newest).await.map_err(in_api)
     }
 }

@@ -15,9 +15,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gossamer_egress::{Client, Contact, Contacts, Flight, Flights, Health};
+use gossamer_egress::{Client, Contact, Contacts, Flight, Flights, Health, SendError};
 use gossamer_sdk::{Delegation, Finding, TaskScope};
-use reqwest::Method;
 use time::OffsetDateTime;
 use tracing::warn;
 use url::Url;
@@ -31,7 +30,7 @@ use crate::{Error, File, Kind, Result, rules};
 pub(super) use offer::Offer;
 
 /// The part with the fetched files.
-const FETCHED: &str = "upstream";
+pub(super) const FETCHED: &str = "upstream";
 /// Indexes, and files, that are being fetched or wait for that. cargo asks for hundreds at once.
 const FLIGHTS_MAX: usize = 4096;
 /// Of one repository, so that a hanging upstream delays no other.
@@ -61,6 +60,9 @@ struct Inner {
     repository: Repository,
     settings: Settings,
     url: Url,
+    client: Client,
+    /// Of the login and all else that the catalog has for the upstream.
+    client_revision: Option<u64>,
     /// Begins the names of what is kept, so that nothing of an earlier upstream is found.
     prefix: String,
 }
@@ -100,7 +102,7 @@ impl Proxy {
 
 impl Shared {
     /// None if the repository has no upstream.
-    pub(super) fn remote(
+    pub(super) async fn remote(
         self: &Arc<Self>,
         repository: &Repository,
         settings: Settings,
@@ -108,11 +110,15 @@ impl Shared {
         let Some(url) = &settings.upstream else { return Ok(None) };
         let (prefix, url) =
             (format!("{:.16}/", hashed(url)), rules::upstream_url(url).map_err(Error::internal)?);
+        let client = self.proxy.client.for_repository(repository.as_str()).for_upstream(&url);
+        let client_revision = client.revision().await;
         Ok(Some(Remote(Arc::new(Inner {
             host: Arc::clone(self),
             repository: repository.clone(),
             settings,
             url,
+            client,
+            client_revision,
             prefix,
         }))))
     }
@@ -140,14 +146,21 @@ impl Shared {
 
 impl Remote {
     /// Whether the address may be reached is checked again for each request.
-    pub(super) fn check_address(&self) -> Result<()> {
-        self.0.host.proxy.client.request(Method::GET, &self.0.url).map(drop).map_err(Error::invalid)
+    pub(super) async fn check_address(&self, allow: Option<&[String]>) -> Result<()> {
+        let refusal = self.0.client.refusal_of(&self.0.url, allow).await.map_err(without_core)?;
+        refusal.map_or(Ok(()), |reason| Err(Error::invalid(reason)))
+    }
+
+    /// Its URL, and what has failed.
+    pub(super) async fn try_once(&self) -> Result<(&str, Option<String>)> {
+        let Inner { client, url, .. } = &*self.0;
+        Ok((url.as_str(), client.try_upstream(url).await.map_err(without_core)?))
     }
 
     fn flight_key(&self, what: &str) -> String {
-        let Inner { host, repository, settings, .. } = &*self.0;
+        let Inner { host, repository, settings, client_revision, .. } = &*self.0;
         format!(
-            "{repository} {:?} {} {what}",
+            "{repository} {:?} {client_revision:?} {} {what}",
             settings.revision,
             host.proxy.generation.load(Ordering::Relaxed)
         )
@@ -224,6 +237,10 @@ impl Remote {
             None => Ok(()),
         }
     }
+}
+
+fn without_core(error: SendError) -> Error {
+    Error::new(503, error.to_string())
 }
 
 fn slow() -> Error {

@@ -176,7 +176,7 @@ impl Shared {
         repository: &Repository,
         download: &Download,
     ) -> Result<(RepositoryName, Row)> {
-        let remote = self.remote(repository, self.leased_settings(repository).await?)?;
+        let remote = self.remote(repository, self.leased_settings(repository).await?).await?;
         let remote = remote.filter(|_| !matches!(download.source, Source::Local));
         // A package that is not merged has only own files or only the upstream's, and cores serve most own ones.
         let mut hidden = None;

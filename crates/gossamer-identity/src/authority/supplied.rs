@@ -80,6 +80,12 @@ impl SuppliedRoot {
         self.pin
     }
 
+    /// Like [`Authority::wrapping_key`].
+    #[doc(hidden)]
+    pub fn wrapping_key(&self) -> [u8; 32] {
+        key::wrapping_key(self.issuer.key())
+    }
+
     /// The core that made this root, if a core did.
     pub fn maker(&self) -> Option<NodeId> {
         Certificate::parse(&self.root).ok()?.core()

@@ -181,6 +181,6 @@ impl ClientError {
 }
 
 /// Not by the status, which depends on what such a core takes the path for.
-fn is_of_older_core(answer: &Response<Body>) -> bool {
+pub(super) fn is_of_older_core(answer: &Response<Body>) -> bool {
     !answer.headers().contains_key(CALLS_HEADER)
 }

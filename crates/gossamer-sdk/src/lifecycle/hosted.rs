@@ -1,16 +1,19 @@
 //! Hides the type of a hosted format, so that promotions, snapshots and retention are compiled once for all formats.
 
+use std::collections::HashMap;
+
 use futures::future::BoxFuture;
 
-use super::{Hosted, Item, Newest, Role, Selection};
+use super::{Hosted, Item, KeepRule, Newest, Role, Selection};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, InvalidRepository, Repository};
-use crate::{RepositoryName, TagEntry};
+use crate::{RegistryClient, RepositoryName, TagEntry};
 
 /// A [`Hosted`] format of any type. It is only given repositories that it has parsed.
 pub(super) trait AnyHosted: Send + Sync {
     fn plugin(&self) -> &'static str;
     fn replaces(&self) -> bool;
+    fn refused_keys(&self) -> &'static [&'static str];
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
@@ -48,8 +51,13 @@ pub(super) trait AnyHosted: Send + Sync {
         items: &'a [Item],
     ) -> Option<BoxFuture<'a, Result<(), ApiError>>>;
 
-    /// The files of all versions but the newest `keep` of each group.
-    fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>>;
+    /// The files of the versions that the rule does not keep.
+    fn surplus<'a>(
+        &'a self,
+        registry: &'a RegistryClient,
+        repository: &AnyRepository,
+        rule: &'a KeepRule,
+    ) -> BoxFuture<'a, Result<Vec<Item>, ApiError>>;
 }
 
 impl<H: Hosted> AnyHosted for H {
@@ -63,6 +71,10 @@ impl<H: Hosted> AnyHosted for H {
         items: &'a [Item],
     ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
         Hosted::delete_surplus(self, repository.typed(), items)
+    }
+
+    fn refused_keys(&self) -> &'static [&'static str] {
+        Hosted::refused_keys(self)
     }
 
     fn replaces(&self) -> bool {
@@ -123,12 +135,23 @@ impl<H: Hosted> AnyHosted for H {
         Box::pin(async move { Hosted::is_indexed(self, &source, &copy).await })
     }
 
-    fn surplus(&self, repository: &AnyRepository, keep: usize) -> BoxFuture<'_, Result<Vec<Item>, ApiError>> {
+    fn surplus<'a>(
+        &'a self,
+        registry: &'a RegistryClient,
+        repository: &AnyRepository,
+        rule: &'a KeepRule,
+    ) -> BoxFuture<'a, Result<Vec<Item>, ApiError>> {
         let repository = repository.typed();
         Box::pin(async move {
-            let mut newest = Newest::new(keep);
+            let mut newest = Newest::under(rule.clone());
             self.versions(&repository, &mut newest).await?;
-            Ok(newest.surplus())
+            let mut ages = HashMap::new();
+            if rule.has_time() {
+                for part in newest.parts() {
+                    ages.insert(part.clone(), registry.ages(&part).await?);
+                }
+            }
+            Ok(newest.surplus_at(&ages))
         })
     }
 }

@@ -1,6 +1,8 @@
 //! Which versions are too old to be kept. Pure.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use gossamer_keep::{Ages, Entry, KeepRule};
 
 use crate::{Digest, RepositoryName};
 
@@ -15,29 +17,52 @@ pub struct Item {
 /// The newest versions of each group, such as a package, and the files of all others.
 #[derive(Debug)]
 pub struct Newest<V> {
-    keep: usize,
-    groups: HashMap<String, BTreeMap<V, Vec<Item>>>,
+    rule: KeepRule,
+    groups: HashMap<(String, String), Versions<V>>,
     surplus: Vec<Item>,
 }
+
+type Versions<V> = BTreeMap<V, (Entry, Vec<Item>)>;
 
 impl<V: Ord> Newest<V> {
     /// At least one version stays.
     pub fn new(keep: usize) -> Self {
-        Self { keep: keep.max(1), groups: HashMap::new(), surplus: Vec::new() }
+        Self::under(KeepRule::of_count(keep.max(1).try_into().unwrap_or(u32::MAX)))
+    }
+
+    pub(super) fn under(rule: KeepRule) -> Self {
+        Self { rule, groups: HashMap::new(), surplus: Vec::new() }
     }
 
     /// In any order. The files of one version stay or go together.
     pub fn add(&mut self, group: String, version: V, item: Item) {
-        let versions = self.groups.entry(group).or_default();
-        versions.entry(version).or_default().push(item);
-        if versions.len() > self.keep {
-            self.surplus.extend(versions.pop_first().into_iter().flat_map(|(_, items)| items));
-        }
+        // The version has no text, so any that no other version of the group has will do.
+        let known = self.groups.get(&(group.clone(), String::new())).map_or(0, BTreeMap::len);
+        self.add_entry(
+            Entry { package: group, version: known.to_string(), ..Entry::default() },
+            version,
+            item,
+        );
+    }
+
+    /// Like [`add`](Self::add), with all that a rule can ask about but the ages.
+    #[doc(hidden)]
+    pub fn add_entry(&mut self, entry: Entry, version: V, item: Item) {
+        let is_protected = entry.is_protected;
+        let versions = self.groups.entry((entry.package.clone(), entry.group.clone())).or_default();
+        let (first, items) = versions.entry(version).or_insert((entry, Vec::new()));
+        first.is_protected |= is_protected;
+        items.push(item);
     }
 
     #[doc(hidden)]
-    pub fn kept(&self) -> usize {
-        self.keep
+    pub fn rule(&self) -> &KeepRule {
+        &self.rule
+    }
+
+    pub(super) fn parts(&self) -> BTreeSet<RepositoryName> {
+        let items = self.groups.values().flat_map(BTreeMap::values).flat_map(|(_, items)| items);
+        items.map(|item| item.part.clone()).collect()
     }
 
     /// For a format that does its own counting.
@@ -47,7 +72,20 @@ impl<V: Ord> Newest<V> {
     }
 
     /// By name.
-    pub fn surplus(mut self) -> Vec<Item> {
+    pub fn surplus(self) -> Vec<Item> {
+        self.surplus_at(&HashMap::new())
+    }
+
+    pub(super) fn surplus_at(mut self, ages: &HashMap<RepositoryName, HashMap<Digest, Ages>>) -> Vec<Item> {
+        let ages_of = |item: &Item| {
+            ages.get(&item.part).and_then(|part| part.get(&item.manifest)).copied().unwrap_or_default()
+        };
+        let versions = self.groups.into_values().flat_map(|versions| versions.into_values().rev());
+        let entries = versions.map(|(entry, items)| {
+            let ages = items.iter().map(ages_of).reduce(Ages::youngest).unwrap_or_default();
+            (Entry { ages, ..entry }, items)
+        });
+        self.surplus.extend(self.rule.surplus(entries).into_iter().flatten());
         self.surplus.sort_by(|one, other| one.name.cmp(&other.name));
         self.surplus
     }
@@ -55,8 +93,6 @@ impl<V: Ord> Newest<V> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 

@@ -1,63 +1,60 @@
-//! Deletes the versions beyond those that a repository keeps: when that is set, and after each push.
+//! Deletes the versions that a repository's rule does not keep, and stores that rule.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError};
-use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
-use tracing::{info, warn};
+use serde_json::json;
+use tracing::info;
 
-use super::{AnyLifecycle, Item, is_marked_as_snapshot, last, parts_of};
+use super::{AnyLifecycle, Item, KeepRule, is_marked_as_snapshot, last, parts_of};
 use crate::beskar::ApiError;
+use crate::client::clean_up::undoable;
 use crate::layout::{AnyRepository, Layout, Repository};
-use crate::{Chain, Document, Precondition, RegistryClient};
+use crate::{Document, Precondition, RegistryClient};
 
-const PART: &str = "gossamer.retention";
+pub(super) const PART: &str = "gossamer.retention";
 const SETTING: Document =
     Document::new("retention", "application/vnd.gossamer.retention.v1+json", "dev.gossamer.retention")
         .requiring("delete", &[""]);
 
-/// A burst of pushes is looked at once. Large repositories wait longer, so that this takes a fifth of the time at most.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_FACTOR: u32 = 4;
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
-
 const DELETES_AT_ONCE: usize = 16;
 
+/// An object with one key. Older instances read only a count, and delete nothing under what they cannot read.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Setting {
     /// 0 for all.
-    keep_versions: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep_versions: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep: Option<KeepRule>,
 }
 
-/// How many versions a repository keeps; 0 for all.
+/// What a repository keeps.
 #[doc(hidden)]
-pub async fn kept_versions<L: Layout>(
+pub async fn keep_rule<L: Layout>(
     registry: &RegistryClient,
     repository: &Repository<L>,
-) -> Result<u32, ApiError> {
-    setting(registry, &repository.erase()).await
+) -> Result<KeepRule, ApiError> {
+    stored_rule(registry, &repository.erase()).await
 }
 
-async fn setting(registry: &RegistryClient, repository: &AnyRepository) -> Result<u32, ApiError> {
-    let Ok(part) = repository.part(PART) else { return Ok(0) };
-    Ok(SETTING.read(registry, &part).await?.map_or(0, |(_, Setting { keep_versions })| keep_versions))
+async fn stored_rule(registry: &RegistryClient, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
+    let Ok(part) = repository.part(PART) else { return Ok(KeepRule::default()) };
+    match SETTING.read(registry, &part).await? {
+        None => Ok(KeepRule::default()),
+        Some((_, Setting { keep_versions: Some(count), keep: None })) => Ok(KeepRule::of_count(count)),
+        Some((_, Setting { keep_versions: None, keep: Some(rule) })) if rule.check(false).is_ok() => Ok(rule),
+        Some(_) => Err(ApiError::FailedPrecondition(format!(
+            "the stored clean-up of {repository} is invalid: set it again with `gossamer repo keep`"
+        ))),
+    }
 }
 
 impl AnyLifecycle {
-    pub(super) fn changed(&self, repository: &str) {
-        let mut changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
-        if !changes.contains(repository) {
-            changes.insert(repository.to_owned());
-            self.changed.notify_one();
-        }
-    }
-
-    pub(super) async fn kept(&self, repository: &AnyRepository) -> Result<u32, ApiError> {
-        setting(&self.context.registry, repository).await
+    pub(super) async fn rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
+        stored_rule(&self.context.registry, repository).await
     }
 
     /// Scripts set retention before the first upload, so a name without content is accepted. But it may be misspelt, and
@@ -76,27 +73,38 @@ impl AnyLifecycle {
     pub(super) async fn keep(
         &self,
         repository: &AnyRepository,
-        keep_versions: u32,
+        rule: &KeepRule,
         is_dry_run: bool,
     ) -> Result<Vec<Item>, ApiError> {
-        let surplus = self.surplus(repository, keep_versions).await?;
+        rule.check(false).map_err(ApiError::InvalidArgument)?;
+        let (registry, part) = (&self.context.registry, repository.part(PART)?);
+        if rule.has_time() && registry.clean_up_status(&part).await?.is_none() {
+            return Err(ApiError::FailedPrecondition(
+                "a rule by time needs cores of 0.3.0 or later".to_owned(),
+            ));
+        }
+        let surplus = self.surplus(repository, rule).await?;
         if !is_dry_run {
-            SETTING
-                .write(
-                    &self.context.registry,
-                    &repository.part(PART)?,
-                    &Setting { keep_versions },
-                    Precondition::Anything,
-                )
-                .await?;
+            let keep_versions = rule.as_count();
+            let setting = Setting { keep_versions, keep: keep_versions.is_none().then(|| rule.clone()) };
+            SETTING.write(registry, &part, &setting, Precondition::Anything).await?;
             self.delete(repository, &surplus).await?;
+            if rule.has_time() {
+                self.changed(repository.as_str());
+            }
         }
         Ok(surplus)
     }
 
-    async fn surplus(&self, repository: &AnyRepository, keep: u32) -> Result<Vec<Item>, ApiError> {
-        if keep == 0 {
+    async fn surplus(&self, repository: &AnyRepository, rule: &KeepRule) -> Result<Vec<Item>, ApiError> {
+        if rule.keeps_all() {
             return Ok(Vec::new());
+        }
+        if let Some(key) = self.format.refused_keys().iter().find(|key| json!(rule).get(**key).is_some()) {
+            let plugin = self.format.plugin();
+            return Err(ApiError::InvalidArgument(format!(
+                "{plugin} cannot clean up with {key}: leave it out"
+            )));
         }
         if is_marked_as_snapshot(&self.context, repository).await? {
             return Err(ApiError::FailedPrecondition(format!(
@@ -104,7 +112,7 @@ impl AnyLifecycle {
             )));
         }
         self.format.ensure_hosted(repository).await?;
-        self.format.surplus(repository, keep as usize).await
+        self.format.surplus(&self.context.registry, repository, rule).await
     }
 
     async fn delete(&self, repository: &AnyRepository, items: &[Item]) -> Result<(), ApiError> {
@@ -112,8 +120,17 @@ impl AnyLifecycle {
             return Ok(());
         }
         if let Some(deletion) = self.format.delete_surplus(repository, items) {
-            return deletion.await;
+            return undoable(deletion).await;
         }
+        let deleted = undoable(self.delete_manifests(repository, items)).await;
+        if matches!(deleted, Ok(()) | Err(ApiError::PermissionDenied)) {
+            let parts: BTreeSet<_> = items.iter().map(|item| item.part.clone()).collect();
+            self.format.settle(repository, &Vec::from_iter(parts)).await?;
+        }
+        deleted
+    }
+
+    async fn delete_manifests(&self, repository: &AnyRepository, items: &[Item]) -> Result<(), ApiError> {
         let deletes: Vec<_> = items
             .iter()
             .map(|Item { name, part, manifest }| async move {
@@ -133,37 +150,28 @@ impl AnyLifecycle {
                 other => other?,
             }
         }
-        let parts: BTreeSet<_> = items.iter().map(|item| item.part.clone()).collect();
-        self.format.settle(repository, &Vec::from_iter(parts)).await.and(refused)
+        refused
     }
 
-    pub(super) async fn keep_trimming(self: Arc<Self>) {
-        let mut pause = PAUSE_MIN;
-        loop {
-            self.changed.notified().await;
-            sleep(pause).await;
-            let began = Instant::now();
-            let mut least = PAUSE_MIN;
-            let changes = std::mem::take(&mut *self.changes.lock().unwrap_or_else(PoisonError::into_inner));
-            for repository in
-                changes.iter().filter_map(|name| self.format.parse(name).ok()).collect::<Vec<_>>()
-            {
-                let Err(error) = self.trim(&repository).await else { continue };
-                warn!(%repository, error = %Chain(&error), "Cannot delete old versions");
-                if matches!(error, ApiError::Unavailable(_) | ApiError::Busy(_)) {
-                    least = PAUSE_AFTER_FAILURE;
-                    self.changed(repository.as_str());
-                }
-            }
-            pause = (began.elapsed() * PAUSE_FACTOR).max(least);
+    /// Applies the stored rule if that is up to this instance, and returns it.
+    pub(super) async fn trim(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
+        let rule = self.rule(repository).await?;
+        if rule.keeps_all() {
+            return Ok(rule);
         }
-    }
-
-    async fn trim(&self, repository: &AnyRepository) -> Result<(), ApiError> {
-        if !self.context.inbox.owns(repository.content()).await? {
-            return Ok(());
+        let (registry, part) = (&self.context.registry, repository.part(PART)?);
+        let is_owner = self.context.inbox.owns(repository.content()).await?;
+        if !is_owner && !registry.clean_up_status(&part).await?.unwrap_or_default().is_unowned {
+            return Ok(rule);
         }
-        let surplus = self.surplus(repository, setting(&self.context.registry, repository).await?).await?;
-        self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await?
+        let surplus = self.surplus(repository, &rule).await?;
+        // Both are asked last, since finding the surplus can take long.
+        if !surplus.is_empty()
+            && !registry.clean_up_status(&part).await?.unwrap_or_default().is_paused
+            && self.rule(repository).await? == rule
+        {
+            self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await??;
+        }
+        Ok(rule)
     }
 }

@@ -1,6 +1,9 @@
 //! What can be typed after `gossamer repo`.
 
+use std::path::PathBuf;
+
 use clap::{ArgGroup, Args, Subcommand};
+use gossamer_server::api::Period;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Repo {
@@ -17,11 +20,11 @@ pub(crate) enum Repo {
         #[arg(long, short)]
         yes: bool,
     },
-    /// Change the upstream of a repository of packages, its reserved names, its minimum age or its options.
+    /// Change a repository's upstream with its login, its readers, reserved names, minimum age or options.
     Set(RepoSet),
     /// Show what `repo set` changes.
     Settings {
-        /// The repository, with its format: `npm/team`.
+        /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
         repository: String,
     },
     /// Add the files or images of one repository to another of the same format, with their signatures. No bytes are copied.
@@ -55,24 +58,46 @@ pub(crate) enum Repo {
         /// The snapshot, with its plugin: `yum/stable-2026-q1`. Or one of images: `team/app-2026`.
         repository: String,
     },
-    /// Show or set how many versions of each package or file a repository keeps. Older ones are deleted, now and later.
-    Keep {
-        /// The repository, with its plugin: `yum/nightly`.
-        repository: String,
-        /// How many versions to keep; 0 for all.
-        versions: Option<u32>,
-        /// Only list what would be deleted.
-        #[arg(long, requires = "versions")]
-        dry_run: bool,
-    },
+    /// Show or set what a repository keeps. The rest is deleted, now and later.
+    ///
+    /// A version stays if any part of the rule keeps it. Each call replaces the whole rule.
+    Keep(RepoKeep),
+}
+
+#[derive(Clone, Debug, Args)]
+#[command(group(ArgGroup::new("rule").multiple(true)))]
+pub(crate) struct RepoKeep {
+    /// The repository: `yum/nightly`, `shop/web`, or a cache of images.
+    pub repository: String,
+    /// How many images, or versions of each package, to keep; 0 alone for all.
+    #[arg(group = "rule")]
+    pub versions: Option<u32>,
+    /// Keep this many pre-releases. Without VERSIONS, all releases stay.
+    #[arg(long, group = "rule", value_name = "NUMBER")]
+    pub pre_releases: Option<u32>,
+    /// Delete only what was stored longer ago than this, such as `30d`.
+    #[arg(long, group = "rule", value_name = "DURATION")]
+    pub older_than: Option<Period>,
+    /// Delete only what was neither downloaded nor stored for this long, such as `90d`.
+    #[arg(long, group = "rule", value_name = "DURATION")]
+    pub unused_for: Option<Period>,
+    /// Keep the tags, versions, packages or files that match, such as `v*` or `ui@1.*`. May be repeated.
+    #[arg(long, group = "rule", value_name = "PATTERN")]
+    pub protect: Vec<String>,
+    /// Only list what would be deleted.
+    #[arg(long, requires = "rule")]
+    pub dry_run: bool,
+    /// Do not ask before deleting.
+    #[arg(long, requires = "rule")]
+    pub yes: bool,
 }
 
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("lists").multiple(true)))]
 pub(crate) struct RepoSet {
-    /// The repository, with its format: `npm/team`.
+    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
     pub repository: String,
-    /// Where the packages come from that the repository does not have.
+    /// Where the packages or images come from that the repository does not have.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
     pub upstream: Option<String>,
     /// Use no upstream any longer.
@@ -93,10 +118,70 @@ pub(crate) struct RepoSet {
     /// How long an index of the upstream is used before it is asked for again, such as 5m.
     #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
     pub refresh: Option<String>,
-    /// One of the format's own settings. May be repeated.
+    /// One of the format's own settings, or of a cache for images. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", group = "lists")]
     pub option: Vec<String>,
     /// Remove the given names from their lists instead of adding them, and reset each `--option KEY` to its default.
     #[arg(long, requires = "lists")]
     pub remove: bool,
+    #[command(flatten)]
+    pub access: Box<RepoAccess>,
+}
+
+// The settings that the core keeps, also for a format's repository.
+#[derive(Clone, Debug, Default, PartialEq, Args)]
+pub(crate) struct RepoAccess {
+    /// Also let these pull: `anonymous`, `authenticated`, or a principal such as `group/dev`. May be repeated.
+    #[arg(long, value_name = "PRINCIPAL", group = "lists", value_delimiter = ',')]
+    pub readers: Vec<String>,
+    /// Log in to the upstream as this user.
+    #[arg(long, value_name = "NAME", requires = "upstream_password_file")]
+    pub upstream_user: Option<String>,
+    /// A file with that user's password; `-` for standard input.
+    #[arg(long, value_name = "FILE", conflicts_with = "remove")]
+    pub upstream_password_file: Option<PathBuf>,
+    /// A file with a bearer token for the upstream; `-` for standard input.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["upstream_password_file", "upstream_user", "remove"])]
+    pub upstream_token_file: Option<PathBuf>,
+    /// A client certificate for the upstream, in PEM.
+    #[arg(long, value_name = "FILE", requires = "upstream_key")]
+    pub upstream_certificate: Option<PathBuf>,
+    /// The private key of that certificate, in PEM.
+    #[arg(long, value_name = "FILE", conflicts_with = "remove")]
+    pub upstream_key: Option<PathBuf>,
+    /// Remove the upstream's login and client certificate.
+    #[arg(long)]
+    pub no_upstream_login: bool,
+    /// Certificate authorities to trust for the upstream, in PEM.
+    #[arg(long, value_name = "FILE", conflicts_with = "remove")]
+    pub upstream_authority: Option<PathBuf>,
+    /// Remove those authorities.
+    #[arg(long, conflicts_with = "upstream_authority")]
+    pub no_upstream_authority: bool,
+    /// Let the upstream be in this private network, such as 10.1.0.0/16. Only for administrators. May be repeated.
+    #[arg(long, value_name = "NETWORK", group = "lists", value_delimiter = ',')]
+    pub upstream_allow: Vec<String>,
+}
+
+impl RepoSet {
+    /// Whether it names a setting that images do not have.
+    pub(crate) fn is_about_packages(&self) -> bool {
+        let lists = [&self.reserve, &self.merge, &self.age_exception];
+        self.minimum_age.is_some() || lists.iter().any(|list| !list.is_empty())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        let has_upstream = self.no_upstream || self.upstream.is_some() || self.refresh.is_some();
+        !has_upstream && !self.is_about_packages() && self.option.is_empty() && self.access.is_empty()
+    }
+}
+
+impl RepoAccess {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn is_about_upstream(&self) -> bool {
+        !Self { readers: Vec::new(), ..self.clone() }.is_empty()
+    }
 }

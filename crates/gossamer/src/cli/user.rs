@@ -26,7 +26,8 @@ pub(crate) enum UserCommand {
         /// Name of the user.
         name: String,
     },
-    /// Lock out any user, also one of a file or a provider. Their sessions and tokens end, and their jobs stop.
+    /// Lock out any user, also one of a file or a provider. Their sessions and tokens end, and their jobs
+    /// start no more runs.
     Disable {
         /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `robot/NAME`.
         name: String,

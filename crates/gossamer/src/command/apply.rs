@@ -1,4 +1,4 @@
-//! `gossamer export` and `apply`: the users, teams and rules of the catalog as a file.
+//! `gossamer export` and `apply`: the resources of a registry as a file.
 
 use std::path::Path;
 
@@ -19,10 +19,13 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
         return print::json(&exported);
     }
     // Leaving out what this program does not know would have `apply` remove it.
-    let resources: Resources =
+    let mut resources: Resources =
         serde_json::from_value(exported).context("the core is newer than this program")?;
+    for repository in &mut resources.repositories {
+        repository.name = names::short(&repository.name).to_owned();
+    }
     print!(
-        "# Users, teams and rules, for `gossamer apply -f FILE`. It has no passwords.\n\n{}",
+        "# For `gossamer apply -f FILE`. It has no passwords or other secrets.\n\n{}",
         toml::to_string(&resources)?
     );
     Ok(())
@@ -35,7 +38,11 @@ pub(super) async fn apply(
 ) -> anyhow::Result<()> {
     let mut resources = read(&file).with_context(|| format!("cannot use {}", file.display()))?;
     // A failed `export` leaves an empty file.
-    ensure!(resources != Resources::default(), "{} has no users, teams or rules", file.display());
+    ensure!(
+        resources != Resources::default(),
+        "{} has no users, teams, rules, repositories or webhooks",
+        file.display()
+    );
     expand(api, &mut resources).await?;
     let mut call = ApplyResources::default();
     call.resources = resources;
@@ -78,5 +85,13 @@ async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
     let of_teams = resources.teams.iter_mut().flat_map(|team| &mut team.repositories);
     let written = of_teams.chain(resources.rules.iter_mut().flat_map(|rule| &mut rule.repositories));
     written.zip(expanded).for_each(|(written, expanded)| *written = expanded);
+    for webhook in &mut resources.webhooks {
+        webhook.repositories = names::patterns(api, &webhook.repositories).await?;
+    }
+    for repository in &mut resources.repositories {
+        if !repository.name.starts_with("artifacts/") && !names::is_image(api, &repository.name).await? {
+            repository.name.insert_str(0, "artifacts/");
+        }
+    }
     Ok(())
 }

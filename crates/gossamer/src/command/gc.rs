@@ -6,16 +6,18 @@ use gossamer_server::api::{Collect, Collection, Removal, Restored};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 
+use super::managed::Managed;
 use crate::api::{Answer, Api};
 use crate::cli::{Gc, Output};
 use crate::exit::{Class, Failure};
-use crate::names;
+use crate::{duration, names};
 
 /// How often a long collection says that it is still running.
 const PROGRESS_EVERY: Duration = Duration::from_secs(15);
 
 pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Result<()> {
-    let (Gc { dry_run, force, grace_seconds, orphan_days, undo }, mut body) = (options, Collect::default());
+    let (Gc { dry_run, force, grace_seconds, orphan_days, undo, repository }, mut body) =
+        (options, Collect::default());
     (body.dry_run, body.force, body.grace_seconds, body.orphan_days) =
         (dry_run, force.then_some(true), grace_seconds, orphan_days);
     if !undo {
@@ -29,10 +31,21 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
             .for_each(|warning| eprintln!("warning: {warning}"));
         return Ok(());
     }
-    let answer = patiently::<Restored>(api, "/api/v1/gc/undo", &body).await?;
+    let path = match repository.as_deref().map(|given| given.trim_matches('/')) {
+        None => "/api/v1/gc/undo".to_owned(),
+        Some(given) => {
+            let is_image = names::is_image(api, given).await?;
+            let name = if is_image { given.to_owned() } else { Managed::parse(api, given)?.name };
+            format!("/api/v1/gc/undo/{}", name.parse::<gossamer_oci::RepositoryName>()?)
+        }
+    };
+    let answer = patiently::<Restored>(api, &path, &body).await?;
     answer.print(output, |undone| {
         println!("{}Restored {} tags and manifests.", list(&undone.removals), undone.restored)
     })?;
+    if answer.typed.restored > 0 {
+        eprintln!("Correct the rule now, or a later clean-up deletes the same again.");
+    }
     match answer.typed.not_restored {
         0 => Ok(()),
         lost => Err(Failure::new(Class::Failed, format!("cannot restore {lost} tags and manifests"))
@@ -77,5 +90,24 @@ fn summary(all: &Collection) -> String {
             page.push_str(&format!("{verb} {number} {what} ({bytes} bytes).\n"));
         }
     }
-    page
+    page + &waiting(all)
+}
+
+/// Why space has not come back yet. An older core does not say.
+fn waiting(all: &Collection) -> String {
+    let Collection { removals_waiting, blobs_waiting, blobs_waiting_bytes, .. } = all;
+    let grace = duration::text(all.grace_seconds);
+    let mut lines = String::new();
+    if *removals_waiting > 0 || *blobs_waiting > 0 {
+        lines += &format!(
+            "Waiting for the grace period of {grace}: {removals_waiting} tags, manifests and blobs in repositories, \
+             and {blobs_waiting} blobs ({blobs_waiting_bytes} bytes) in storage.\n"
+        );
+    }
+    if all.links > 0 && all.grace_seconds > 0 {
+        lines += &format!(
+            "Blobs that leave their last repository stay in storage until a collection {grace} later.\n"
+        );
+    }
+    lines
 }

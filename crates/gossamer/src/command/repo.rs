@@ -2,6 +2,8 @@
 
 pub(super) mod catalog;
 mod images;
+mod keep;
+mod resource;
 mod settings;
 mod tags;
 
@@ -56,32 +58,7 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             let repository = Managed::parse(api, repository)?;
             (repository.call(Method::DELETE, "/snapshot", json!({})).await?, format!("Deleted {repository}."))
         }
-        Repo::Keep { repository, versions, dry_run } => {
-            let repository = Managed::parse(api, repository)?;
-            let answer = match versions {
-                Some(keep) => {
-                    repository
-                        .call(Method::PUT, "/retention", json!({ "keep_versions": keep, "dry_run": dry_run }))
-                        .await?
-                }
-                None => repository.read("/retention").await?,
-            };
-            show_warning(&answer);
-            let (deleted, keeps) =
-                if *dry_run { ("Would delete", "would keep") } else { ("Deleted", "keeps") };
-            let lines: String = items(&answer, "deleted")
-                .filter_map(Value::as_str)
-                .map(|name| format!("{deleted} {name}\n"))
-                .collect();
-            let kept = answer.get("keep_versions").and_then(Value::as_u64).filter(|kept| *kept > 0);
-            (
-                answer,
-                format!(
-                    "{lines}{repository} {keeps} {} versions.",
-                    kept.map_or("all".to_owned(), |kept| format!("the last {kept}"))
-                ),
-            )
-        }
+        Repo::Keep(options) => keep::run(api, options).await?,
     };
     show(&answer, &sentence, output)
 }

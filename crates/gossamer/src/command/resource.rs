@@ -1,4 +1,4 @@
-//! One user, team or rule at a core: reading it, and changing it without undoing what somebody else changes meanwhile.
+//! One resource at a core: reading it, and changing it without undoing what somebody else changes meanwhile.
 
 use anyhow::Context as _;
 use gossamer_oci::escape;
@@ -30,17 +30,17 @@ pub(super) async fn call<T: DeserializeOwned>(
 ) -> anyhow::Result<Answer<T>> {
     api.call(request).await.map_err(|error| {
         if error.to_string().contains("the admin API has no such path") {
-            return error.context(
-                "this needs a core of 0.3.0 or later; older ones have users and rules only in files",
-            );
+            return error
+                .context("this needs a core of 0.3.0 or later; older ones have such settings only in files");
         }
         error
     })
 }
 
 impl<'a> Resource<'a> {
-    /// `kind` is `user`, `team` or `rule`.
+    /// `kind` is `user`, `team`, `rule`, `repository` or `webhook`.
     pub(super) fn new(api: &'a Api, kind: &str, name: &str) -> Self {
+        let kind = if kind == "repository" { "repository-setting" } else { kind };
         Self { api, path: format!("/api/v1/{kind}s/{}", escape::component(name)) }
     }
 
@@ -86,7 +86,7 @@ pub(super) fn print_changes(
 ) -> anyhow::Result<()> {
     answer.print(output, |ResourceChanges { changes, notes, .. }| {
         for ResourceChange { action, kind, name, before, after, .. } in changes {
-            println!("{action} {kind} {}", print::visible(name));
+            println!("{action} {kind} {}", print::visible(crate::names::short(name)));
             // What is deleted need not be spelt out.
             for line in after.iter().flat_map(|after| differences(before.as_ref(), Some(after))) {
                 println!("  {}", print::visible(&line));

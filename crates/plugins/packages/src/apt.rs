@@ -23,7 +23,7 @@ use time::OffsetDateTime;
 use layout::Place;
 
 /// An upstream's indexes are stored as files. They are told by name, since some upstreams have packages below `dists`.
-const UPSTREAM_INDEXES: &str = r".*/(?:by-hash/(?:MD5Sum|SHA1|SHA256|SHA512)/[0-9a-fA-F]+|(?:InRelease|Release|Packages|Sources|(?:Contents|Translation)-[^/.]+)(?:\.[a-z0-9]{2,4})?)";
+const UPSTREAM_INDEXES: &str = r".*/(?:by-hash/(?:MD5Sum|SHA1|SHA256|SHA512)/[0-9a-fA-F]+|(?:InRelease|Release|Packages|Sources|(?:Contents|Translation|Commands)-[^/.]+|Components-[^/.]+\.yml)(?:\.(?:gz|xz|bz2|zst|lz4|lzma|gpg))?)";
 
 /// Debian packages in signed suites, and a proxy that passes on an upstream's suites unchanged.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +33,7 @@ impl Format for Apt {
     fn describe(&self) -> Description {
         let mut description = Description::new("apt", env!("CARGO_PKG_VERSION"), "Debian packages");
         description.commands = commands::all();
+        description.pre_release_groups = vec!["* pre-release".into()];
         description.hidden_names = vec![UPSTREAM_INDEXES.into()];
         let pool = Route::file("/pool/{directory+}/{file}.deb", "pool/{directory}/{file}.deb");
         description.routes = vec![pool.with("content_type", "application/vnd.debian.binary-package")];

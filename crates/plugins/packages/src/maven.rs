@@ -28,6 +28,7 @@ impl Format for Maven {
     fn describe(&self) -> Description {
         let mut description = Description::new("maven", env!("CARGO_PKG_VERSION"), "Maven artifacts");
         description.commands = commands::all();
+        description.pre_release_groups = vec!["pre-release".into(), "*SNAPSHOT".into()];
         description.hidden_names = vec![r".*/\.last-[^/]*".into()];
         description.routes = vec![Route::file("/{name+}", "{name}")];
         description.checksums = ["md5", "sha1", "sha512"].map(String::from).into();
@@ -87,6 +88,10 @@ impl Format for Maven {
 
     /// Failed deployments. Of a snapshot, pointers keep the last file of each kind.
     fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
+        // An artifact that is always deployed without a POM lacks nothing.
+        if !files.iter().any(|file| file.name.ends_with(".pom")) {
+            return Ok(Vec::new());
+        }
         let is_whole = |files: &[File]| {
             let mut needs =
                 files.iter().filter_map(|pom| pom.facts.parse::<Value>().ok()?.get("main_file").cloned());

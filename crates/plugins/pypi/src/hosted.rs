@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, parts};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role, parts};
 use gossamer_sdk::{Context, RepositoryName, TagEntry};
 use pep440_rs::Version;
 
-use crate::file::File;
+use crate::file::{File, TITLE};
 use crate::index::{Changed, Index, IndexError};
 use crate::names::{Format, Place, Repository};
+use crate::upstream;
 
 #[derive(Debug)]
 pub(crate) struct Projects {
@@ -39,29 +40,48 @@ impl Hosted for Projects {
         Ok(())
     }
 
+    fn refused_keys(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Version>) -> Result<(), ApiError> {
-        for part in
-            parts(&self.context, repository).await?.into_iter().filter(|part| Place::of(part).is_some())
-        {
+        for part in parts(&self.context, repository).await? {
+            // A count alone has always been for published versions.
+            let fetched = Place::of_upstream(&part).filter(|_| newest.rule().has_time());
+            let Some(place) = Place::of(&part).or(fetched) else { continue };
             let mut after = None;
             loop {
                 let page = self.context.registry.contents(&part, after.as_ref()).await?;
                 let Some(last) = page.last() else { break };
                 after = Some(last.tag.clone());
-                for (file, manifest) in
-                    page.iter().filter_map(|entry| Some((File::read(&entry.manifest).ok()?, entry.digest)))
-                {
-                    // Installers avoid these, so they must not push out the last version that is installed by default.
-                    let group =
-                        format!("{part} {} {}", file.name.version.any_prerelease(), file.yanked.is_some());
-                    newest.add(
-                        group,
-                        file.name.version.clone(),
-                        Item { name: file.name.to_string(), part: part.clone(), manifest },
-                    );
-                }
+                page.iter().for_each(|tagged| add(newest, &place, &part, tagged));
             }
         }
         Ok(())
     }
+}
+
+/// Adds a published or fetched file. Pages and signatures are none.
+fn add(newest: &mut Newest<Version>, place: &Place, part: &RepositoryName, tagged: &TagEntry) {
+    let is_fetched = part == place.upstream();
+    let found = if is_fetched {
+        let name = tagged.manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE));
+        name.and_then(|name| Some((name.clone(), upstream::version(name)?, false)))
+    } else {
+        File::read(&tagged.manifest)
+            .ok()
+            .map(|file| (file.name.to_string(), file.name.version, file.yanked.is_some()))
+    };
+    let Some((name, version, is_yanked)) = found else { return };
+    let entry = Entry {
+        package: part.to_string(),
+        version: version.to_string(),
+        // Installers avoid these, so they must not push out the last version that is installed by default.
+        group: if is_yanked { "yanked" } else { "" }.to_owned(),
+        is_pre_release: version.any_prerelease(),
+        is_protected: newest.rule().protects(place.project.as_str(), &[&version.to_string(), &name]),
+        ..Entry::default()
+    };
+    let name = if is_fetched { format!("{name} (fetched)") } else { name };
+    newest.add_entry(entry, version, Item { name, part: part.clone(), manifest: tagged.digest });
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::routing::{delete, get};
+use axum::routing::{delete, get, post};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
@@ -33,6 +33,20 @@ struct Change {
     repository: String,
     settings: Map<String, Value>,
     revision: Option<String>,
+    #[serde(default)]
+    dry_run: bool,
+    /// For a dry run, in place of the stored leave to reach private networks.
+    allow: Option<Vec<String>>,
+    #[serde(default)]
+    defaults: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SettingsQuery {
+    repository: String,
+    #[serde(default)]
+    defaults: bool,
 }
 
 #[derive(Deserialize)]
@@ -71,14 +85,23 @@ pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
         .route(&path("packages"), get(search).delete(remove))
         .route(&path("fetched"), delete(purge))
         .route(&path("last-sync"), get(last_sync))
+        .route(&path("try-upstream"), post(try_upstream))
         .with_state(plugin)
+}
+
+async fn try_upstream(
+    State(plugin): Plugin,
+    Parameters(named, _): Parameters<Named>,
+) -> Result<Answer, ApiError> {
+    let (url, failure) = plugin.upstreams.try_once(&named.repository.parse()?).await?;
+    Ok(Answer(json!({ "url": url, "failure": failure })))
 }
 
 async fn settings(
     State(plugin): Plugin,
-    Parameters(named, _): Parameters<Named>,
+    Parameters(query, _): Parameters<SettingsQuery>,
 ) -> Result<Answer, ApiError> {
-    Ok(answer(&plugin.upstreams.settings(&named.repository.parse()?).await?))
+    Ok(stored_answer(&plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults))
 }
 
 async fn last_sync(
@@ -100,8 +123,23 @@ async fn change(
         Some("") => Precondition::Nothing,
         Some(revision) => Precondition::Only(revision.parse().map_err(|_| outdated())?),
     };
-    let stored = plugin.upstreams.store(&change.repository.parse()?, document, Some(rules), expected).await?;
-    Ok(answer(&stored.ok_or_else(outdated)?))
+    let repository = change.repository.parse()?;
+    if change.dry_run {
+        if let Some(document) = &document {
+            plugin.upstreams.check_address(&repository, document, change.allow.as_deref()).await?;
+        }
+        let revision = revision(&plugin.upstreams.settings(&repository).await?);
+        if change.revision.is_some_and(|expected| expected != revision) {
+            return Err(outdated());
+        }
+        return Ok(answer(shown(document.as_ref(), &rules), revision, change.defaults));
+    } else if change.allow.is_some() {
+        return Err(ApiError::InvalidArgument(
+            "allow is only for a dry run: store it with --upstream-allow".to_owned(),
+        ));
+    }
+    let stored = plugin.upstreams.store(&repository, document, Some(rules), expected).await?;
+    Ok(stored_answer(&stored.ok_or_else(outdated)?, change.defaults))
 }
 
 fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {
@@ -120,14 +158,27 @@ fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), 
     rules.check().map(|()| (document, rules))
 }
 
-fn answer(Settings { upstream, rules, revision }: &Settings) -> Answer {
+fn stored_answer(stored: &Settings, has_defaults: bool) -> Answer {
+    let document = stored.upstream.as_ref().map(|(document, _)| document);
+    answer(shown(document, &stored.rules), revision(stored), has_defaults)
+}
+
+fn answer(settings: Value, revision: String, has_defaults: bool) -> Answer {
+    let mut answer = vec![("settings", settings), ("revision", revision.into())];
+    answer.extend(has_defaults.then(|| ("defaults", shown(None, &Rules::default()))));
+    Answer(answer.into_iter().collect())
+}
+
+fn revision(stored: &Settings) -> String {
+    stored.revision.map(|digest| digest.to_string()).unwrap_or_default()
+}
+
+fn shown(document: Option<&Document>, rules: &Rules) -> Value {
     let mut settings = json!(rules);
     if let Some(settings) = settings.as_object_mut() {
-        settings.insert("upstream".to_owned(), json!(upstream.as_ref().map(|(document, _)| &document.url)));
+        settings.insert("upstream".to_owned(), json!(document.map(|document| &document.url)));
     }
-    Answer(
-        json!({ "settings": settings, "revision": revision.map(|digest| digest.to_string()).unwrap_or_default() }),
-    )
+    settings
 }
 
 async fn search(

@@ -71,7 +71,7 @@ impl Upstreams {
         Ok(Self {
             registry: context.registry.as_plugin(),
             for_user: context.registry.clone(),
-            client: Client::from_env()?,
+            client: Client::from_env()?.asking(context.registry.reader()),
             directory: context.directory.clone(),
             health: Health::new("pypi".to_owned()),
             contacts: Contacts::default(),
@@ -150,7 +150,7 @@ impl Upstreams {
         let page = self.upstream_page(place, &setting).await?;
         let wanted = wanted(&page, name).ok_or_else(|| ApiError::NotFound(name.to_owned()))?;
         ensure_old_enough(place, &setting, name, wanted.published)?;
-        let pull = self.pull(place, &setting, wanted)?;
+        let pull = self.pull(place, &setting, wanted).await?;
         if is_judged {
             pull.stored(&self.for_user, place).await
         } else {
@@ -179,7 +179,7 @@ fn ensure_old_enough(
 }
 
 /// From the name of a file or of its metadata; none if that has an outdated format.
-fn version(name: &str) -> Option<Version> {
+pub(crate) fn version(name: &str) -> Option<Version> {
     Some(name.strip_suffix(METADATA).unwrap_or(name).parse::<FileName>().ok()?.version)
 }
 

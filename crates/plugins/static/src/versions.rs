@@ -5,10 +5,14 @@ use std::collections::HashSet;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, Files};
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role};
 use gossamer_sdk::{RepositoryName, TagEntry};
 
 use crate::plugin::{Format, Repository};
+
+/// The endings of signatures and checksums, which stay as long as their file.
+const COMPANIONS: [&str; 8] =
+    [".asc", ".sig", ".minisig", ".sigstore.json", ".md5", ".sha1", ".sha256", ".sha512"];
 
 #[derive(Debug)]
 pub(crate) struct Versions(pub(crate) Files<Format>);
@@ -25,6 +29,10 @@ impl Hosted for Versions {
         self.0.recheck(repository).await
     }
 
+    fn refused_keys(&self) -> &'static [&'static str] {
+        &["pre_releases"]
+    }
+
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Vec<u64>>) -> Result<(), ApiError> {
         // `1.2.26` is a version only if a file of its group has a number that cannot be a date.
         let mut versioned = HashSet::new();
@@ -35,17 +43,37 @@ impl Hosted for Versions {
         };
         self.0.each(repository, "", look).await?;
         let add = |file: File| {
-            if let Some((group, version)) = version(&file.name).filter(|_| file.is_known_by_name::<Format>())
-                && versioned.contains(&group)
-            {
-                newest.add(
-                    group,
-                    version,
-                    Item { name: file.name, part: repository.content().clone(), manifest: file.manifest },
-                );
+            let found = version(&file.name).filter(|(group, _)| versioned.contains(group));
+            if file.is_known_by_name::<Format>() && (found.is_some() || newest.rule().has_time()) {
+                let mut entry = entry(&file.name, found.as_ref());
+                let base = file.name.rsplit('/').next().unwrap_or_default();
+                entry.is_protected =
+                    newest.rule().protects(&entry.package, &[&entry.version, &file.name, base]);
+                let item =
+                    Item { name: file.name, part: repository.content().clone(), manifest: file.manifest };
+                newest.add_entry(entry, found.map(|(_, numbers)| numbers).unwrap_or_default(), item);
             }
         };
         self.0.each(repository, "", add).await
+    }
+}
+
+/// A file without a version is the only version of itself. Files whose names agree up to the version are one package.
+fn entry(name: &str, versioned: Option<&(String, Vec<u64>)>) -> Entry {
+    let Some((group, numbers)) = versioned else {
+        let subject = COMPANIONS.iter().fold(name, |name, ending| name.strip_suffix(ending).unwrap_or(name));
+        return Entry { package: subject.to_owned(), ..Entry::default() };
+    };
+    Entry {
+        package: group
+            .split('\0')
+            .next()
+            .unwrap_or_default()
+            .trim_end_matches(['/', '-', '_', ' '])
+            .to_owned(),
+        version: numbers.iter().map(u64::to_string).collect::<Vec<_>>().join("."),
+        group: group.clone(),
+        ..Entry::default()
     }
 }
 

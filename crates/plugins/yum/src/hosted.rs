@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, is_snapshot};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::has_one_state;
 use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry};
@@ -121,6 +121,10 @@ impl Hosted for Packages {
         self.publisher.until_visible(repository).await?.then_some(()).ok_or(ApiError::DeadlineExceeded)
     }
 
+    fn refused_keys(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     async fn versions(
         &self,
         repository: &Repository,
@@ -150,11 +154,20 @@ impl Hosted for Packages {
                     part: repository.content().clone(),
                     manifest: pushed.manifest,
                 };
-                newest.add(
-                    format!("{}.{}", about.name, about.architecture),
-                    Evr::new(epoch, about.version, about.release),
-                    item,
-                );
+                let version = format!("{}-{}", about.version, about.release);
+                let with_epoch = format!("{epoch}:{version}");
+                let rule = newest.rule();
+                let entry = Entry {
+                    // A count alone has always been for both kinds together.
+                    is_pre_release: rule.pre_releases.is_some() && about.version.contains('~'),
+                    is_protected: rule
+                        .protects(&about.name, &[&about.version, &version, &with_epoch, &item.name]),
+                    package: about.name,
+                    version: with_epoch,
+                    group: about.architecture,
+                    ..Entry::default()
+                };
+                newest.add_entry(entry, Evr::new(epoch, about.version, about.release), item);
             }
         }
     }

@@ -65,7 +65,8 @@ impl Mirrors {
             warn!(error = %gossamer_sdk::Chain(&error), "Cannot read the credentials for upstreams");
             settings
         });
-        Ok(Self { context, reconciler, signer, client: Client::with(Guard::from_env()?, settings)? })
+        let client = Client::with(Guard::from_env()?, settings)?.asking(context.registry.reader());
+        Ok(Self { context, reconciler, signer, client })
     }
 
     /// A sync from this URL, or from those in the properties.

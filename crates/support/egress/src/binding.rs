@@ -26,6 +26,10 @@ impl Binding {
         is_valid.then_some(Self(patterns)).ok_or(InvalidBinding)
     }
 
+    pub(crate) fn any() -> Self {
+        Self(vec!["**".to_owned()])
+    }
+
     pub(crate) fn extend(&mut self, more: &Self) {
         self.0.extend(more.0.iter().cloned());
     }

@@ -1,5 +1,6 @@
 //! An HTTP client for URLs that come from outside.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -8,7 +9,9 @@ use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
 use url::Url;
 
+use crate::leases::Leases;
 use crate::netrc::Netrc;
+use crate::own::OwnRoute;
 use crate::rate_limits::RateLimits;
 use crate::routes::check_literal;
 use crate::{Forbidden, Guard, GuardedResolver, InvalidSettings, Login, Routes, Settings, Status, Trust};
@@ -46,9 +49,11 @@ pub struct Client {
     http: reqwest::Client,
     pub(crate) routes: Routes,
     /// Without a limit on silence, which counts from the beginning of a request.
-    uploads: Routes,
+    pub(crate) uploads: Routes,
     pub(crate) limits: RateLimits,
     upstream: Option<Box<Url>>,
+    pub(crate) leases: Option<Arc<Leases>>,
+    pub(crate) own: Option<Box<OwnRoute>>,
 }
 
 /// Why a request was not sent.
@@ -112,6 +117,8 @@ impl Client {
             uploads,
             limits: RateLimits::default(),
             upstream: None,
+            leases: None,
+            own: None,
         }
     }
 
@@ -129,6 +136,9 @@ impl Client {
         let mut client = self.clone();
         client.routes.settings.repository = Some(repository.into());
         client.uploads.settings.repository = Some(repository.into());
+        if let Some(own) = &mut client.own {
+            own.routes.settings.repository = Some(repository.into());
+        }
         client
     }
 
@@ -141,7 +151,12 @@ impl Client {
 
     /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
     pub fn request(&self, method: Method, url: &Url) -> Result<RequestBuilder, RequestError> {
-        check_literal(&self.routes.guard, url)?;
+        if self.asks_a_core() {
+            // Only `send` knows the repository's leave.
+            check_literal(&Guard::open(), url)?;
+        } else {
+            check_literal(&self.routes_to(url).guard, url)?;
+        }
         Ok(self.http.request(method, url.clone()))
     }
 
@@ -152,8 +167,13 @@ impl Client {
     /// Sends a request and follows its redirects, each on its own route. A host gets only its own credentials.
     /// [`Status::of`] a refusal says if any were withheld.
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
-        let mut request = built(request.build())?;
+        let request = built(request.build())?;
         let first = self.upstream.as_deref().unwrap_or(request.url()).clone();
+        let client = self.current().await?;
+        Box::pin(client.send_from(first, request)).await
+    }
+
+    async fn send_from(&self, first: Url, mut request: Request) -> Result<Response, SendError> {
         let netrc = self.routes.settings.netrc().await?;
         for _ in 0..=REDIRECTS_MAX {
             let url = request.url().clone();
@@ -163,6 +183,10 @@ impl Client {
             }
             let next = request.try_clone();
             let is_downgrade = first.scheme() == "https" && url.scheme() != "https";
+            if !is_downgrade && let Some(login) = self.own_for(&url).and_then(|own| own.authorization.clone())
+            {
+                request.headers_mut().entry(AUTHORIZATION).or_insert(login);
+            }
             let credentials = if is_downgrade || request.headers().contains_key(AUTHORIZATION) {
                 Credentials::default()
             } else {
@@ -183,8 +207,9 @@ impl Client {
 
     async fn send_once(&self, mut request: Request, credentials: Credentials) -> Result<Response, SendError> {
         let url = request.url().clone();
-        self.routes.check(&url).await?;
-        let certificate = self.routes.settings.withheld_certificate(&url);
+        let routes = self.routes_to(&url);
+        routes.check(&url).await?;
+        let certificate = routes.settings.withheld_certificate(&url);
         // A server that wants a client certificate ends the connection rather than answer.
         let lost = |error| match &certificate {
             Some(withheld) => SendError::connection(&url, format!("{} ({withheld})", why_lost(&error))),
@@ -198,7 +223,7 @@ impl Client {
                 .timeout_mut()
                 .get_or_insert(10 * SILENCE_MAX + Duration::from_secs(size / UPLOAD_RATE_MIN));
         }
-        let routes = if size.is_some() { &self.uploads } else { &self.routes };
+        let routes = if size.is_some() && self.own_for(&url).is_none() { &self.uploads } else { routes };
         let mut request = RequestBuilder::from_parts(routes.client(&url).map_err(lost)?, request);
         if let Some(Login { user, password }) = credentials.login {
             request = request.basic_auth(user, Some(password));
@@ -219,13 +244,15 @@ impl Client {
     }
 
     pub(crate) async fn credentials(&self, host: &str) -> Result<Credentials, SendError> {
-        Ok(self.choose(&self.routes.settings.netrc().await?, host, true))
+        let netrc = self.routes.settings.netrc().await?;
+        Ok(self.current().await?.choose(&netrc, host, true))
     }
 
     /// The only way by which a login leaves its file.
     fn choose(&self, netrc: &Netrc, host: &str, has_default: bool) -> Credentials {
         let settings = &self.routes.settings;
-        let choice = netrc.choose(host, settings.repository.as_deref(), has_default);
+        let choose = if settings.is_of_team { Netrc::choose_bound } else { Netrc::choose };
+        let choice = choose(netrc, host, settings.repository.as_deref(), has_default);
         let withheld =
             choice.withheld.map(|reason| settings.withholding(&format!("a login for {host}"), reason));
         Credentials { login: choice.login.cloned(), withheld }
@@ -313,7 +340,7 @@ impl SendError {
 fn why_lost(error: &reqwest::Error) -> String {
     let mut reason = innermost(error);
     if reason.contains("invalid peer certificate") {
-        reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE";
+        reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE, or for an upstream --upstream-authority";
     } else if let Some(name) = Settings::unusable_proxy() {
         reason += &format!("; {name} is not the URL of an http or https proxy");
     }

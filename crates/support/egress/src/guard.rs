@@ -30,7 +30,7 @@ pub struct Network(IpNet);
 /// The address must not be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{address} is {kind}; add its network to the allowed ones to reach it: GOSSAMER_EGRESS_ALLOW of the plugin, its agent or the command, or `allow` of a webhook or cache"
+    "{address} is {kind}; add its network to the allowed ones to reach it: --upstream-allow of a repository, GOSSAMER_EGRESS_ALLOW of the plugin, its agent or the command, or `allow` of a webhook or cache"
 )]
 pub struct Forbidden {
     pub address: IpAddr,
@@ -97,6 +97,11 @@ impl Guard {
     #[must_use]
     pub fn and(mut self, addresses: impl IntoIterator<Item = IpAddr>) -> Self {
         self.allowed.extend(addresses.into_iter().map(Network::from));
+        self
+    }
+
+    pub(crate) fn and_networks(mut self, networks: Vec<Network>) -> Self {
+        self.allowed.extend(networks);
         self
     }
 

@@ -8,7 +8,9 @@ mod findings;
 mod flights;
 mod guard;
 mod health;
+mod leases;
 mod netrc;
+mod own;
 mod rate_limits;
 mod registry;
 mod retry;
@@ -16,6 +18,7 @@ mod routes;
 mod settings;
 mod spool;
 mod status;
+mod trial;
 mod trust;
 mod tunnel;
 
@@ -26,7 +29,11 @@ pub use fetch::{DOWNLOADS_MAX, patiently};
 pub use flights::{Flight, Flights, Reporter};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
 pub use health::Health;
+#[doc(hidden)]
+pub use leases::OWN_SETTINGS_PATH;
 pub use netrc::Login;
+#[doc(hidden)]
+pub use own::{OwnSettings, OwnUpstream};
 pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization, is_manifest_type, read_manifest};
 pub use retry::{Fetch, Retries};
 pub use routes::Routes;

@@ -62,6 +62,8 @@ pub(crate) struct Choice<'a> {
 pub(crate) enum Withheld {
     #[error("it is bound to other repositories")]
     Bound,
+    #[error("a team's repository gets only what is bound to it")]
+    Unbound,
     #[error("its binding is invalid: {0}")]
     Invalid(Mistake),
 }
@@ -128,6 +130,16 @@ impl Netrc {
             }
         }
         Choice { login: None, withheld }
+    }
+
+    /// Like [`choose`](Self::choose), without the entries that are bound to no repository.
+    pub(crate) fn choose_bound(&self, host: &str, repository: Option<&str>, has_default: bool) -> Choice<'_> {
+        let bound =
+            |wanted| self.0.iter().find(|entry| entry.is_for(wanted) && entry.is_bound_to(repository));
+        let own = bound(Some(host)).or_else(|| bound(None).filter(|_| has_default));
+        let of_all = self.choose(host, repository, has_default);
+        let unbound = (own.is_none() && of_all.login.is_some()).then_some(Withheld::Unbound);
+        Choice { login: own.map(|entry| &entry.login), withheld: of_all.withheld.or(unbound) }
     }
 
     /// Names the entries that every repository may use.

@@ -26,6 +26,8 @@ struct Route {
     certificates: Option<String>,
     /// A connection keeps the rights of the client certificate that it was opened with.
     presents_certificate: bool,
+    /// A connection has passed only the guard that it was opened with.
+    is_of_team: bool,
     proxy: Option<String>,
 }
 
@@ -48,6 +50,16 @@ impl Routes {
         builder: impl Fn() -> ClientBuilder + Send + Sync + 'static,
     ) -> Self {
         Self { guard, settings, trust, builder: Arc::new(builder), clients: Arc::default() }
+    }
+
+    /// Takes away the leave and the credentials that the process has for all repositories.
+    pub(crate) fn confine_to_team(&mut self) {
+        self.guard = Guard::default();
+        self.settings.is_of_team = true;
+    }
+
+    pub(crate) fn with_own_connections(&self) -> Self {
+        Self { clients: Arc::default(), ..self.clone() }
     }
 
     /// Checks what the resolver of a connection cannot: an address in the URL, and a name that a proxy will resolve.
@@ -74,6 +86,7 @@ impl Routes {
         let route = Route {
             certificates: certificates.map(|(name, _)| name.clone()),
             presents_certificate: own.is_some(),
+            is_of_team: self.settings.is_of_team,
             proxy: proxy.as_ref().map(|proxy| proxy.uri().to_string()),
         };
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);

@@ -17,7 +17,7 @@ use url::Url;
 
 use crate::binding::{self, Binding};
 use crate::netrc::{Netrc, Withheld};
-use crate::{Trust, is_loopback};
+use crate::{InvalidTrust, Trust, is_loopback};
 
 /// Variable `GOSSAMER_EGRESS_CERTS`: A directory of certificates for upstreams, laid out like Docker's `certs.d`: it
 /// has a directory for each `HOST` or `HOST:PORT`, with certificate authorities and a client certificate.
@@ -40,6 +40,8 @@ pub struct Settings {
     is_loopback_direct: bool,
     /// For whom requests are made. Without one, they get no bound credentials.
     pub(crate) repository: Option<Arc<str>>,
+    /// A team's repository gets no unbound credentials.
+    pub(crate) is_of_team: bool,
 }
 
 /// What is in the directory of one host.
@@ -97,16 +99,38 @@ impl Settings {
         if [authorities, chain, key].concat().is_empty() {
             return Ok(self);
         }
-        let host = format!(
-            "{}:{}",
-            url.host_str().unwrap_or_default(),
-            url.port_or_known_default().unwrap_or_default()
-        );
+        let host = host_and_port(url);
         let certificates = Certificates::parse(authorities, chain, key)
             .map_err(|error| InvalidSettings::new(&format!("the certificates for {host}"), error))?;
         let mut hosts = Arc::unwrap_or_clone(self.hosts);
         hosts.insert(host, certificates);
         Ok(Self { hosts: Arc::new(hosts), ..self })
+    }
+
+    /// For requests to this URL's origin alone. What a repository has takes the place of the process's.
+    pub(crate) fn with_own_certificates(
+        &self,
+        url: &Url,
+        trust: Option<Trust>,
+        identity: Option<CertifiedKey>,
+    ) -> Result<Self, InvalidTrust> {
+        let mut certificates = self.certificates(url).map(|(_, common)| common.clone()).unwrap_or_default();
+        certificates.trust = trust.or(certificates.trust);
+        if let Some(identity) = identity {
+            let trust = certificates.trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
+            certificates.trust = Some(trust);
+            certificates.own = Some(Arc::new(SingleCertAndKey::from(identity)));
+            // No other repository has these settings.
+            certificates.binding = Some(Binding::any());
+        }
+        Ok(Self { hosts: Arc::new([(host_and_port(url), certificates)].into()), ..self.clone() })
+    }
+
+    /// For a team's request that is for no repository, and so gets neither bound nor unbound credentials.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_logins(self) -> Self {
+        Self { repository: None, is_of_team: true, ..self }
     }
 
     /// Never sends requests for this machine to a proxy, not even to one on this machine.
@@ -150,15 +174,17 @@ impl Settings {
     /// The client certificate for this URL, if the repository may present it.
     pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<dyn ResolvesClientCert>> {
         let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
-        own.as_ref()
-            .filter(|_| binding.as_ref().is_none_or(|binding| binding.covers(self.repository.as_deref())))
+        own.as_ref().filter(|_| {
+            binding.as_ref().map_or(!self.is_of_team, |binding| binding.covers(self.repository.as_deref()))
+        })
     }
 
     /// Says so if there is a client certificate for this URL that the repository may not present.
     pub(crate) fn withheld_certificate(&self, url: &Url) -> Option<String> {
         let (host, certificates) = self.certificates(url).filter(|_| url.scheme() == "https")?;
         let is_withheld = certificates.own.is_some() && self.own_certificate(url).is_none();
-        is_withheld.then(|| self.withholding(&format!("the client certificate for {host}"), Withheld::Bound))
+        let reason = if certificates.binding.is_some() { Withheld::Bound } else { Withheld::Unbound };
+        is_withheld.then(|| self.withholding(&format!("the client certificate for {host}"), reason))
     }
 
     /// The sentence for an error message.
@@ -184,6 +210,10 @@ impl Settings {
         let text = tokio::fs::read(path).await.and_then(|bytes| gossamer_disk::text::decode(&bytes));
         Ok(Netrc::parse(&text.map_err(InvalidSettings::in_file("the credentials", path))?))
     }
+}
+
+fn host_and_port(url: &Url) -> String {
+    format!("{}:{}", url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default())
 }
 
 fn variable(name: &str) -> Option<OsString> {
@@ -266,7 +296,7 @@ impl Certificates {
     }
 }
 
-fn certified(chain: &str, key: &str) -> Result<CertifiedKey, Cause> {
+pub(crate) fn certified(chain: &str, key: &str) -> Result<CertifiedKey, Cause> {
     let certificates = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
         .map_err(|_| "its *.key has no key without a passphrase")?;

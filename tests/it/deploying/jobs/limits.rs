@@ -121,6 +121,24 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
 }
 
 #[test]
+fn scheduled_runs_of_a_disabled_deployer_do_not_start() {
+    let Some((site, _core)) = with_eve() else { return };
+    let schedule = json!({ "start_date": "2021-05-25", "end_date": "2021-05-25", "interval": "30 2 * * *" });
+    project(&site, &[("load", json!({ "schedule": schedule, "behavior": { "catch_up": true } }), "true")]);
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.sh(&format!("{EVE} gossamer job deploy demo"));
+    runs_when(&site, "any(.state == \"success\")");
+    for (change, outcome) in [
+        ("disable", "any(.state == \"cancelled\" and (.reason | contains(\"is disabled\")))"),
+        ("enable", "any(.state == \"success\" and .replays == 2)"),
+    ] {
+        site.sh(&format!("GOSSAMER_TOKEN=$(cat admin.token) gossamer user {change} eve"));
+        site.sh("gossamer job replay load.20210525T023000Z");
+        runs_when(&site, outcome);
+    }
+}
+
+#[test]
 fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is() {
     let Some((site, mut core)) = with_eve() else { return };
     project(&site, &[("show", json!({ "on": { "repositories": ["team/*", "finance/*"] } }), "true")]);

@@ -38,15 +38,46 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
 
     let mut guide = Reader::open(&world, "first-registry");
     guide.paste();
+    let files = "cat depot/core.toml depot/agent.toml depot/accounts";
+    let written = world.sh(files);
     let mut core = start_core(&world, &mut guide);
     let agent = guide.start("agent.log", WITH_CHILDREN);
     guide.paste_one();
     until_plugins(&world);
     guide.finish();
 
-    caching_for_ci(&world, &mut core);
+    caching_for_ci(&world);
+    assert_eq!(world.sh(files), written, "these guides edit no file");
     signed_images(&world, &mut core);
     backup_and_restore(&world, core, agent);
+}
+
+#[test]
+fn the_edits_that_the_guides_of_0_2_0_make_to_the_files_of_init_still_work() {
+    let Some(world) = World::new(&["cosign", "skopeo"]) else { return };
+    world.write("env", world.read("env") + SHELL);
+    world.sh("ip route replace default dev eth0");
+    world.write("admission.rego", include_str!("../../../../policies/admission.rego"));
+    world.sh(include_str!("guides/edits-0.2.0.sh"));
+    let _core = world.start(HOST, "core.log", "exec gossamer core --config depot/core.toml");
+    let curl = format!("curl -sS --fail-with-body --cacert depot/tls.pem https://{REGISTRY}");
+    world.eventually(&format!("{curl}/readyz"));
+    world.sh(&format!(
+        "gossamer login https://{REGISTRY} --ca depot/tls.pem --user ada --password-file ada.password
+        gossamer access-token create builds --robot ci --repositories '**' --rights pull --ttl 90d >ci.password
+        openssl rand -hex 16 >sam.password
+        gossamer user add sam --group signers --accounts depot/accounts --password-file sam.password"
+    ));
+    let send = |user: &str, path: &str| format!("{curl}/v2/{path} -u {user}:$(cat {user}.password)");
+    world.sh(&send("bob", "team/app/blobs/uploads/ -X POST"));
+    world.refuses(&send("bob", "other/blobs/uploads/ -X POST"), "403");
+    world.eventually(&send("sam", "prod/app/blobs/uploads/ -X POST"));
+    world.refuses(&send("ci", "artifacts/npm/team/files/tags/list"), "404");
+    world.refuses(&send("ci", "team/app/tags/list"), "403");
+    world.refuses(&send("ada", "hub/alpine/blobs/uploads/ -X POST"), "cache");
+    image_layout(&world.path("image"), 1);
+    let push = "skopeo copy --dest-tls-verify=false --dest-creds bob:$(cat bob.password) oci:image:latest";
+    world.refuses(&format!("{push} docker://{REGISTRY}/prod/app:1"), "admission policy");
 }
 
 #[test]
@@ -124,22 +155,18 @@ fn until_logged(world: &World, process: &str, text: &str) {
     world.eventually(&format!("{AGENT_LOGS} {process} | grep -F '{text}'"));
 }
 
-fn caching_for_ci(world: &World, core: &mut Process) {
+fn caching_for_ci(world: &World) {
     let _upstreams = upstreams(world);
     let mut guide = Reader::open(world, "caching-for-ci");
-    guide.paste();
-    // Unlike the reader's upstream, this one has no public address.
-    world.sh("echo \"allow = ['127.0.0.1']\" >>depot/core.toml");
-    interrupt(core);
-    *core = start_core(world, &mut guide);
-    until_plugins(world);
+    // Unlike the reader's upstreams, these have no public address.
+    guide.replace(" --upstream ", " --upstream-allow 127.0.0.1/32 --upstream ");
     guide.finish();
     assert!(world.read("job/node_modules/ms/index.js").contains("ms 1.0.0"), "2.0.0 is too young");
 
     let curl = format!("{IN_JOB}; curl -fsS --cacert $CA -u token:$TOKEN https://{REGISTRY}/artifacts");
-    world.refuses(&format!("{curl}/static/team/file/new -T package.json"), "403");
-    world.refuses(&format!("{curl}/npm/team/@acme%2fui"), "404");
-    world.refuses(&format!("{curl}/pypi/team/simple/acme-ui/"), "404");
+    world.refuses(&format!("{curl}/static/shop/file/new -T package.json"), "403");
+    world.refuses(&format!("{curl}/npm/shop/@acme%2fui"), "404");
+    world.refuses(&format!("{curl}/pypi/shop/simple/acme-ui/"), "404");
     let asked = world.read("mirror.log");
     assert!(asked.contains("/npm/ms") && !asked.contains("acme"), "{asked}");
 }
@@ -164,7 +191,7 @@ fn backup_and_restore(world: &World, mut core: Process, agent: Process) {
     let mut guide = Reader::open(world, "backup-and-restore");
     guide.paste_one();
     guide.paste_one();
-    let file = format!("https://{REGISTRY}/artifacts/static/team/file/hello.txt");
+    let file = format!("https://{REGISTRY}/artifacts/static/shop/file/hello.txt");
     world.refuses(&format!("curl -fsS --cacert depot/tls.pem --netrc-file bob.netrc {file}"), "404");
     guide.paste();
     drop(agent);

@@ -1,5 +1,7 @@
 //! Every role of a team against every kind of request of every format, also through `/v2`.
 
+mod routes;
+
 use gossamer_tests::mesh::TestMesh;
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
@@ -113,7 +115,7 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
     }
     trial.call(READER, name, (Method::GET, "/settings"), json!({})).await;
     trial.call(READER, name, (Method::GET, "/packages"), json!({})).await;
-    trial.call(MAINTAINER, name, (Method::PUT, "/settings"), settings(ROLES[trial.rank])).await;
+    trial.call(MAINTAINER, name, (Method::PUT, "/settings"), settings(admin, ROLES[trial.rank])).await;
     let place = if name == "pypi" {
         "simple.index/manifests/upstream"
     } else {
@@ -127,8 +129,8 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
 }
 
 /// The upstream is never asked, since all names are reserved.
-fn settings(note: &str) -> Value {
-    json!({ "settings": { "upstream": format!("https://upstream.invalid/{note}/"), "reserved": ["**"] } })
+fn settings(person: &Person<'_>, note: &str) -> Value {
+    json!({ "settings": { "upstream": format!("{}/{note}/", person.base), "reserved": ["**"] } })
 }
 
 async fn try_images_and_files(trial: &mut Trial<'_>) {
@@ -173,7 +175,7 @@ async fn fill(admin: &Person<'_>) {
         if format.name == "yum" {
             send(call(Method::POST, "", json!({ "properties": { "compression": "gzip" } }))).await;
         } else {
-            send(call(Method::PUT, "/settings", settings("first"))).await;
+            send(call(Method::PUT, "/settings", settings(admin, "first"))).await;
         }
         send(upload(admin, format, "shop", 1)).await;
         send(upload(admin, format, "shop-testing", 9)).await;
@@ -185,14 +187,15 @@ async fn fill(admin: &Person<'_>) {
 /// With the default settings, under which `update` in a rule includes changing settings.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_role_may_do_exactly_what_the_table_of_roles_says() {
-    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
-    for format in FORMATS {
-        mesh.start_plugin(format.name, format.name).await;
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    for name in FORMATS.map(|format| format.name).into_iter().chain(["static", "ostree", "mirror"]) {
+        mesh.start_plugin(name, name).await;
     }
     let admin = Person::admin(&mesh);
     admin.run("team create shop --own */shop-*");
     fill(&admin).await;
     let mut wrong = Vec::new();
+    let mut people = Vec::new();
     for (rank, role) in ROLES.into_iter().enumerate() {
         let mut trial = Trial { person: admin.add_user(role), rank, wrong: Vec::new() };
         if rank >= READER {
@@ -203,7 +206,9 @@ async fn each_role_may_do_exactly_what_the_table_of_roles_says() {
             try_format(&mut trial, &admin, format).await;
         }
         wrong.extend(trial.wrong);
+        people.push(trial.person);
     }
+    wrong.extend(routes::try_all(&people).await);
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
@@ -218,7 +223,7 @@ async fn a_token_for_publishing_changes_settings_only_while_update_includes_that
                 format!("access-token create t{rank} --robot ci --repositories npm/shop --rights {rights}");
             let mut trial = Trial { person: admin.token(&create), rank, wrong: Vec::new() };
             trial.expect(0, upload(&trial.person, &formats::NPM, "shop", 1 + rank)).await;
-            trial.call(lowest, "npm", (Method::PUT, "/settings"), settings("a")).await;
+            trial.call(lowest, "npm", (Method::PUT, "/settings"), settings(&admin, "a")).await;
             assert_eq!(trial.wrong, [""; 0], "{setting}, {rights}");
         }
     }

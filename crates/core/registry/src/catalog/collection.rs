@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use gossamer_keep::calls::{AgesPage, Status};
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use super::{Stamp, StoredBlob};
 use crate::Error;
-use crate::retention::{CollectionPolicy, Inventory, Removal};
+use crate::retention::{CollectionPolicy, Inventory, Removal, Rules};
 
 /// The reads. They block, like those of [`super::Catalog`].
 pub(crate) trait CollectionCatalog {
@@ -25,7 +26,7 @@ pub(crate) trait CollectionCatalog {
     fn expiry(
         &self,
         repository: &RepositoryName,
-        policy: &CollectionPolicy,
+        rules: &Rules,
         now: OffsetDateTime,
     ) -> Result<Option<Expiry>, Error>;
 
@@ -38,8 +39,14 @@ pub(crate) trait CollectionCatalog {
     /// The orphans that the last collection left, by location.
     fn orphans(&self) -> Result<HashMap<String, OrphanRow>, Error>;
 
-    /// The repositories of the latest collection that can be undone, each with the time of that collection.
+    /// The repositories in which something can be undone, each with the time of its latest collection or clean-up.
     fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error>;
+
+    fn is_restorable(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error>;
+
+    fn ages(&self, part: &RepositoryName, after: &str, now: OffsetDateTime) -> Result<AgesPage, Error>;
+
+    fn clean_up_status(&self, part: &RepositoryName, now: OffsetDateTime) -> Result<Status, Error>;
 
     /// Where a blob was stored, if it is damaged or missing.
     fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error>;
@@ -101,7 +108,7 @@ pub(crate) struct Slice {
 pub(crate) struct Expire {
     pub(crate) repository: RepositoryName,
     pub(crate) expiry: Expiry,
-    pub(crate) policy: Arc<CollectionPolicy>,
+    pub(crate) rules: Rules,
     /// Has the time of the collection.
     pub(crate) stamp: Stamp,
 }

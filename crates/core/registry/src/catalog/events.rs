@@ -198,6 +198,7 @@ pub(crate) enum EventChange {
         subscriber: SubscriberName,
         instance: Owner,
         range: Range,
+        first_of_others: Option<Sequence>,
     },
     /// Shortens the backlogs that begin in this range.
     Replayed {

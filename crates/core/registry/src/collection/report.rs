@@ -53,6 +53,16 @@ pub struct Collection {
     /// Idle uploads that were ended to make room on the disk.
     pub uploads: u64,
     pub upload_bytes: u64,
+    /// The tags, manifests and blobs of repositories that only the grace period keeps.
+    #[doc(hidden)]
+    pub removals_waiting: u64,
+    /// The blobs that no repository has, and that the grace period keeps in the store.
+    #[doc(hidden)]
+    pub blobs_waiting: u64,
+    #[doc(hidden)]
+    pub blobs_waiting_bytes: u64,
+    #[doc(hidden)]
+    pub grace_seconds: u64,
     /// The blobs, orphans and uploads that were removed from the store.
     pub objects: Vec<StoreEntry>,
     /// The orphans that wait.
@@ -142,7 +152,18 @@ impl Collection {
     pub(super) fn begin(self) -> Self {
         let Self { report, orphans_waiting, orphans_waiting_bytes, waiting, warnings, .. } = self;
         let report = CollectionReport { repositories: report.repositories, ..CollectionReport::default() };
-        Self { report, orphans_waiting, orphans_waiting_bytes, waiting, warnings, ..Self::default() }
+        Self {
+            report,
+            orphans_waiting,
+            orphans_waiting_bytes,
+            waiting,
+            warnings,
+            removals_waiting: self.removals_waiting,
+            blobs_waiting: self.blobs_waiting,
+            blobs_waiting_bytes: self.blobs_waiting_bytes,
+            grace_seconds: self.grace_seconds,
+            ..Self::default()
+        }
     }
 
     pub(super) fn log(&self, is_complete: bool) {

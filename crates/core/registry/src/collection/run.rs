@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, PoisonError};
 
-use gossamer_events::Origin;
+use gossamer_events::{Origin, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use time::{Duration, OffsetDateTime};
 use tracing::{info, warn};
@@ -13,8 +13,11 @@ use super::report::LISTED_MAX;
 use super::{BATCH, Collection, CollectionOptions, CollectionReport, UndoReport, plausibility};
 use crate::blobs::files;
 use crate::catalog::{Amounts, Change, CollectionChange, Expire, Slice, Stamp, StoredBlob, Undo};
-use crate::retention::{CollectionPolicy, Item, Removal};
+use crate::clean_up::{KeepRules, is_below};
+use crate::retention::{CollectionPolicy, Item, Removal, Rules};
 use crate::{Author, Error, Registry, blocking};
+
+mod own_rules;
 
 /// How long an orphan waits: long enough for a wrong restore to be noticed after a long weekend.
 const ORPHAN_DAYS: u16 = 7;
@@ -23,9 +26,11 @@ const ORPHAN_DAYS: u16 = 7;
 const UNDO_MAX: Duration = Duration::WEEK;
 
 /// What the dry run and the removals share, so that both decide alike.
+#[derive(Clone)]
 struct Run<'r> {
     registry: &'r Registry,
     policy: Arc<CollectionPolicy>,
+    keep_rules: KeepRules,
     now: OffsetDateTime,
     /// The start of the grace period.
     before: OffsetDateTime,
@@ -59,10 +64,16 @@ impl Registry {
             Arc::make_mut(&mut policy).grace_seconds = seconds.into();
         }
         let now = OffsetDateTime::now_utc();
-        let run = Run { registry: self, before: now.saturating_sub(policy.grace()), policy, now };
-        let mut planned = Collection { warnings: run.policy.warnings(), ..Collection::default() };
+        let mut planned = Collection {
+            warnings: policy.warnings(),
+            grace_seconds: policy.grace_seconds,
+            ..Collection::default()
+        };
+        let keep_rules = self.rules_to_collect_by(&mut planned.warnings).await?;
+        let run = Run { registry: self, before: now.saturating_sub(policy.grace()), policy, keep_rules, now };
         planned.report.dry_run = true;
         run.blobs(&mut planned).await?;
+        run.waiting_blobs(&mut planned).await?;
         let wait = Duration::days(options.orphan_days.unwrap_or(ORPHAN_DAYS).into());
         let orphans = self.find_orphans((now, run.before), wait, &mut planned).await?;
         let repositories = run.plan_repositories(&mut planned).await?;
@@ -116,8 +127,26 @@ impl Registry {
     /// Restores the tags and manifests of the latest collection that removed any, as far as their content still exists.
     /// The next call undoes the collection before that.
     pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
+        self.undo_latest(self.query(|catalog| catalog.last_collected()).await?).await
+    }
+
+    /// Like [`Registry::undo_collection`], for one repository with its parts, or for a cache.
+    #[doc(hidden)]
+    pub async fn undo_in(&self, name: &RepositoryName) -> Result<UndoReport, Error> {
+        let name = name.as_str();
+        let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
+        let mut all = self.query(|catalog| catalog.last_collected()).await?;
+        all.retain(|(part, _)| owner_key(part) == name || (is_cache && is_below(part.as_str(), name)));
+        self.undo_latest(all).await
+    }
+
+    async fn undo_latest(&self, all: Vec<(RepositoryName, OffsetDateTime)>) -> Result<UndoReport, Error> {
         let mut report = UndoReport::default();
-        for (repository, collected) in self.query(|catalog| catalog.last_collected()).await? {
+        let latest = all.iter().map(|(_, collected)| *collected).max();
+        for (repository, collected) in all {
+            if Some(collected) != latest {
+                continue;
+            }
             let stamp = stamp(OffsetDateTime::now_utc());
             let change =
                 CollectionChange::Undo(Undo { repository, collected, sparse: self.inner.sparse, stamp });
@@ -165,22 +194,39 @@ impl Run<'_> {
             after = last.to_string();
             for name in names {
                 planned.report.repositories += 1;
-                let policy = self.policy_for(&name);
-                let now = self.now;
-                let before = policy.replaced_before(&name, now);
-                let removals = self.registry.query(move |catalog| {
-                    let replaced = catalog.replaced(&name, before)?;
-                    let replaced_before = (!replaced.is_empty()).then_some(before);
-                    let inventory = catalog.inventory(&name, policy.has_rule(&name), replaced_before)?;
-                    let replaced = replaced.into_iter().map(|digest| Removal::of_replaced(&name, digest));
-                    let planned = inventory.into_iter().flat_map(|inventory| policy.plan(&inventory, now));
-                    Ok(replaced.chain(planned).collect::<Vec<_>>())
-                });
-                let removals = removals.await?;
+                let rules = self.rules_for(&name).await?;
+                let (removals, at_last) = self.plan(&name, &rules).await?;
+                planned.removals_waiting += at_last.len().saturating_sub(removals.len()) as u64;
                 found.extend(removals.first().map(|removal| removal.repository.clone()));
                 removals.into_iter().for_each(|removal| planned.add_removal(removal));
             }
         }
+    }
+
+    /// What can be removed from the repository now, and what could without the grace period.
+    async fn plan(
+        &self,
+        name: &RepositoryName,
+        rules: &Rules,
+    ) -> Result<(Vec<Removal>, Vec<Removal>), Error> {
+        let (name, rules, now) = (name.clone(), rules.clone(), self.now);
+        let planning = self.registry.query(move |catalog| {
+            let plan = |rules: &Rules| -> Result<Vec<_>, Error> {
+                let before = rules.policy.replaced_before(&name, now);
+                let replaced = catalog.replaced(&name, before)?;
+                let replaced_before = (!replaced.is_empty()).then_some(before);
+                let inventory = catalog.inventory(&name, rules.apply_to(&name), replaced_before)?;
+                let replaced = replaced.into_iter().map(|digest| Removal::of_replaced(&name, digest));
+                Ok(replaced
+                    .chain(inventory.iter().flat_map(|inventory| rules.plan(inventory, now)))
+                    .collect())
+            };
+            // Most repositories have nothing to remove, and are read once.
+            let at_last = plan(&rules.without_grace())?;
+            let is_same = at_last.is_empty() || rules.policy.grace_seconds == 0;
+            Ok((if is_same { at_last.clone() } else { plan(&rules)? }, at_last))
+        });
+        planning.await
     }
 
     /// Begins with what frees space, because the rest needs some.
@@ -218,8 +264,9 @@ impl Run<'_> {
         {
             self.apply(Change::Collection(CollectionChange::Replaced(slice(digests))), done).await?;
         }
-        if self.policy.has_rule(&repository) {
-            self.expire(&repository, done).await?;
+        let rules = self.latest_rules_for(&repository).await?;
+        if rules.apply_to(&repository) {
+            self.expire(&repository, &rules, &mut |removal| done.add_removal(removal)).await?;
         }
         let name = repository.clone();
         let inventory = self.registry.query(move |catalog| catalog.inventory(&name, false, None)).await?;
@@ -233,17 +280,20 @@ impl Run<'_> {
     }
 
     /// Removes what the repository's rule does not keep, slice by slice.
-    async fn expire(&self, repository: &RepositoryName, done: &mut Collection) -> Result<(), Error> {
-        let name = repository.clone();
-        let policy = self.policy_for(repository);
-        let now = self.now;
-        let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &policy, now)).await?;
+    async fn expire(
+        &self,
+        repository: &RepositoryName,
+        rules: &Rules,
+        removed: &mut (dyn FnMut(Removal) + Send),
+    ) -> Result<(), Error> {
+        let (name, planned, now) = (repository.clone(), rules.clone(), self.now);
+        let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &planned, now)).await?;
         while let Some(expiry) = left {
-            let policy = self.policy_for(repository);
-            let expire = Expire { repository: repository.clone(), expiry, policy, stamp: stamp(now) };
+            let rules = Rules { policy: self.policy_for(repository), own: rules.own.clone() };
+            let expire = Expire { repository: repository.clone(), expiry, rules, stamp: stamp(now) };
             let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));
             let applied = self.registry.inner.catalog.apply(change).await?;
-            applied.removals.into_iter().for_each(|removal| done.add_removal(removal));
+            applied.removals.into_iter().for_each(&mut *removed);
             left = applied.expiry;
         }
         Ok(())
@@ -273,6 +323,16 @@ impl Run<'_> {
                 );
             }
         }
+    }
+
+    /// Counts the blobs that no repository has, beyond those that the dry run has found.
+    async fn waiting_blobs(&self, planned: &mut Collection) -> Result<(), Error> {
+        let mut all = Collection::default();
+        all.report.dry_run = true;
+        Run { before: self.now, ..self.clone() }.blobs(&mut all).await?;
+        planned.blobs_waiting = all.report.blobs.saturating_sub(planned.report.blobs);
+        planned.blobs_waiting_bytes = all.report.bytes.saturating_sub(planned.report.bytes);
+        Ok(())
     }
 
     /// Returns those that no push has claimed in the meantime.
@@ -328,5 +388,5 @@ impl Run<'_> {
 
 fn stamp(at: OffsetDateTime) -> Stamp {
     let origin = Origin::External { principal: gossamer_events::COLLECTOR.into() };
-    Stamp { author: Author { origin, traceparent: None, fence: None }, pusher: None, at }
+    Stamp { author: Author { origin, traceparent: None, fence: None }, pusher: None, clean_up: None, at }
 }

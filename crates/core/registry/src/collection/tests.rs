@@ -14,6 +14,7 @@ use crate::retention::{CollectionPolicy, Item, Rule};
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, image, name};
 use crate::{Config, Error, blocking};
 
+mod clean_up;
 mod safeguards;
 mod slices;
 

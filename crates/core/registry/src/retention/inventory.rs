@@ -18,6 +18,8 @@ pub(crate) struct Inventory {
     pub(crate) tags: Vec<(Tag, Digest, OffsetDateTime)>,
     /// Each with the time of its last push.
     pub(crate) manifests: BTreeMap<Digest, OffsetDateTime>,
+    /// The manifests that were ever downloaded, with the last time.
+    pub(crate) downloaded: BTreeMap<Digest, OffsetDateTime>,
     /// The manifests whose types begin with [`TYPES`](super::records::TYPES).
     pub(crate) of_own_types: BTreeSet<Digest>,
     /// For each manifest, the digests that it references.

@@ -9,6 +9,7 @@
 //! - A blob is kept if a kept manifest references it, or while a push may be about to do so.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use gossamer_oci::attachments::named_after;
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments};
+use super::images::OwnRule;
 use super::inventory::Inventory;
 use super::pattern::{Pattern, each_whole, whole};
 use super::records::{self, PLUGINS};
@@ -57,6 +59,13 @@ pub struct Rule {
     /// Removes a manifest without a tag after this many days, unless another manifest needs it. Example: `7`.
     #[serde(default)]
     pub untagged_days: Option<u32>,
+}
+
+/// All that applies to one repository. Its own rule takes the place of `keep_newest` and `keep_days`.
+#[derive(Clone, Debug)]
+pub(crate) struct Rules {
+    pub(crate) policy: Arc<CollectionPolicy>,
+    pub(crate) own: Option<OwnRule>,
 }
 
 /// Something that can be removed.
@@ -132,23 +141,41 @@ impl CollectionPolicy {
     /// A rule with a glob does not apply, but still shields the repositories that it was meant for from later rules.
     fn rule(&self, repository: &RepositoryName) -> Option<&Rule> {
         let name = repository.as_str();
-        // What caches and snapshots note about other repositories.
-        if ["/gossamer.cache", "/gossamer.snapshot"].iter().any(|own| name.ends_with(own)) {
+        if records::is_notes(repository) {
             return None;
         }
         let rule = self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(name))?;
         (rule.repositories.is_match(name) && !rule.patterns().any(|pattern| pattern.is_glob)).then_some(rule)
     }
 
+    /// The `keep` of the rule that is meant for the repository, even if a glob keeps that rule from applying.
+    fn kept_tags(&self, repository: &RepositoryName) -> Vec<Pattern<'_>> {
+        let rule =
+            self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(repository.as_str()));
+        rule.into_iter().flat_map(|rule| &rule.keep).map(Pattern::of).collect()
+    }
+
     /// What can be removed from the repository: tags, then manifests, then blobs.
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
+        self.plan_with(None, inventory, now)
+    }
+
+    fn plan_with(&self, own: Option<&OwnRule>, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
         let rule = self.rule(&inventory.repository);
         let grace = GracePeriod { start: now.saturating_sub(self.grace()), end: now };
         let attachments = attachments::of(inventory);
         let recent = inventory.recent(&attachments, grace);
         let rule_for_tags = rule.filter(|rule| rule.names_plugins() || !inventory.is_of_plugin());
-        let expired = rule_for_tags.map(|rule| rule.expired(inventory, &attachments, &recent, grace));
-        let mut goes = expired.unwrap_or_default();
+        let mut goes = match (own, rule_for_tags) {
+            (Some(own), _) => {
+                let mut expired =
+                    own.expired(inventory, &attachments, &self.kept_tags(&inventory.repository), now);
+                expired.retain(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest));
+                expired.into_iter().map(|(tag, ..)| tag).collect()
+            }
+            (None, Some(rule)) => rule.expired(inventory, &attachments, &recent, grace),
+            (None, None) => BTreeSet::new(),
+        };
         let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| days_before(now, days));
         let kept = inventory.kept(&goes, &attachments, untagged, &recent);
         goes.retain(|tag| {
@@ -173,6 +200,25 @@ impl CollectionPolicy {
         });
         let blobs = blobs.map(|(digest, ..)| removal(Item::Blob(*digest), "no manifest references it"));
         tags.chain(manifests).chain(blobs).collect()
+    }
+}
+
+// === impl Rules ===
+
+impl Rules {
+    pub(crate) fn apply_to(&self, repository: &RepositoryName) -> bool {
+        self.own.is_some() || self.policy.has_rule(repository)
+    }
+
+    pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
+        self.policy.plan_with(self.own.as_ref(), inventory, now)
+    }
+
+    /// The same rules, for finding what only the grace period keeps.
+    pub(crate) fn without_grace(&self) -> Self {
+        let mut rules = self.clone();
+        Arc::make_mut(&mut rules.policy).grace_seconds = 0;
+        rules
     }
 }
 

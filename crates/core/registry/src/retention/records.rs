@@ -24,3 +24,8 @@ pub(super) fn is_record(repository: &RepositoryName, tag: &Tag) -> bool {
         _ => false,
     }
 }
+
+/// Whether it has what a cache or a snapshot notes about other repositories.
+pub(crate) fn is_notes(repository: &RepositoryName) -> bool {
+    ["/gossamer.cache", "/gossamer.snapshot"].iter().any(|own| repository.as_str().ends_with(own))
+}

@@ -105,7 +105,10 @@ impl Authz {
         settings: &Settings,
         (rules, roles): (&[Rule], &[RoleRule]),
     ) -> Result<Self, AuthzError> {
-        let written = rules.iter().map(|rule| json!(rule)).chain(roles.iter().map(|role| json!(role)));
+        let of_role = |role: &RoleRule| {
+            if settings.policy.is_some() { json!(role.for_own_policy()) } else { json!(role) }
+        };
+        let written = rules.iter().map(|rule| json!(rule)).chain(roles.iter().map(of_role));
         let data = json!({
             "open": settings.mode == Mode::Open,
             "anonymous_pull": settings.anonymous_pull,

@@ -101,7 +101,7 @@ impl Managed {
             && self.accounts.get(name).is_some_and(|stored| stored.hash == account.hash)
     }
 
-    pub(super) fn is_disabled(&self, principal: &Principal) -> bool {
+    pub fn is_disabled(&self, principal: &Principal) -> bool {
         !self.ended.is_empty() && self.ended.get(&*principal.name()) == Some(&DISABLED)
     }
 

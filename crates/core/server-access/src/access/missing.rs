@@ -97,6 +97,8 @@ impl fmt::Display for Missing {
         };
         if principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&asked)) {
             f.write_str(" with this access token")?;
+        } else if matches!(&asked.principal, Principal::User(user) if user.team().is_some()) {
+            f.write_str(" (a team's robot has only its role in that team, whatever rules grant)")?;
         }
         purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))
     }

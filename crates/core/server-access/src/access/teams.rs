@@ -106,6 +106,18 @@ impl Role {
     }
 }
 
+// === impl RoleRule ===
+
+impl RoleRule {
+    /// An operator's policy may be a copy of an early `authz.rego`, which opens the whole admin API for `administer` on
+    /// any repository. An owner could then make anybody an administrator.
+    pub(super) fn for_own_policy(&self) -> Self {
+        let mut role = self.clone();
+        role.rule.actions.retain(|right| *right != Right::Administer);
+        role
+    }
+}
+
 // === impl Teams ===
 
 impl Teams {
@@ -151,7 +163,9 @@ impl Teams {
     pub(super) fn confine(&self, question: &Question<'_>) -> bool {
         match &question.principal {
             Principal::User(user) if user.team().is_some() => {
-                self.robots.get(&user.name).is_some_and(|robot| robot.confinement.covers(question))
+                // No other right of a role includes `configure`.
+                let question = Question { is_included: false, ..question.clone() };
+                self.robots.get(&user.name).is_some_and(|robot| robot.confinement.covers(&question))
             }
             Principal::User(_)
             | Principal::Anonymous

@@ -60,6 +60,28 @@ const OPERATIONS: &[Operation] = &[
     with::<RuleResource, RuleResource>("put rules/{name} 200", "Creates or replaces a rule"),
     plain::<ResourceChanges>("delete rules/{name} 200", "Deletes a rule"),
     plain::<Resources>(
+        "get repository-settings 200",
+        "The repositories that have settings. Needs `configure`",
+    ),
+    plain::<RepositoryResource>(
+        "get repository-settings/{name} 200",
+        "The settings of one. Needs `configure`",
+    ),
+    with::<RepositoryResource, RepositoryResource>(
+        "put repository-settings/{name} 200",
+        "Replaces them. Needs `configure`",
+    ),
+    plain::<ResourceChanges>("delete repository-settings/{name} 200", "Resets them. The content stays"),
+    with::<TryUpstream, TriedUpstream>(
+        "post try-upstream 200",
+        "Tries a repository's upstream. Needs `configure`",
+    ),
+    plain::<Resources>("get webhooks 200", "The webhooks. Owners see those of their teams"),
+    plain::<WebhookResource>("get webhooks/{name} 200", "One webhook"),
+    with::<WebhookResource, WebhookResource>("put webhooks/{name} 200", "Creates or replaces a webhook"),
+    plain::<ResourceChanges>("delete webhooks/{name} 200", "Deletes a webhook"),
+    plain::<WebhookStatus>("get webhook-status/{name} 200", "Whether its deliveries fail, and why"),
+    plain::<Resources>(
         "get export 200",
         "What the catalog defines, without secrets. Members get their teams",
     ),
@@ -144,6 +166,8 @@ const OPERATIONS: &[Operation] = &[
     with::<ChosenLetters, Redriven>("post events/dead/redrive 200", "Delivers dead letters again"),
     with::<ChosenLetters, Dropped>("post events/dead/drop 200", "Drops dead letters"),
     with::<Collect, Collection>("post gc 200", "Collects garbage"),
+    with::<CleanUp, CleanedUp>("post clean-up 200", "Tries or applies `keep` of images. Needs `configure`"),
+    plain::<Restored>("post gc/undo/{name} 200", "Restores what the last clean-up of one repository removed"),
     plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
     plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),
 ];

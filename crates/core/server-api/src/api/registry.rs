@@ -57,6 +57,16 @@ answers! {
         orphans_waiting_bytes: u64,
         uploads: u64,
         upload_bytes: u64,
+        /// The tags, manifests and blobs of repositories that only the grace period keeps.
+        #[doc(hidden)]
+        removals_waiting: u64,
+        /// The blobs that no repository has, and that the grace period keeps in the store.
+        #[doc(hidden)]
+        blobs_waiting: u64,
+        #[doc(hidden)]
+        blobs_waiting_bytes: u64,
+        #[doc(hidden)]
+        grace_seconds: u64,
         removals: Vec<Removal>,
         objects: Vec<StoredObject>,
         waiting: Vec<StoredObject>,

@@ -1,10 +1,12 @@
-//! Users, teams and rules, which are changed while the registry runs, and what teams use and do.
+//! Resources, which are changed while the registry runs, and what teams use and do.
 //!
 //! A resource is read and replaced whole. What is read can be written back unchanged.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+
+use super::{RepositoryResource, WebhookResource};
 
 requests! {
     #[serde(default)]
@@ -88,6 +90,10 @@ requests! {
         teams: Vec<TeamResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         rules: Vec<RuleResource>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        repositories: Vec<RepositoryResource>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        webhooks: Vec<WebhookResource>,
     }
 
     #[serde(default)]
@@ -154,7 +160,7 @@ answers! {
     struct ResourceChange {
         /// `create`, `change` or `delete`.
         action: String,
-        /// `user`, `team` or `rule`.
+        /// `user`, `team`, `rule`, `repository` or `webhook`.
         kind: String,
         name: String,
         before: Option<Value>,

@@ -4,7 +4,10 @@ use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use gossamer_egress::{Client, Guard, InvalidSettings, Network, RemoteRegistry, Settings, authorization};
+use gossamer_egress::{
+    Client, Guard, InvalidSettings, Network, OwnSettings, OwnUpstream, RemoteRegistry, Settings,
+    authorization,
+};
 use gossamer_oci::RepositoryName;
 use http::uri::Authority;
 use serde::Deserialize;
@@ -67,41 +70,38 @@ pub enum InvalidCache {
 pub struct Upstream {
     pub(super) config: Config,
     pub(super) remote: RemoteRegistry,
+    pub(super) has_login: bool,
     pub(super) pulls: RepositoryName,
 }
 
-fn tag_seconds() -> u32 {
+pub(super) fn tag_seconds() -> u32 {
     60
 }
 
-fn keep_days() -> u16 {
+pub(super) fn keep_days() -> u16 {
     30
 }
 
 /// Reads the credentials, and contacts nobody.
 pub fn open(configs: &[Config]) -> Result<Vec<Upstream>, InvalidCache> {
-    let open = |config: &Config| {
-        let covering = configs
-            .iter()
-            .filter(|other| other.prefix == config.prefix || other.below(&config.prefix).is_some());
-        if covering.count() > 1 {
-            return Err(config.invalid("its prefix is that of another cache, or below it"));
+    for (at, config) in configs.iter().enumerate() {
+        if let Some(reason) = configs.iter().take(at).find_map(|other| config.conflict(other)) {
+            return Err(config.invalid(reason));
         }
-        for other in configs.iter().filter(|other| other.prefix != config.prefix) {
-            if other.at_root && config.at_root {
-                return Err(config.invalid("another cache has at_root, too"));
-            }
-            if other
-                .mirror_of
-                .iter()
-                .any(|host| config.mirror_of.iter().any(|own| own.eq_ignore_ascii_case(host)))
-            {
-                return Err(config.invalid("another cache has the same registry in mirror_of"));
-            }
-        }
-        config.open()
-    };
-    configs.iter().map(open).collect()
+    }
+    configs.iter().map(Config::open).collect()
+}
+
+impl Upstream {
+    /// With the login and the certificates that the catalog has.
+    pub(super) fn with_own(self, own: OwnUpstream) -> Result<Self, String> {
+        // The registry's client sends the login, since it may have to exchange it for tokens.
+        let login = own.authorization();
+        let settings = OwnSettings { is_of_team: false, upstream: Some(OwnUpstream { secret: None, ..own }) };
+        let client = self.remote.client().with_own(&settings)?;
+        let base = self.remote.base().clone();
+        Ok(Self { has_login: login.is_some(), remote: RemoteRegistry::new(client, base, login), ..self })
+    }
 }
 
 impl Config {
@@ -110,26 +110,47 @@ impl Config {
         repository.as_str().strip_prefix(self.prefix.as_str())?.strip_prefix('/')
     }
 
-    fn open(&self) -> Result<Upstream, InvalidCache> {
-        let pulls = format!("{}/gossamer.cache", self.prefix)
-            .parse()
-            .map_err(|_| self.invalid("its prefix is too long"))?;
+    /// Why one core cannot have both.
+    #[doc(hidden)]
+    pub fn conflict(&self, other: &Self) -> Option<&'static str> {
+        let is_mirrored = |host: &String| self.mirror_of.iter().any(|own| own.eq_ignore_ascii_case(host));
+        if self.prefix == other.prefix || other.below(&self.prefix).is_some() {
+            Some("its prefix is that of another cache, or below it")
+        } else if self.below(&other.prefix).is_some() {
+            Some("the prefix of another cache is below its own")
+        } else if self.at_root && other.at_root {
+            Some("another cache has at_root, too")
+        } else {
+            other
+                .mirror_of
+                .iter()
+                .any(is_mirrored)
+                .then_some("another cache has the same registry in mirror_of")
+        }
+    }
+
+    /// Returns its URL, and the repository of its notes.
+    pub(super) fn check(&self) -> Result<(Url, RepositoryName), &'static str> {
+        let pulls =
+            format!("{}/{}", self.prefix, super::NOTES).parse().map_err(|_| "its prefix is too long")?;
         if self.prefix.as_str().split('/').next() == Some("artifacts") {
-            return Err(self.invalid("names below artifacts/ belong to plugins"));
+            return Err("names below artifacts/ belong to plugins");
         }
         if self.bytes_max == Some(0) {
-            return Err(self.invalid("bytes_max = 0 would keep nothing; for no limit, leave it out"));
+            return Err("bytes_max = 0 would keep nothing; for no limit, leave it out");
         }
         if self
             .mirror_of
             .iter()
             .any(|host| host.contains(['@', '*', ',']) || host.parse::<Authority>().is_err())
         {
-            return Err(self.invalid(
-                "mirror_of has registries as in the names of images, such as registry.example.org",
-            ));
+            return Err("mirror_of has registries as in the names of images, such as registry.example.org");
         }
-        let url = self.url()?;
+        Ok((self.url()?, pulls))
+    }
+
+    pub(super) fn open(&self) -> Result<Upstream, InvalidCache> {
+        let (url, pulls) = self.check().map_err(|reason| self.invalid(reason))?;
         let read = |path| {
             gossamer_disk::text::read_value(path)
                 .map_err(|error| InvalidCache::Credentials(self.prefix.clone(), error))
@@ -152,18 +173,19 @@ impl Config {
             config: self.clone(),
             remote: RemoteRegistry::new(client, url, secret.as_deref().map(authorization))
                 .rotated_in(self.credentials_file.as_deref()),
+            has_login: secret.is_some(),
             pulls,
         })
     }
 
-    fn url(&self) -> Result<Url, InvalidCache> {
+    fn url(&self) -> Result<Url, &'static str> {
         let url = self.url.trim().parse::<Url>().ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-        let url = url.ok_or_else(|| self.invalid("url begins with https:// or http://"))?;
+        let url = url.ok_or("url begins with https:// or http://")?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err(self.invalid("url has credentials; put them into credentials_file"));
+            return Err("url has credentials; put them into credentials_file");
         }
         let is_root = matches!(url.path().trim_matches('/'), "" | "v2") && url.query().is_none();
-        is_root.then_some(url).ok_or_else(|| self.invalid("url names a registry, without a path"))
+        is_root.then_some(url).ok_or("url names a registry, without a path")
     }
 
     fn invalid(&self, reason: &'static str) -> InvalidCache {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use gossamer_node::Chain;
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::Error;
+use gossamer_registry::clean_up::KeepRules;
 use gossamer_server_base::{info, warn};
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, timeout};
@@ -43,11 +44,12 @@ impl Cache {
 
     async fn evict(self: &Arc<Self>) -> Result<usize, Error> {
         let notes = self.notes().await?;
+        let rules = self.registry.keep_rules().await?;
         let positions =
             notes.iter().enumerate().map(|(at, note)| ((&note.repository, note.digest), at)).collect();
         let mut cached = Vec::new();
         for note in &notes {
-            cached.push(self.describe(note, &positions).await?);
+            cached.push(self.describe(note, &positions, &rules).await?);
         }
         let (now, days) = (OffsetDateTime::now_utc(), Some(self.config.keep_days).filter(|days| *days > 0));
         let oldest = days.map(|days| now - time::Duration::days(days.into()));
@@ -58,6 +60,10 @@ impl Cache {
             if !self.is_unchanged(note).await? {
                 self.grown.notify_one();
                 break;
+            }
+            // Without its note, what an undo brings back would pass for pushed.
+            if self.registry.is_restorable(note.repository.clone(), note.digest).await? {
+                continue;
             }
             self.delete(&note.repository, &note.digest).await?;
             self.delete(&self.pulls, &note.own).await?;
@@ -80,12 +86,20 @@ impl Cache {
         self: &Arc<Self>,
         note: &Note,
         positions: &HashMap<(&RepositoryName, Digest), usize>,
+        rules: &KeepRules,
     ) -> Result<Cached, Error> {
         let mut cached = Cached::new(note.pulled);
         let Some(proxied) = self.proxied(&note.repository) else { return Ok(cached) };
         let Some(stored) = proxied.stored(&note.digest.into()).await? else { return Ok(cached) };
         let position = |digest| positions.get(&(&note.repository, digest)).copied();
         let tags = self.registry.tags_of(&note.repository, &note.digest).await?;
+        if let Some((_, rule)) = rules.of(&note.repository) {
+            let unused = (OffsetDateTime::now_utc() - note.pulled).whole_seconds().unsigned_abs();
+            cached.is_protected =
+                tags.iter().any(|tag| rule.protects_image(note.repository.as_str(), tag.as_str()));
+            cached.is_left_to_rule = (!rule.keeps_all() && tags.iter().any(|tag| subject_of(tag).is_none()))
+                || rule.longest_seconds().is_some_and(|seconds| unused < seconds);
+        }
         let subject = stored.manifest.subject().map(|subject| subject.digest);
         cached.subject = subject.or_else(|| tags.iter().find_map(subject_of)).and_then(position);
         cached.is_used_alone = cached.subject.is_some()

@@ -154,7 +154,7 @@ impl Cache {
     }
 }
 
-fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
+pub(super) fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
     hashed("", &format!("{repository}@{digest}"))
 }
 

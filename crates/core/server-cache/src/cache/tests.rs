@@ -2,6 +2,7 @@
 
 mod outages;
 mod pulls;
+mod running;
 
 use std::time::Duration;
 

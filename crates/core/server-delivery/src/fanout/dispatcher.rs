@@ -277,6 +277,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             }
             Trigger::Destinations => self.follow(),
             Trigger::Ordered(Order::Redriven(subscriber)) => self.enqueue(Input::Redriven { subscriber }),
+            Trigger::Ordered(Order::SetSink(sink)) => self.set_sink(sink),
+            Trigger::Ordered(Order::RemoveSink(name)) => self.remove_sink(&name),
             Trigger::Ordered(Order::GiveUp(lane)) => self.enqueue(Input::GivenUp { lane }),
             Trigger::Ordered(Order::Forget(subscriber, asker)) => {
                 self.forget(subscriber);

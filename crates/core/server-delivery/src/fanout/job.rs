@@ -129,6 +129,7 @@ pub(super) enum StopOutcome {
 pub(super) struct Wanted<B, D> {
     /// Selects the existing events that a new subscriber receives first.
     pub(super) backfill: Option<B>,
+    pub(super) begins_after: Sequence,
     pub(super) selection: Option<Selection>,
     pub(super) destinations: Arc<D>,
 }
@@ -225,12 +226,15 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         is_there: bool,
         wanted: &Wanted<impl Fn(&Head) -> bool + Send + Sync, impl Destinations>,
     ) -> Result<Option<Cursors>, L::Error> {
-        let Wanted { backfill, selection, destinations } = wanted;
+        let Wanted { backfill, begins_after, selection, destinations } = wanted;
         if !is_there && self.log.cursors(subscriber).await?.is_none() {
             return Ok(None);
         }
         if let Some(wants) = backfill {
             backfill::run(&*self.log, subscriber, self.log.begin_backfill(subscriber).await?, wants).await?;
+        }
+        if *begins_after > Sequence::ZERO {
+            self.log.commit_low(subscriber, *begins_after).await?;
         }
         let cursors = match self.log.cursors(subscriber).await? {
             Some(cursors) => cursors,

@@ -188,11 +188,18 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         destinations: Arc<impl Destinations>,
     ) -> JobResult {
         let began = Instant::now();
+        let overdue = || Failure::Refused { reason: "it has waited too long for the receiver".to_owned() };
         let result = match self.read(&delivery, &*destinations).await {
+            Ok(_) if !sink.may_read(&delivery.lane.repository) => Ok(()),
             Ok(Outgoing { prepared, .. }) if !sink.takes(&prepared.summary) => Ok(()),
+            Ok(Outgoing { prepared, .. }) if !delivery.is_letter && sink.is_overdue(&prepared.event) => {
+                Err(overdue())
+            }
             Ok(Outgoing { prepared: Prepared { event, timeline, summary }, .. }) => {
                 let result =
                     sink.deliver_summarised(self.log.id(), timeline, Arc::clone(&event), summary).await;
+                let result =
+                    result.map_err(|failure| if sink.is_overdue(&event) { overdue() } else { failure });
                 result.inspect(|()| metrics::arrived(&delivery.lane.subscriber, &event))
             }
             Err(failure) => Err(failure),

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{Failure, FailurePolicy};
-use gossamer_events::{Event, Head, LogId, SubscriberName, Summary, TimelineId};
+use gossamer_events::{Event, Head, LogId, Sequence, SubscriberName, Summary, TimelineId};
+use gossamer_oci::RepositoryName;
 
 /// A receiver of events that is not a plugin. Its lanes, cursors, letters and backoff work as for plugins, but it has
 /// neither owner nor instances, and is always available.
@@ -36,6 +37,24 @@ pub trait Subscriber: Send + Sync + 'static {
         event: Arc<Event>,
     ) -> BoxFuture<'static, Result<(), Failure>> {
         self.deliver(log, event)
+    }
+
+    /// It gets no live event up to this one.
+    #[doc(hidden)]
+    fn begins_after(&self) -> Sequence {
+        Sequence::ZERO
+    }
+
+    /// Asked before each attempt, since a repository can change hands while its events wait.
+    #[doc(hidden)]
+    fn may_read(&self, _repository: &RepositoryName) -> bool {
+        true
+    }
+
+    /// Whether the event has waited for so long that it is given up. A letter still gets one attempt.
+    #[doc(hidden)]
+    fn is_overdue(&self, _event: &Event) -> bool {
+        false
     }
 
     /// Whether an event that it [wants](Self::wants) is sent to it, now that all of it is read.

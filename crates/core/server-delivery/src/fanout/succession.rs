@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use gossamer_events::backlog::{Attempted, LaneStart, Range};
 use gossamer_events::delivery::Passed;
-use gossamer_events::{Backfill, EventLog, Head, Holding, Lane, Owner, SubscriberName};
+use gossamer_events::{Backfill, EventLog, Head, Holding, Lane, Owner, Sequence, SubscriberName};
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::info;
 
@@ -29,6 +29,8 @@ struct Succession<'a, L, D> {
     /// Whether the instance owns each holding that was looked up.
     owned: BTreeMap<Holding, bool>,
     repositories: BTreeSet<RepositoryName>,
+    /// The earliest event in doubt whose repository the instance does not own.
+    first_of_others: Option<Sequence>,
 }
 
 impl<L: EventLog, T: Transport> JobContext<L, T> {
@@ -48,6 +50,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             passed,
             owned: BTreeMap::new(),
             repositories: BTreeSet::new(),
+            first_of_others: None,
         };
         let mut result = self.receipts.keep(&*self.log, &subscriber).await;
         if result.is_ok() {
@@ -94,7 +97,7 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
         if self.log.receipt(self.subscriber, self.gone).await? != receipt {
             return Ok(());
         }
-        self.log.clear_backlog(self.subscriber, self.gone, range).await
+        self.log.clear_backlog(self.subscriber, self.gone, range, self.first_of_others).await
     }
 
     async fn make_due(
@@ -105,10 +108,12 @@ impl<L: EventLog, D: Destinations> Succession<'_, L, D> {
     ) -> Result<(), L::Error> {
         let mut due = Vec::new();
         for head in heads {
-            if self.is_meant(&head, range)
-                && self.is_owned(&head.repository).await?
-                && self.was_sent(&head).await?
-            {
+            if !self.is_meant(&head, range) {
+                continue;
+            }
+            if !self.is_owned(&head.repository).await? {
+                self.first_of_others = self.first_of_others.into_iter().chain([head.sequence]).min();
+            } else if self.was_sent(&head).await? {
                 self.repositories.insert(head.repository.clone());
                 due.push((head.repository, head.sequence));
             }

@@ -6,6 +6,7 @@ mod log;
 mod seeded;
 mod subscriptions;
 mod successions;
+mod webhooks;
 mod world;
 
 use std::collections::BTreeMap;

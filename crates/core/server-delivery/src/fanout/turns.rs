@@ -86,6 +86,11 @@ impl Turns {
         over
     }
 
+    /// Drops the turn of a subscriber that no longer exists.
+    pub(super) fn forget(&mut self, subscriber: &SubscriberName) {
+        self.held.remove(subscriber);
+    }
+
     /// Returns the held turns as requests, so that they can be ended.
     pub(super) fn held(&self) -> Vec<LeaseRequest> {
         self.held.keys().map(|name| LeaseRequest { subscriber: name.clone(), in_reach: true }).collect()

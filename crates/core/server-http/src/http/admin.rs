@@ -4,11 +4,13 @@ pub(super) mod access_tokens;
 mod artifact;
 mod browse;
 mod ca;
+mod clean_up;
 mod content;
 pub(super) mod doctor;
 mod dry_run;
 pub mod events;
 mod explain;
+pub(super) mod formats;
 pub mod gc;
 mod inboxes;
 mod input;
@@ -28,6 +30,7 @@ mod sso;
 mod subscription;
 mod tokens;
 mod traffic;
+pub(super) mod try_upstream;
 pub(super) mod usage;
 mod why_not;
 
@@ -105,6 +108,7 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))
         .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
         .route("/api/v1/content/entries", get(boxed(&admin, content::entries)))
+        .route("/api/v1/clean-up", post(boxed(&admin, clean_up::run)))
         .route("/api/v1/last-sync", get(boxed(&admin, last_sync::show)))
         .route("/api/v1/search", get(boxed(search, search::answer)))
         .route("/api/{*rest}", any(boxed(&admin, unknown)))

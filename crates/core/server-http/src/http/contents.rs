@@ -1,11 +1,13 @@
 //! `/gossamer/v1/contents/{repository}`, for plugins: lists a complete repository in pages, and deletes it.
+//! Beside it are the calls that tell a clean-up about a repository.
 
-use axum::Router;
 use axum::extract::{Extension, Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{Json, Router};
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
+use gossamer_registry::clean_up::calls::{AGES_PATH, STATUS_PATH};
 use gossamer_registry::{Error, Page, Registry, TaggedManifest};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_base::error;
@@ -33,7 +35,11 @@ struct Place {
 
 pub(super) fn router(v2: &V2) -> Router {
     let path = format!("{CONTENTS_PATH}{{*repository}}");
-    Router::new().route(&path, get(boxed(v2, page)).delete(boxed(v2, remove))).with_state(())
+    Router::new()
+        .route(&path, get(boxed(v2, page)).delete(boxed(v2, remove)))
+        .route(&format!("{AGES_PATH}{{*repository}}"), get(boxed(v2, ages)))
+        .route(&format!("{STATUS_PATH}{{*repository}}"), get(boxed(v2, clean_up_status)))
+        .with_state(())
 }
 
 /// The tags after `after`, in byte order. An empty page is the end.
@@ -63,6 +69,27 @@ async fn page(
         Ok(encoded) => encoded.into_response(),
         Err(error) => failed(&repository, &error),
     }
+}
+
+async fn ages(
+    State(V2 { registry, access, .. }): State<V2>,
+    principal: Option<Extension<Principal>>,
+    Path(repository): Path<String>,
+    Query(Place { after, .. }): Query<Place>,
+) -> Result<Response, StatusCode> {
+    let part = allowed(&access, principal.as_deref(), &repository, Action::Pull).await?;
+    let page = registry.ages(part.clone(), after.unwrap_or_default()).await;
+    Ok(page.map_or_else(|error| failed(&part, &error), |page| Json(page).into_response()))
+}
+
+async fn clean_up_status(
+    State(V2 { registry, access, .. }): State<V2>,
+    principal: Option<Extension<Principal>>,
+    Path(repository): Path<String>,
+) -> Result<Response, StatusCode> {
+    let part = allowed(&access, principal.as_deref(), &repository, Action::Pull).await?;
+    let status = registry.clean_up_status(part.clone()).await;
+    Ok(status.map_or_else(|error| failed(&part, &error), |status| Json(status).into_response()))
 }
 
 async fn read(registry: &Registry, repository: &RepositoryName, page: &Page) -> Result<Vec<Tagged>, Error> {

@@ -7,6 +7,8 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::audit::Requester;
+use gossamer_registry::clean_up;
+use gossamer_registry::clean_up::calls::CLEAN_UP_HEADER;
 use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
 use http::StatusCode;
@@ -30,7 +32,9 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
         request.extensions_mut().insert(Delegated::new(access, delegation));
     }
     let delegation = request.extensions().get::<Delegated>().map(|delegated| &*delegated.delegation);
-    Requester::scope(super::logs::requester(&request, delegation), next.run(request)).await
+    let requester = super::logs::requester(&request, delegation);
+    let started = request.headers().get(CLEAN_UP_HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
+    Requester::scope(requester, clean_up::scope(started, next.run(request))).await
 }
 
 // === impl Delegated ===

@@ -1,116 +1,78 @@
-//! What the admin API does with resources, and who may read which.
+//! The changes that the admin API makes to resources.
 
 use gossamer_access::KnownUser;
 use gossamer_access::accounts::{Account, Accounts};
 use gossamer_access::password::{HashedPassword, Scheme};
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Role;
-use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
-use serde_json::{Map, Value};
 use tokio::task::spawn_blocking;
 
-use super::users::Passwords;
-use super::view::View;
-use super::{Document, Error, Kind, Request, Resources};
-
-// === reading ===
-
-impl Resources {
-    /// Observers see everything, and members their teams.
-    pub async fn list(&self, principal: &Principal, kind: Kind) -> Result<Vec<Document>, Error> {
-        let is_observer = self.require_reader(principal, kind).await?;
-        let mut documents = self.read(|view| view.documents(kind)).await?;
-        documents.retain(|team| is_observer || self.access.role_in(principal, team.name()).is_some());
-        Ok(documents)
-    }
-
-    /// A team does not exist for those who may not see it.
-    pub async fn get(&self, principal: &Principal, kind: Kind, name: &str) -> Result<Document, Error> {
-        let is_observer = self.require_reader(principal, kind).await?;
-        let document = self.read(|view| view.document(kind, name)).await?;
-        let may_see = is_observer || self.access.role_in(principal, name).is_some();
-        document.filter(|_| may_see).ok_or_else(|| Error::unknown(kind, name))
-    }
-
-    /// What the catalog defines and the principal may see, in the form that [`apply`](Self::apply) takes.
-    pub async fn export(&self, principal: &Principal) -> Result<Value, Error> {
-        let is_observer = self.require_reader(principal, Kind::Team).await?;
-        let all = self.read(|view| Kind::ALL.map(|kind| (kind, view.catalog_documents(kind)))).await?;
-        let mut exported = Map::new();
-        for (kind, mut documents) in all {
-            let is_own =
-                |team: &Document| kind == Kind::Team && self.access.role_in(principal, team.name()).is_some();
-            documents.retain(|document| is_observer || is_own(document));
-            if !documents.is_empty() {
-                exported
-                    .insert(format!("{}s", kind.word()), documents.iter().map(Document::written).collect());
-            }
-        }
-        Ok(exported.into())
-    }
-
-    /// Returns whether the principal sees all resources.
-    async fn require_reader(&self, principal: &Principal, kind: Kind) -> Result<bool, Error> {
-        let is_observer = self.access.may_observe(principal).await;
-        if !is_observer && (kind != Kind::Team || principal.is_anonymous()) {
-            return Err(Error::Forbidden(Missing::new(principal, Action::Administer, None).to_string()));
-        }
-        Ok(is_observer)
-    }
-
-    async fn read<T>(&self, read: impl FnOnce(View<'_>) -> T) -> Result<T, Error> {
-        let state = self.refresh().await?;
-        Ok(read(View { state: &state, files: &self.access.files() }))
-    }
-}
-
-// === changing ===
+use super::repositories::Repository;
+use super::writing::Writing;
+use super::{Client, Document, Error, Kind, Request, Resources};
 
 impl Resources {
     /// Creates or replaces a resource, and returns it as it is then.
-    pub async fn put(&self, principal: &Principal, mut wanted: Document) -> Result<Document, Error> {
+    pub async fn put(&self, client: &dyn Client, mut wanted: Document) -> Result<Document, Error> {
         if let Document::User(user) = &mut wanted
             && let Some(password) = user.password.take()
-            && self.access.may_everywhere(principal, Action::Administer).await
+            && self.access.may_everywhere(client.principal(), Action::Administer).await
         {
             if user.password_hash.is_some() {
                 return Err(Error::invalid("give password or password_hash, not both"));
             }
             user.password_hash = Some(self.hash(password).await?.as_str().to_owned());
         }
-        let request = Request { principal, is_dry_run: false };
-        self.change(request, &|draft, caller| draft.put(caller, &wanted, Passwords::Replace)).await?;
+        if wanted.has_secret() {
+            self.store_keys().await?;
+        }
+        self.write(client, std::slice::from_ref(&wanted), Writing::Put).await?;
         let (kind, name) = (wanted.kind(), wanted.name());
+        if kind == Kind::Repository {
+            return self.whole_repository(client, name).await.map(Document::Repository);
+        }
         self.read(|view| view.document(kind, name)).await?.ok_or_else(|| Error::unknown(kind, name))
     }
 
     pub async fn delete(
         &self,
-        principal: &Principal,
+        client: &dyn Client,
         kind: Kind,
         name: &str,
     ) -> Result<api::ResourceChanges, Error> {
-        self.change(Request { principal, is_dry_run: false }, &|draft, caller| {
-            draft.delete(caller, kind, name)
-        })
-        .await
+        if kind == Kind::Repository {
+            return self.write(client, &[Repository::unset(name)], Writing::Put).await;
+        }
+        self.change(Request::of(client.principal()), &|draft, caller| draft.delete(caller, kind, name)).await
     }
 
-    /// Makes all the changes, or none.
+    /// Changes nothing if a part is invalid.
     pub async fn apply(
         &self,
-        principal: &Principal,
+        client: &dyn Client,
         call: api::ApplyResources,
     ) -> Result<api::ResourceChanges, Error> {
-        if let Some(user) = call.resources.users.iter().find(|user| user.password.is_some()) {
-            let advice =
-                "keep passwords out of files: give password_hash, or use `gossamer user passwd` afterwards";
-            return Err(Error::invalid(advice).about(Kind::User, &user.name));
+        let mut wanted = Document::all(call.resources);
+        if let Some(document) = wanted.iter().find(|document| document.has_secret()) {
+            let advice = match document.kind() {
+                Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",
+                Kind::Webhook => "keep secrets out of files: set it with `gossamer webhook set` afterwards",
+                Kind::User | Kind::Team | Kind::Rule => {
+                    "keep passwords out of files: give password_hash, or use `gossamer user passwd` afterwards"
+                }
+            };
+            return Err(Error::invalid(advice).about(document.kind(), document.name()));
         }
-        let (wanted, prune) = (Document::all(call.resources), call.prune);
-        let request = Request { principal, is_dry_run: call.dry_run };
-        self.change(request, &|draft, caller| draft.apply(caller, &wanted, prune)).await
+        if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
+            let mut unnamed = self.set_in_formats().await?;
+            for named in wanted.iter().filter_map(Document::as_repository) {
+                unnamed.remove(&named.name);
+            }
+            wanted.extend(unnamed.iter().map(|name| Repository::unset(name)));
+        }
+        self.write(client, &wanted, Writing::Apply { prune: call.prune, is_dry_run: call.dry_run }).await
     }
 
     /// Moves the users of the core's accounts file into the catalog, or copies those of another file.
@@ -121,7 +83,7 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         let given = call.accounts.as_ref().map(|text| Accounts::parse(text.as_bytes())).transpose();
         let given = given.map_err(|error| Error::invalid(format!("the accounts: {error}")))?;
-        let request = Request { principal, is_dry_run: call.dry_run };
+        let request = Request { is_dry_run: call.dry_run, ..Request::of(principal) };
         self.change(request, &|draft, caller| {
             caller.require_administrator("import users")?;
             let accounts: Vec<Account> = match &given {
@@ -139,7 +101,7 @@ impl Resources {
 
     pub(super) async fn move_first_user(&self) -> Result<(), Error> {
         let Some(name) = self.access.settings().first_user.clone() else { return Ok(()) };
-        self.change(Request { principal: &Principal::Core, is_dry_run: false }, &|draft, _| {
+        self.change(Request::of(&Principal::Core), &|draft, _| {
             let is_known = draft.view().state.entry(Kind::User, &name).is_some();
             if let Some(account) = draft.files.accounts.get(&name).filter(|_| !is_known) {
                 draft.import_user(account, true);
@@ -162,7 +124,7 @@ impl Resources {
         let hash = self.hash(call.new_password).await?;
         let principal =
             self.access.account(&call.name).ok_or_else(|| Error::unknown(Kind::User, &call.name))?;
-        let request = Request { principal: &principal, is_dry_run: false };
+        let request = Request::of(&principal);
         self.change(request, &|draft, _| draft.change_password(&known.account, &hash)).await
     }
 
@@ -182,7 +144,7 @@ impl Resources {
                     .ok_or_else(|| Error::invalid(format!("no role in a team has the right {word:.40}")))?,
             );
         }
-        self.change(Request { principal, is_dry_run: false }, &|draft, caller| {
+        self.change(Request::of(principal), &|draft, caller| {
             caller.require_owner(team)?;
             draft.add_robot(team, robot, role)
         })

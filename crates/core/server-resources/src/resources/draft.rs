@@ -1,6 +1,6 @@
 //! A change of resources while it is made: who may make each edit, and what follows from all of them. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_registry::management::ResourceWrite;
@@ -8,10 +8,14 @@ use gossamer_server_access::access::managed::Files;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_api::{Fields, api};
 
+use super::repositories::Rights;
 use super::state::{Entry, Key, Kind, Record, State};
 use super::users::{self, Passwords};
-use super::view::{Document, View};
-use super::{Error, rules};
+use super::view::{Document, View, defined_by_file};
+use super::{Error, checks};
+
+/// The revision of a repository of which the catalog stores nothing.
+pub(super) const UNSET: &str = "0";
 
 /// The moment of a change.
 #[derive(Clone, Debug)]
@@ -27,6 +31,8 @@ pub(super) struct Caller<'a> {
     pub(super) name: &'a str,
     pub(super) is_administrator: bool,
     pub(super) role_in: &'a dyn Fn(&str) -> Option<Role>,
+    /// In the repositories that the change names.
+    pub(super) rights: &'a BTreeMap<String, Rights>,
 }
 
 pub(super) struct Draft<'a> {
@@ -34,6 +40,8 @@ pub(super) struct Draft<'a> {
     /// The names that no team can have.
     pub(super) formats: &'a BTreeSet<String>,
     pub(super) now: Now,
+    /// The end of the event log, if the change writes a webhook.
+    pub(super) log_head: u64,
     pub(super) notes: Vec<String>,
     before: &'a State,
     after: State,
@@ -50,6 +58,24 @@ pub(super) struct Outcome {
 }
 
 impl Caller<'_> {
+    pub(super) fn rights_in(&self, repository: &str) -> Rights {
+        self.rights.get(repository).copied().unwrap_or_default()
+    }
+
+    /// Comes before anything tells whether the resource exists.
+    fn require_writer(&self, kind: Kind, name: &str) -> Result<(), Error> {
+        match (kind, name.split_once('/')) {
+            (Kind::Team, _) => self.require_owner(name),
+            (Kind::User | Kind::Rule, _) => self.require_administrator("change users and rules"),
+            (Kind::Repository, _) if self.is_administrator || self.rights_in(name).may_configure => Ok(()),
+            (Kind::Repository, _) => Err(Error::lacks_configure(self.name, name)),
+            (Kind::Webhook, Some((team, _))) => self.require_owner(team),
+            (Kind::Webhook, None) => {
+                self.require_administrator("change a webhook that is not called TEAM/NAME")
+            }
+        }
+    }
+
     pub(super) fn require_administrator(&self, purpose: &str) -> Result<(), Error> {
         if self.is_administrator {
             return Ok(());
@@ -75,6 +101,7 @@ impl<'a> Draft<'a> {
             files,
             formats,
             now,
+            log_head: 0,
             notes: Vec::new(),
             before,
             after: before.clone(),
@@ -118,15 +145,14 @@ impl<'a> Draft<'a> {
         passwords: Passwords,
     ) -> Result<(), Error> {
         let (kind, name) = (wanted.kind(), wanted.name());
-        match kind {
-            Kind::Team => caller.require_owner(name)?,
-            Kind::User | Kind::Rule => caller.require_administrator("change users and rules")?,
-        }
+        caller.require_writer(kind, name)?;
         self.check_revision(kind, name, wanted.revision())?;
         let put = match wanted {
             Document::User(user) => self.put_user(user, passwords),
             Document::Team(team) => self.put_team(team, caller.is_administrator),
             Document::Rule(rule) => self.put_rule(rule),
+            Document::Repository(repository) => self.put_repository(caller, repository),
+            Document::Webhook(webhook) => self.put_webhook(caller, webhook),
         };
         put.map_err(|error| error.about(kind, name))
     }
@@ -138,16 +164,18 @@ impl<'a> Draft<'a> {
                 Err(Error::Conflict(format!("the {} {name} exists already", kind.word())))
             }
             Some(present) if present.revision() == Some(expected) => Ok(()),
-            None if expected.is_empty() => Ok(()),
-            Some(_) | None => {
-                Err(Error::Outdated(format!("the {} {name:.80} has changed: read it again", kind.word())))
-            }
+            None if expected.is_empty() || (kind == Kind::Repository && expected == UNSET) => Ok(()),
+            Some(_) | None => Err(Error::outdated(kind, name)),
         }
     }
 
-    /// A user leaves their teams. A team's repositories stay.
+    /// A user leaves their teams. A team's webhooks go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
-        caller.require_administrator("delete users, teams and rules")?;
+        if kind == Kind::Webhook {
+            caller.require_writer(kind, name)?;
+        } else {
+            caller.require_administrator("delete users, teams and rules")?;
+        }
         if kind == Kind::User && self.view().is_of_file(name) {
             // Deleting the catalog's record would enable the user.
             return Err(users::defined_by_file().about(kind, name));
@@ -155,6 +183,8 @@ impl<'a> Draft<'a> {
         self.remove(kind, name)?;
         if kind == Kind::User && !name.contains('/') {
             self.remove_from_teams(&users::principal(name));
+        } else if kind == Kind::Team {
+            self.remove_webhooks_of(name);
         }
         Ok(())
     }
@@ -162,9 +192,9 @@ impl<'a> Draft<'a> {
     fn remove(&mut self, kind: Kind, name: &str) -> Result<(), Error> {
         let stored = self.after.entry(kind, name).map(|entry| Arc::clone(&entry.record));
         match (stored.as_deref(), self.view().document(kind, name)) {
-            (_, Some(Document::User(_))) => self.delete_user(name),
+            (_, Some(Document::User(_))) => self.delete_user(name)?,
             (Some(Record::User(_)) | None, None) => return Err(Error::unknown(kind, name)),
-            (None, Some(_)) => return Err(rules::defined_by_file()),
+            (None, Some(_)) => return Err(defined_by_file()),
             (Some(_), _) => self.set(kind, name, None),
         }
         Ok(())
@@ -202,13 +232,17 @@ impl<'a> Draft<'a> {
         let teams = self.edited.iter().filter(|(kind, _)| *kind == Kind::Team);
         self.check_among_others(&teams.map(|(_, name)| name.as_str()).collect::<Vec<_>>())?;
         self.check_members_exist()?;
+        self.check_webhooks()?;
+        if self.after.caches() != self.before.caches() {
+            checks::among_caches(&self.after.caches(), &self.after.defined.caches)?;
+        }
         for kind in Kind::ALL {
             let count = self.after.of_kind(kind).count();
             if count > kind.count_max() && count > self.before.of_kind(kind).count() {
                 return Err(Error::Conflict(format!(
-                    "there can be {} {}s at most",
+                    "there can be {} {} at most",
                     kind.count_max(),
-                    kind.word()
+                    kind.plural()
                 )));
             }
         }
@@ -227,12 +261,21 @@ impl<'a> Draft<'a> {
     /// None if only the record differs, and nothing that it means.
     fn change(&self, kind: Kind, name: &str) -> Option<api::ResourceChange> {
         let views = [self.before(), self.view()];
-        let [before, mut after] = views.map(|view| view.document(kind, name).as_ref().map(Document::written));
+        let [mut before, mut after] =
+            views.map(|view| view.document(kind, name).as_ref().map(Document::written));
         if let (Kind::User, Some(fields)) = (kind, after.as_mut().and_then(|after| after.as_object_mut())) {
             let [old, new] = views.map(|view| view.account(name).map(|account| account.hash.clone()));
             let is_moved = self.before().is_of_file(name) && !self.view().is_of_file(name);
             fields.extend((old != new).then(|| ("password".to_owned(), "(set)".into())));
             fields.extend(is_moved.then(|| ("source".to_owned(), "catalog".into())));
+        }
+        if let Some(fields) = after.as_mut().and_then(|after| after.as_object_mut()) {
+            let secrets = |view: View<'_>| -> Vec<_> {
+                view.state.entry(kind, name).iter().flat_map(|it| it.record.secrets()).cloned().collect()
+            };
+            let [old, new] = views.map(secrets);
+            let is_set = new.iter().any(|secret| !old.contains(secret));
+            fields.extend(is_set.then(|| ("secret".to_owned(), "(set)".into())));
         }
         let action = match (&before, &after) {
             (None, Some(_)) => "create",
@@ -245,6 +288,9 @@ impl<'a> Draft<'a> {
             (before, after) if before == after => return None,
             (_, _) => "change",
         };
+        if kind == Kind::Webhook {
+            super::webhooks::hide_paths(&mut before, &mut after);
+        }
         let change = Fields::<api::ResourceChange> {
             action: action.to_owned(),
             kind: kind.word().to_owned(),

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::Error;
 use super::draft::Draft;
 use super::state::{Kind, Record};
+use super::view::defined_by_file;
 
 /// How the names of the configuration's rules begin. No other name can have a colon.
 const OF_FILE: &str = "file:";
@@ -50,10 +51,6 @@ pub(super) fn of_file(rules: &[settings::Rule], name: &str) -> Option<api::RuleR
     let number: usize = name.strip_prefix(OF_FILE)?.parse().ok()?;
     let rule: Rule = serde_json::from_value(json!(rules.get(number.checked_sub(1)?)?)).ok()?;
     Some(rule.document(name, None))
-}
-
-pub(super) fn defined_by_file() -> Error {
-    Error::Conflict("the core's configuration defines this rule: change it there".to_owned())
 }
 
 impl Draft<'_> {

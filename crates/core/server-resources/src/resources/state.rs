@@ -6,16 +6,22 @@ use std::sync::Arc;
 use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::teams::Teams;
+use gossamer_server_api::api;
 
+use super::repositories::Repository;
 use super::rules::Rule;
+use super::secrets::{self, Keyring, Sealed, Wrapped};
 use super::teams::Team;
 use super::users::{self, User};
+use super::webhooks::Webhook;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     User,
     Team,
     Rule,
+    Repository,
+    Webhook,
 }
 
 pub(super) type Key = (Kind, String);
@@ -26,6 +32,8 @@ pub(super) enum Record {
     User(User),
     Team(Team),
     Rule(Rule),
+    Repository(Box<Repository>),
+    Webhook(Box<Webhook>),
     Unreadable,
 }
 
@@ -39,26 +47,46 @@ pub(super) struct Entry {
 pub(super) struct State {
     pub(super) version: ResourcesVersion,
     pub(super) entries: BTreeMap<Key, Entry>,
+    pub(super) wrapped: Wrapped,
+    /// Those of `wrapped` that this core has.
+    pub(super) keys: Keyring,
+    pub(super) defined: Arc<Defined>,
+}
+
+/// What the core's configuration defines for as long as it runs, without secrets.
+#[derive(Debug, Default)]
+pub struct Defined {
+    pub caches: Vec<api::RepositoryResource>,
+    pub webhooks: Vec<api::WebhookResource>,
+    /// The names of the other receivers of events, which no webhook can have.
+    pub other_sinks: Vec<String>,
 }
 
 // === impl Kind ===
 
 impl Kind {
-    pub const ALL: [Self; 3] = [Self::User, Self::Team, Self::Rule];
+    pub const ALL: [Self; 5] = [Self::User, Self::Team, Self::Rule, Self::Repository, Self::Webhook];
 
     pub fn word(self) -> &'static str {
         match self {
             Self::User => "user",
             Self::Team => "team",
             Self::Rule => "rule",
+            Self::Repository => "repository",
+            Self::Webhook => "webhook",
         }
+    }
+
+    pub fn plural(self) -> String {
+        if self == Self::Repository { "repositories".to_owned() } else { format!("{}s", self.word()) }
     }
 
     /// How many there may be. Every core reads them all after each change.
     pub(super) fn count_max(self) -> usize {
         match self {
             Self::User => 100_000,
-            Self::Team | Self::Rule => 10_000,
+            Self::Team | Self::Rule | Self::Repository => 10_000,
+            Self::Webhook => 1_000,
         }
     }
 }
@@ -71,6 +99,8 @@ impl Record {
             Kind::User => serde_json::from_str(text).map(Self::User),
             Kind::Team => serde_json::from_str(text).map(Self::Team),
             Kind::Rule => serde_json::from_str(text).map(Self::Rule),
+            Kind::Repository => serde_json::from_str(text).map(Self::Repository),
+            Kind::Webhook => serde_json::from_str(text).map(Self::Webhook),
         };
         read.unwrap_or(Self::Unreadable)
     }
@@ -80,9 +110,19 @@ impl Record {
             Self::User(user) => serde_json::to_string(user),
             Self::Team(team) => serde_json::to_string(team),
             Self::Rule(rule) => serde_json::to_string(rule),
+            Self::Repository(repository) => serde_json::to_string(repository),
+            Self::Webhook(webhook) => serde_json::to_string(webhook),
             Self::Unreadable => return String::new(),
         };
         text.unwrap_or_default() // texts and numbers always serialise
+    }
+
+    pub(super) fn secrets(&self) -> Vec<&Sealed> {
+        match self {
+            Self::Repository(repository) => repository.upstream.iter().flat_map(|it| it.secrets()).collect(),
+            Self::Webhook(webhook) => webhook.secrets(),
+            Self::User(_) | Self::Team(_) | Self::Rule(_) | Self::Unreadable => Vec::new(),
+        }
     }
 }
 
@@ -92,11 +132,13 @@ impl State {
     /// A kind that only a later release knows is left alone.
     pub(super) fn read(rows: Vec<ResourceRow>) -> Self {
         let version = ResourcesVersion::of(&rows);
+        let key = |row: &ResourceRow| Some((row.name.clone(), serde_json::from_str(&row.record).ok()?));
+        let wrapped = Wrapped(rows.iter().filter(|row| row.kind == secrets::KIND).filter_map(key).collect());
         let entry = |ResourceRow { kind, name, revision, record }| {
             let kind = Kind::ALL.into_iter().find(|known| known.word() == kind)?;
             Some(((kind, name), Entry { revision, record: Arc::new(Record::read(kind, &record)) }))
         };
-        Self { version, entries: rows.into_iter().filter_map(entry).collect() }
+        Self { version, entries: rows.into_iter().filter_map(entry).collect(), wrapped, ..Self::default() }
     }
 
     pub(super) fn entry(&self, kind: Kind, name: &str) -> Option<&Entry> {
@@ -124,6 +166,20 @@ impl State {
         })
     }
 
+    pub(super) fn repository(&self, name: &str) -> Option<&Repository> {
+        if let Record::Repository(it) = &*self.entry(Kind::Repository, name)?.record {
+            Some(it)
+        } else {
+            None
+        }
+    }
+
+    pub(super) fn repositories(&self) -> impl Iterator<Item = (&str, &Repository)> {
+        self.of_kind(Kind::Repository).filter_map(|(name, record)| {
+            if let Record::Repository(repository) = record { Some((name, &**repository)) } else { None }
+        })
+    }
+
     /// What access control decides by.
     pub(super) fn managed(&self) -> Managed {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
@@ -132,7 +188,8 @@ impl State {
             match &*entry.record {
                 Record::User(user) => user.add_to(name, &mut managed),
                 Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
-                Record::Team(_) => {}
+                Record::Repository(repository) => managed.rules.extend(repository.for_access(name)),
+                Record::Team(_) | Record::Webhook(_) => {}
                 Record::Unreadable => {
                     managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
                     managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));

@@ -23,21 +23,10 @@ const BINDINGS_MAX: usize = 200;
 const CLAIMS_BYTES_MAX: usize = 4 << 10;
 
 /// Claims of CI systems whose values every customer of that system can have.
-const COMMON_CLAIMS: [&str; 13] = [
-    "aud",
-    "base_ref",
-    "branch",
-    "environment",
-    "event_name",
-    "head_ref",
-    "iss",
-    "ref",
-    "ref_protected",
-    "ref_type",
-    "repository_visibility",
-    "runner_environment",
-    "workflow",
-];
+const COMMON_CLAIMS: &str = "aud base_ref branch build_branch build_commit build_source build_tag deployment_tier \
+    environment environment_action environment_protected event_name head_ref iss pipeline_slug pipeline_source \
+    project_visibility ref ref_path ref_protected ref_type repository_visibility run_attempt run_number \
+    runner_environment sha step_key user_access_level workflow";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -191,8 +180,8 @@ impl Draft<'_> {
         }
         // A stranger can choose a name with the same beginning, unless a separator ends the part before the wildcard.
         let names_owner = |value: &str| value.split_once('*').is_none_or(|(start, _)| start.contains('/'));
-        if !claims.iter().any(|(claim, value)| !COMMON_CLAIMS.contains(&claim.as_str()) && names_owner(value))
-        {
+        let is_common = |claim: &str| COMMON_CLAIMS.split(' ').any(|common| common == claim);
+        if !claims.iter().any(|(claim, value)| !is_common(claim) && names_owner(value)) {
             return Err(Error::invalid(
                 "other customers of the issuer could meet this binding: add a claim that names you, such as \
                  repository=acme/shop",

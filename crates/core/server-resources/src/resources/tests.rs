@@ -1,5 +1,8 @@
 //! What drafts do, without a catalog.
 
+mod repositories;
+mod webhooks;
+
 use std::sync::LazyLock;
 
 use gossamer_access::accounts::Accounts;
@@ -27,6 +30,9 @@ fn hash(letter: char) -> String {
 struct World {
     rows: Vec<ResourceRow>,
     files: Files,
+    defined: Arc<Defined>,
+    /// Of a caller who is no administrator.
+    rights: BTreeMap<String, Rights>,
     clock: u64,
 }
 
@@ -41,7 +47,11 @@ impl World {
     }
 
     fn state(&self) -> State {
-        State::read(self.rows.clone())
+        State {
+            keys: Keyring::of([[7; 32]]),
+            defined: Arc::clone(&self.defined),
+            ..State::read(self.rows.clone())
+        }
     }
 
     fn write_file(&mut self, lines: &[(&str, char, &str)]) {
@@ -62,7 +72,12 @@ impl World {
         self.clock += 1;
         let state = self.state();
         let role_in = |team: &str| (owns == Some(team)).then_some(Role::Owner);
-        let caller = Caller { name: "user/caller", is_administrator: owns.is_none(), role_in: &role_in };
+        let caller = Caller {
+            name: "user/caller",
+            is_administrator: owns.is_none(),
+            role_in: &role_in,
+            rights: &self.rights,
+        };
         let now = Now { seconds: self.clock, stamp: self.clock.to_string() };
         let mut draft = Draft::new(&state, &self.files, &FORMATS, now);
         let outcome =
@@ -175,10 +190,13 @@ fn any_user_can_be_disabled_and_what_was_issued_before_stays_ended() {
     for (name, principal) in [("ada", "user/ada"), ("oidc/ci/x", "oidc/ci/x"), ("robot/ci", "robot/ci")] {
         world.put(Kind::User, name, json!({ "disabled": true })).unwrap();
         assert_eq!(world.state().managed().ended[principal], DISABLED);
+        assert!(world.delete(Kind::User, name).is_err());
+        assert_refused(world.apply(json!({}), true), "would let the user in again");
         world.put(Kind::User, name, json!({})).unwrap();
         assert_eq!(world.state().managed().ended[principal], world.clock);
     }
     assert_refused(world.put(Kind::User, "oidc/typo/x", json!({ "disabled": true })), "no issuer");
+    assert_refused(world.put(Kind::User, "oidc/ci/*", json!({ "disabled": true })), "without wildcards");
     assert_refused(world.put(Kind::User, "plugin/npm", json!({ "disabled": true })), "a user is");
     world.write_file(&[]);
     assert!(world.documents(Kind::User).iter().all(|user| user.name() != "ada"));
@@ -249,6 +267,9 @@ fn a_binding_must_name_whose_builds_it_is_for() {
     {
         assert_refused(bind("ci", "ci", claims), "other customers");
     }
+    let of_gitlab =
+        json!({ "ref_path": "refs/heads/main", "pipeline_source": "push", "environment_protected": "true" });
+    assert_refused(bind("ci", "ci", of_gitlab), "other customers");
     let claims = json!({ "repository": "acme/*", "ref": "main" });
     assert_refused(bind("other", "ci", claims.clone()), "no member");
     assert_refused(bind("ci", "other", claims.clone()), "no issuer");

@@ -179,9 +179,12 @@ impl Draft<'_> {
     fn check_other_user(&self, name: &str) -> Result<(), Error> {
         if name.starts_with("user/") {
             return Err(Error::invalid("write the name of an account without user/"));
-        } else if name.len() > PRINCIPAL_BYTES_MAX || !matches!(name.parse(), Ok(Principal::User(_))) {
+        } else if name.len() > PRINCIPAL_BYTES_MAX
+            || name.contains('*')
+            || !matches!(name.parse(), Ok(Principal::User(_)))
+        {
             return Err(Error::invalid(
-                "a user is NAME, oidc/ISSUER/SUBJECT, certificate/NAME or robot/NAME",
+                "a user is NAME, oidc/ISSUER/SUBJECT, certificate/NAME or robot/NAME, without wildcards",
             ));
         }
         let is_new = self.view().user_document(name).is_none();
@@ -195,13 +198,20 @@ impl Draft<'_> {
         self.set(Kind::User, name, (!is_empty).then_some(Record::User(user)));
     }
 
-    pub(super) fn delete_user(&mut self, name: &str) {
+    pub(super) fn delete_user(&mut self, name: &str) -> Result<(), Error> {
         let mut user = self.view().current_user(name);
+        if user.is_disabled && (name.contains('/') || self.view().is_of_file(name)) {
+            return Err(Error::Conflict(format!(
+                "the catalog only says that {name} is disabled, so deleting that would let the user in again: keep it, \
+                 or run `gossamer user enable` first"
+            )));
+        }
         user.set_disabled(false, self.now.seconds);
         self.store_user(
             name,
             User { enabled_at: user.enabled_at, line: user.line, is_removed: true, ..User::default() },
         );
+        Ok(())
     }
 
     /// `known` is the account whose password the user has given.

@@ -7,7 +7,7 @@ use gossamer_server_api::api;
 use serde_json::{Value, json};
 
 use super::state::{Kind, Record, State};
-use super::{Error, rules};
+use super::{Error, rules, webhooks};
 
 /// The fields that say how a resource stands, and not what it should be.
 const ONLY_READ: [&str; 4] = ["revision", "source", "has_password", "password_is_temporary"];
@@ -18,12 +18,18 @@ pub enum Document {
     User(api::UserResource),
     Team(api::TeamResource),
     Rule(api::RuleResource),
+    Repository(Box<api::RepositoryResource>),
+    Webhook(Box<api::WebhookResource>),
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) state: &'a State,
     pub(super) files: &'a Files,
+}
+
+pub(super) fn defined_by_file() -> Error {
+    Error::Conflict("the core's configuration defines this: change it there".to_owned())
 }
 
 // === impl Document ===
@@ -41,6 +47,8 @@ impl Document {
             Kind::User => serde_json::from_value(body).map(Self::User),
             Kind::Team => serde_json::from_value(body).map(Self::Team),
             Kind::Rule => serde_json::from_value(body).map(Self::Rule),
+            Kind::Repository => serde_json::from_value(body).map(Self::Repository),
+            Kind::Webhook => serde_json::from_value(body).map(Self::Webhook),
         };
         parsed.map_err(Error::invalid)
     }
@@ -49,7 +57,10 @@ impl Document {
     pub(super) fn all(resources: api::Resources) -> Vec<Self> {
         let users = resources.users.into_iter().map(Self::User);
         let teams = resources.teams.into_iter().map(Self::Team);
-        users.chain(teams).chain(resources.rules.into_iter().map(Self::Rule)).collect()
+        let rules = resources.rules.into_iter().map(Self::Rule);
+        let repositories = resources.repositories.into_iter().map(Box::new).map(Self::Repository);
+        let webhooks = resources.webhooks.into_iter().map(Box::new).map(Self::Webhook);
+        users.chain(teams).chain(rules).chain(repositories).chain(webhooks).collect()
     }
 
     pub(super) fn kind(&self) -> Kind {
@@ -57,6 +68,8 @@ impl Document {
             Self::User(_) => Kind::User,
             Self::Team(_) => Kind::Team,
             Self::Rule(_) => Kind::Rule,
+            Self::Repository(_) => Kind::Repository,
+            Self::Webhook(_) => Kind::Webhook,
         }
     }
 
@@ -65,14 +78,38 @@ impl Document {
             Self::User(user) => &user.name,
             Self::Team(team) => &team.name,
             Self::Rule(rule) => &rule.name,
+            Self::Repository(repository) => &repository.name,
+            Self::Webhook(webhook) => &webhook.name,
         }
     }
 
+    /// The catalog's. That of a format follows it after a dot.
     pub(super) fn revision(&self) -> Option<&str> {
         match self {
             Self::User(user) => user.revision.as_deref(),
             Self::Team(team) => team.revision.as_deref(),
             Self::Rule(rule) => rule.revision.as_deref(),
+            Self::Repository(repository) => repository.revision.as_deref()?.split('.').next(),
+            Self::Webhook(webhook) => webhook.revision.as_deref(),
+        }
+    }
+
+    pub(super) fn as_repository(&self) -> Option<&api::RepositoryResource> {
+        if let Self::Repository(repository) = self { Some(repository) } else { None }
+    }
+
+    pub(super) fn is_only_name(&self) -> bool {
+        self.written() == json!({ "name": self.name() })
+    }
+
+    pub(super) fn has_secret(&self) -> bool {
+        match self {
+            Self::User(user) => user.password.is_some(),
+            Self::Repository(repository) => {
+                repository.upstream.as_ref().is_some_and(|it| it.secret.is_some() || it.client_key.is_some())
+            }
+            Self::Webhook(webhook) => webhooks::has_secret(webhook),
+            Self::Team(_) | Self::Rule(_) => false,
         }
     }
 
@@ -81,6 +118,8 @@ impl Document {
             Self::User(user) => json!(user),
             Self::Team(team) => json!(team),
             Self::Rule(rule) => json!(rule),
+            Self::Repository(repository) => json!(repository),
+            Self::Webhook(webhook) => json!(webhook),
         }
     }
 
@@ -98,10 +137,17 @@ impl Document {
 
 impl View<'_> {
     pub(super) fn document(&self, kind: Kind, name: &str) -> Option<Document> {
+        if let Some(defined) = self.defined().find(|it| it.kind() == kind && it.name() == name) {
+            return Some(defined);
+        }
         let entry = self.state.entry(kind, name);
         let revision = Some(entry.map_or("file".to_owned(), |entry| entry.revision.to_string()));
         match (kind, entry.map(|entry| &*entry.record)) {
-            (_, Some(Record::Unreadable)) | (Kind::Team, None) => None,
+            (_, Some(Record::Unreadable)) | (Kind::Team | Kind::Repository | Kind::Webhook, None) => None,
+            (_, Some(Record::Repository(it))) => {
+                Some(Document::Repository(Box::new(it.document(name, revision))))
+            }
+            (_, Some(Record::Webhook(it))) => Some(Document::Webhook(Box::new(it.document(name, revision)))),
             (_, Some(Record::User(_))) | (Kind::User, None) => {
                 let mut user = self.user_document(name)?;
                 user.revision = revision;
@@ -113,6 +159,13 @@ impl View<'_> {
         }
     }
 
+    /// The configuration's caches and webhooks. Each takes the place of the catalog's with its name.
+    fn defined(&self) -> impl Iterator<Item = Document> {
+        let defined = &self.state.defined;
+        let caches = defined.caches.iter().cloned().map(Box::new).map(Document::Repository);
+        caches.chain(defined.webhooks.iter().cloned().map(Box::new).map(Document::Webhook))
+    }
+
     /// Those of the files and of the catalog.
     pub(super) fn documents(&self, kind: Kind) -> Vec<Document> {
         let mut names: Vec<String> = self.state.of_kind(kind).map(|(name, _)| name.to_owned()).collect();
@@ -122,7 +175,11 @@ impl View<'_> {
                 names = all.into_iter().collect();
             }
             Kind::Rule => names = rules::names_in_file(&self.files.settings.rules).chain(names).collect(),
-            Kind::Team => {}
+            Kind::Team | Kind::Repository | Kind::Webhook => {
+                names.extend(self.defined().filter(|it| it.kind() == kind).map(|it| it.name().to_owned()));
+                names.sort();
+                names.dedup();
+            }
         }
         names.iter().filter_map(|name| self.document(kind, name)).collect()
     }
@@ -131,6 +188,7 @@ impl View<'_> {
     pub(super) fn catalog_documents(&self, kind: Kind) -> Vec<Document> {
         let stored = self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name));
         let is_only_in_file = |document: &Document| matches!(document, Document::User(user) if self.is_of_file(&user.name) && !user.disabled);
-        stored.filter(|document| !is_only_in_file(document)).collect()
+        let defined: Vec<_> = self.defined().collect();
+        stored.filter(|document| !is_only_in_file(document) && !defined.contains(document)).collect()
     }
 }

@@ -9,7 +9,8 @@ use gossamer_identity::Identity;
 use gossamer_node::generation;
 use gossamer_policy::Policies;
 use gossamer_registry::Registry;
-use gossamer_server_resources::resources::{self, Resources};
+use gossamer_server_http::http::caches::LiveCaches;
+use gossamer_server_resources::resources::{self, Defined, Resources, Surroundings};
 use gossamer_wire::Generation;
 use tokio::task::spawn_blocking;
 
@@ -18,7 +19,7 @@ use super::reload::Reloadable;
 use super::{Setup, StartError};
 use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Admission;
-use crate::cache::{Caches, Upstream};
+use crate::cache::Upstream;
 use crate::decisions::Decisions;
 use crate::directory::Directory;
 use crate::evaluator;
@@ -52,7 +53,7 @@ pub(super) struct LocalState {
     pub(super) fanout: Arc<OnceLock<Fanout>>,
     /// Set once the core serves.
     pub(super) admin: Arc<OnceLock<Weak<Router>>>,
-    pub(super) caches: Arc<OnceLock<Caches>>,
+    pub(super) caches: Arc<OnceLock<LiveCaches>>,
     /// Active once the core has joined the cluster.
     pub(super) examiner_slot: ExaminerSlot,
 }
@@ -91,7 +92,9 @@ impl LocalState {
         access.read_blobs_from(Arc::new(RegistryLookups::new(registry.clone())));
         let access = Arc::new(access);
         let directory = Arc::default();
-        let resources = Arc::new(open_resources(&settings, &registry, &access, &directory).await?);
+        let resources =
+            Arc::new(open_resources(&settings, &registry, &access, &directory, issuer.clone()).await?);
+        super::keep_rules::connect(&registry, &resources, &access, settings.registry.deletes);
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
         })?);
@@ -126,6 +129,7 @@ async fn open_resources(
     registry: &Registry,
     access: &Arc<Access>,
     directory: &Arc<OnceLock<Directory>>,
+    issuer: Issuer,
 ) -> Result<Resources, StartError> {
     let bundled = settings.bundled_names();
     let directory = Arc::clone(directory);
@@ -134,7 +138,14 @@ async fn open_resources(
         let known = snapshot.iter().flat_map(|snapshot| snapshot.plugins().keys()).map(ToString::to_string);
         known.chain(bundled.iter().cloned()).collect()
     };
-    match Resources::open(registry.clone(), Arc::clone(access), formats).await {
+    let defined = Defined {
+        caches: settings.defined_caches(),
+        webhooks: settings.defined_webhooks(),
+        other_sinks: settings.other_sinks(),
+    };
+    let wrapping_keys = Box::new(move || issuer.wrapping_keys());
+    let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined };
+    match Resources::open(registry.clone(), Arc::clone(access), surroundings).await {
         Ok(resources) => Ok(resources),
         Err(resources::Error::Registry(error)) => Err(error.into()),
         Err(resources::Error::Policy(error)) => Err(AccessError::from(error).into()),

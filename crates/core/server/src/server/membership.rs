@@ -51,6 +51,7 @@ pub(super) async fn join(
         admin: Arc::clone(&local.admin),
         caches: Arc::clone(&local.caches),
         configuration: local.in_force.clone(),
+        resources: Arc::clone(&local.resources),
     };
     let node = start.join(calls, background.tasks(), background.closing()).await?;
     port::keep(&local.layout.cluster_port(), node.presence.cluster().local_addr().port());

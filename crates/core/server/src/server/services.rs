@@ -207,6 +207,7 @@ impl Delivery {
         });
         let (fanout, dispatcher) = fanout::start(config, may_pull, background.closing());
         background.tasks().spawn(dispatcher);
+        super::webhooks::start(local, &fanout, background);
         drop(local.fanout.set(fanout.clone())); // set only here
         let (trimmer, log) =
             retention::Trimmer::new(local.registry.clone(), local.settings.retention.clone());

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
 use gossamer_server_http::activity::Activity;
+use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_http::search::Search;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -16,9 +17,9 @@ use super::in_force::InForce;
 use super::local::LocalState;
 use super::reload::Reloader;
 use super::services::Services;
-use super::{Addresses, Background, Server, Setup, StartError, keep, membership};
+use super::{Addresses, Background, Server, Setup, StartError, keep, membership, secret_keys};
 use crate::binding::OwnRegistry;
-use crate::cache::Caches;
+use crate::cache::RunningCaches;
 use crate::health::ServedCertificate;
 use crate::issuer::entering;
 use crate::listeners::{Listener, ListenerKind, descriptors};
@@ -92,19 +93,13 @@ async fn serve(
     let state = services.http_state(&local, has_seeds, certificate);
     membership::keep_identity(&local, &cluster, &background);
     background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
+    background.run(secret_keys::keep(Arc::clone(&local.resources), cluster.clone()));
     start_maintenance(&local, &background);
     background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
-    let subsystems = start_subsystems(&local, &state, &background);
-    let caches = Caches::start(
-        std::mem::take(&mut local.upstreams),
-        &local.registry,
-        local.layout.root(),
-        (background.tasks(), background.closing()),
-    );
-    let caches = caches.map(|caches| local.caches.get_or_init(|| caches));
+    let subsystems = start_subsystems(&mut local, &state, &background);
 
     let [for_clients, for_nodes, for_cores] =
-        http::routers(state.clone(), &subsystems, local.admission.as_ref(), caches, metrics.is_none());
+        http::routers(state.clone(), &subsystems, local.admission.as_ref(), metrics.is_none());
     serve_metrics(metrics, &state, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
@@ -143,7 +138,11 @@ async fn serve(
     })
 }
 
-fn start_subsystems(local: &LocalState, state: &http::AppState, background: &Background) -> http::Subsystems {
+fn start_subsystems(
+    local: &mut LocalState,
+    state: &http::AppState,
+    background: &Background,
+) -> http::Subsystems {
     let search = Search::new(Arc::clone(&state.gateway));
     background.tasks().spawn(Arc::clone(&search).keep_current(background.closing()));
     let activity = Activity::new(Arc::clone(&state.gateway));
@@ -151,7 +150,15 @@ fn start_subsystems(local: &LocalState, state: &http::AppState, background: &Bac
     if local.settings.registry.postgres.is_some() {
         background.run(Arc::clone(&local.resources).follow());
     }
-    http::Subsystems { search, resources: Arc::clone(&local.resources), activity }
+    let running = RunningCaches::start(
+        std::mem::take(&mut local.upstreams),
+        &local.registry,
+        local.layout.root(),
+        (background.tasks(), background.closing()),
+    );
+    let caches = local.caches.get_or_init(|| LiveCaches::new(running, &local.resources)).clone();
+    background.run(caches.clone().follow());
+    http::Subsystems { search, caches, resources: Arc::clone(&local.resources), activity }
 }
 
 /// Returns the kind of listener that serves it.

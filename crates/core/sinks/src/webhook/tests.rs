@@ -88,3 +88,10 @@ fn a_url_is_shown_without_its_query() {
     let config = config("https://example.org/hook?token=hush", &directory, "");
     assert!(!format!("{config:?}").contains("hush"));
 }
+
+#[test]
+fn a_reason_does_not_quote_the_secrets_of_the_url() {
+    let url = "https://example.org/hooks/0123456789abcdef?key=fedcba9876543210".parse().unwrap();
+    let body = b"Cannot POST /hooks/0123456789abcdef?key=fedcba9876543210";
+    assert_eq!(super::hide_url(body, &url), "Cannot POST /hooks/…?key=…");
+}

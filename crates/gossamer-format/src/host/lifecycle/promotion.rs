@@ -67,15 +67,16 @@ impl Shared {
         };
         self.each_row(source.content(), query("", "")?, &mut visit).await?;
         packages.retain(|_, package| !package.selected.is_empty());
-        let (keep, mut warnings) = (self.kept_versions(target).await?, Vec::new());
+        let (keep, mut warnings) = (self.keeping(target).await?, Vec::new());
         for (name, package) in packages {
             let present = self.rows(target.content(), &name, "").await?;
+            let keep = keep.clone();
             let package = self
                 .call_in(target, move |format| {
                     package
                         .forwards(format, &present)?
                         .compared(format, &present.all)?
-                        .retained(format, &present, keep)
+                        .retained(format, &present, &keep)
                 })
                 .await?;
             versions.tags.extend(package.selected.iter().map(|file| Naming::Sha256.tag(&file.name)));
@@ -95,10 +96,10 @@ impl Shared {
 
 impl Package {
     /// Without what the target's retention would delete at once.
-    fn retained(mut self, format: &dyn Format, target: &Rows, keep: usize) -> Result<Self> {
-        let names = retention::surplus(format, keep, target.files().cloned().collect(), &self.selected)?;
+    fn retained(mut self, format: &dyn Format, target: &Rows, keep: &retention::Keeping) -> Result<Self> {
+        let names = keep.surplus(format, target, &self.selected)?;
         let old = self.selected.extract_if(.., |file| names.contains(&file.name));
-        self.warnings.extend(old.map(|file| retention::too_old(&file, keep)));
+        self.warnings.extend(old.map(|file| keep.too_old(&file)));
         Ok(self)
     }
 

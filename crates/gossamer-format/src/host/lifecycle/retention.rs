@@ -1,17 +1,27 @@
 //! Counts versions for retention, and deletes the old ones so that their names stay taken.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use gossamer_sdk::lifecycle::{Item, Newest, kept_versions};
+use gossamer_sdk::Digest;
+use gossamer_sdk::lifecycle::{Ages, Entry, Item, KeepRule, Newest, keep_rule};
 use tracing::info;
 
 use crate::host::changes::{self, Plan};
 use crate::host::publish::busy;
 use crate::host::row::Row;
-use crate::host::store::{Repository, query};
+use crate::host::store::{Repository, Rows, query};
 use crate::host::{Shared, functions};
 use crate::{Error, File, Format, Kind, Result, Upload, rules};
+
+/// A rule, and what it needs besides a package's files.
+#[derive(Clone, Default)]
+pub(super) struct Keeping {
+    rule: KeepRule,
+    pre_release_groups: Vec<String>,
+    /// By manifest. A file that is not here counts as new.
+    ages: Arc<HashMap<Digest, Ages>>,
+}
 
 impl Shared {
     pub(super) async fn count_versions(
@@ -21,11 +31,13 @@ impl Shared {
     ) -> Result<()> {
         // Only packages with too many versions are read with their facts.
         let catalog = self.catalog(repository).await?;
-        let keep = newest.kept();
-        for package in catalog.packages.values().filter(|package| package.versions.len() > keep) {
+        let keep = self.dated(repository, newest.rule().clone()).await?;
+        let fewest =
+            [false, true].into_iter().filter_map(|kind| keep.rule.count(kind)).min().unwrap_or(u32::MAX);
+        for package in catalog.packages.values().filter(|package| package.versions.len() > fewest as usize) {
             let rows = self.rows(repository.content(), &package.name, "").await?;
-            let files = rows.files().cloned().collect();
-            let names = self.call_in(repository, move |format| surplus(format, keep, files, &[])).await?;
+            let (keep, counted) = (keep.clone(), Arc::clone(&rows));
+            let names = self.call_in(repository, move |format| keep.surplus(format, &counted, &[])).await?;
             for Row { file, manifest, .. } in
                 rows.all.iter().filter(|row| !row.is_deleted && names.contains(&row.file.name))
             {
@@ -39,8 +51,24 @@ impl Shared {
         Ok(())
     }
 
-    pub(in crate::host) async fn kept_versions(&self, repository: &Repository) -> Result<usize> {
-        Ok(kept_versions(&self.as_plugin, repository).await.map_err(|error| Error::new(503, error))? as usize)
+    /// The stored rule, without ages.
+    pub(super) async fn keeping(&self, repository: &Repository) -> Result<Keeping> {
+        let rule = keep_rule(&self.as_plugin, repository).await.map_err(|error| Error::new(503, error))?;
+        Ok(Keeping {
+            rule,
+            pre_release_groups: self.description.pre_release_groups.clone(),
+            ages: Arc::default(),
+        })
+    }
+
+    async fn dated(&self, repository: &Repository, rule: KeepRule) -> Result<Keeping> {
+        let ages =
+            if rule.has_time() { self.as_plugin.ages(repository.content()).await? } else { HashMap::new() };
+        Ok(Keeping {
+            rule,
+            pre_release_groups: self.description.pre_release_groups.clone(),
+            ages: Arc::new(ages),
+        })
     }
 
     /// Refuses an upload that would be acknowledged and then deleted.
@@ -49,16 +77,16 @@ impl Shared {
         repository: &Repository,
         upload: &Arc<Upload>,
     ) -> Result<()> {
-        let keep = self.kept_versions(repository).await?;
-        if keep == 0 {
+        let keep = self.keeping(repository).await?;
+        if keep.rule.keeps_all() || keep.rule.has_time() {
             return Ok(());
         }
         let (rows, upload) =
             (self.rows(repository.content(), &upload.package, "").await?, Arc::clone(upload));
         self.call(move |format| {
-            let names = surplus(format, keep, rows.files().cloned().collect(), &upload.files)?;
+            let names = keep.surplus(format, &rows, &upload.files)?;
             let old = upload.files.iter().find(|file| names.contains(&file.name));
-            old.map_or(Ok(()), |file| Err(Error::conflict(too_old(file, keep))))
+            old.map_or(Ok(()), |file| Err(Error::conflict(keep.too_old(file))))
         })
         .await
     }
@@ -73,9 +101,10 @@ impl Shared {
         };
         self.each_row(repository.content(), query("", "")?, &mut visit).await?;
         let is_old = |row: &Row| manifests.contains(&row.manifest);
+        let ages = self.dated(repository, self.keeping(repository).await?.rule).await?.ages;
         let mut refused = Ok(());
         for (package, versions) in packages {
-            match self.retire(repository, &package, &is_old).await {
+            match self.retire(repository, &package, &ages, &is_old).await {
                 Err(error) if error.status() == 403 => {}
                 result => {
                     result?;
@@ -85,7 +114,7 @@ impl Shared {
             // A protected version does not keep the others.
             for version in versions {
                 match self
-                    .retire(repository, &package, &|row| is_old(row) && row.file.version == version)
+                    .retire(repository, &package, &ages, &|row| is_old(row) && row.file.version == version)
                     .await
                 {
                     Err(error) if error.status() == 403 => refused = Err(error),
@@ -101,12 +130,14 @@ impl Shared {
         &self,
         repository: &Repository,
         package: &str,
+        ages: &Arc<HashMap<Digest, Ages>>,
         is_old: &(dyn Fn(&Row) -> bool + Sync),
     ) -> Result<()> {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
         let rows = self.rows(repository.content(), package, "").await?;
-        let (keep, files) = (self.kept_versions(repository).await?, rows.files().cloned().collect());
-        let names = self.call_in(repository, move |format| surplus(format, keep, files, &[])).await?;
+        let keep = Keeping { ages: Arc::clone(ages), ..self.keeping(repository).await? };
+        let counted = Arc::clone(&rows);
+        let names = self.call_in(repository, move |format| keep.surplus(format, &counted, &[])).await?;
         let old: Vec<_> =
             rows.all.iter().filter(|row| is_old(row) && names.contains(&row.file.name)).collect();
         let mut plan = Plan::default();
@@ -131,39 +162,50 @@ impl Shared {
     }
 }
 
-/// The names of a package's files that go, once the new ones have joined them. Pure.
-pub(super) fn surplus(
-    format: &dyn Format,
-    keep: usize,
-    mut files: Vec<File>,
-    new: &[File],
-) -> Result<BTreeSet<String>> {
-    if keep == 0 {
-        return Ok(BTreeSet::new());
-    }
-    let replaced: BTreeSet<_> = new.iter().map(|file| &file.name).collect();
-    files.retain(|file| !replaced.contains(&file.name));
-    files.extend_from_slice(new);
-    functions::sort(format, &mut files)?;
-    let unusable = BTreeSet::from_iter(format.unusable(&files)?);
-    let (pointers, files): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.kind == Kind::Pointer);
-    let tagged: BTreeSet<_> = pointers.iter().map(|file| &file.version).collect();
-    let (mut groups, mut names) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeSet::new());
-    for File { name, version, group, .. } in files.into_iter().rev() {
-        let (kept, is_usable) = (groups.entry(group).or_default(), !unusable.contains(version));
-        if kept.len() < keep {
-            kept.extend(is_usable.then_some(version));
-        } else if !kept.contains(version) && !tagged.contains(version) {
-            names.insert(name.clone());
+impl Keeping {
+    /// The names of a package's files that go, once the new ones have joined them. Pure.
+    pub(super) fn surplus(&self, format: &dyn Format, rows: &Rows, new: &[File]) -> Result<BTreeSet<String>> {
+        if self.rule.keeps_all() {
+            return Ok(BTreeSet::new());
         }
+        let replaced: BTreeSet<_> = new.iter().map(|file| &file.name).collect();
+        let stored = rows.all.iter().filter(|row| !row.is_deleted && !replaced.contains(&row.file.name));
+        let ages: HashMap<_, _> =
+            stored.clone().filter_map(|row| Some((&row.file.name, *self.ages.get(&row.manifest)?))).collect();
+        let mut files: Vec<_> = stored.map(|row| &row.file).chain(new).cloned().collect();
+        functions::sort(format, &mut files)?;
+        let unusable = BTreeSet::from_iter(format.unusable(&files)?);
+        let (pointers, files): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.kind == Kind::Pointer);
+        let tagged: BTreeSet<_> = pointers.iter().map(|file| &file.version).collect();
+        let entries = files.into_iter().rev().map(|file @ File { name, package, version, group, .. }| {
+            // A group such as `1.0-SNAPSHOT` is what users call the version.
+            let alias = if group.starts_with(char::is_numeric) { group } else { version };
+            let entry = Entry {
+                package: package.clone(),
+                version: version.clone(),
+                group: group.clone(),
+                is_pre_release: self.is_pre_release(file),
+                is_protected: self.rule.protects(package, &[version, alias, name]),
+                is_pinned: tagged.contains(version),
+                is_unusable: unusable.contains(version),
+                ages: ages.get(name).copied().unwrap_or_default(),
+            };
+            (entry, name.clone())
+        });
+        Ok(self.rule.surplus(entries).into_iter().collect())
     }
-    Ok(names)
-}
 
-pub(super) fn too_old(File { package, version, .. }: &File, keep: usize) -> String {
-    format!(
-        "{package}@{version} is not among the {keep} highest versions that the repository keeps: see `gossamer repo keep`"
-    )
+    fn is_pre_release(&self, file: &File) -> bool {
+        self.pre_release_groups.iter().any(|group| rules::matches(group, &file.group))
+    }
+
+    pub(super) fn too_old(&self, file: &File) -> String {
+        let File { package, version, .. } = file;
+        let keep = self.rule.count(self.is_pre_release(file)).unwrap_or_default();
+        format!(
+            "{package}@{version} is not among the {keep} highest versions that the repository keeps: see `gossamer repo keep`"
+        )
+    }
 }
 
 #[cfg(test)]
@@ -208,7 +250,10 @@ mod tests {
             let higher = |it: &(u8, u8)| all.iter().filter(|other| other.0 == it.0 && other.1 > it.1 && other.1 != 5).count();
             let expected = all.iter().filter(|it| it.1 != 3 && higher(it) >= keep).map(|it| file(it).name).collect();
             let tag = File { kind: Kind::Pointer, ..File::new("tag", "p", "3") };
-            prop_assert_eq!(surplus(&Numbers, keep, all.iter().map(file).collect(), &[tag]), Ok(expected));
+            let keep = Keeping { rule: KeepRule::of_count(keep as u32), ..Keeping::default() };
+            let none = Rows { all: Vec::new(), revision: Digest::sha256(b""), fingerprint: Digest::sha256(b"") };
+            let files: Vec<_> = all.iter().map(file).chain([tag]).collect();
+            prop_assert_eq!(keep.surplus(&Numbers, &none, &files), Ok(expected));
         }
     }
 }

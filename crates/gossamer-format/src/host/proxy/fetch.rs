@@ -157,18 +157,17 @@ impl Remote {
     }
 
     pub(super) fn request(&self, method: Method, url: &str) -> Result<RequestBuilder> {
-        self.0.host.proxy.client.request(method, &resolve(&self.0.url, url)?).map_err(|error| failed(&error))
+        self.0.client.request(method, &resolve(&self.0.url, url)?).map_err(|error| failed(&error))
     }
 
     /// None if the upstream has no such thing.
     pub(super) async fn send(&self, request: RequestBuilder, has_checksum: bool) -> Result<Option<Response>> {
-        let Inner { host, repository, url, .. } = &*self.0;
+        let Inner { client, url, .. } = &*self.0;
         let how = if has_checksum {
             gossamer_egress::Fetch::BRIEF.verified()
         } else {
             gossamer_egress::Fetch::BRIEF
         };
-        let client = host.proxy.client.for_repository(repository.as_str()).for_upstream(url);
         let answer = client.fetch(request, how).await.map_err(|error| failed(&error))?;
         if !has_checksum && url.scheme() == "https" && answer.url().scheme() != "https" {
             return Err(Error::new(

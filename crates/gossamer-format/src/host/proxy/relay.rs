@@ -41,7 +41,7 @@ impl Shared {
         let settings = self.settings(repository).await?;
         let url = settings.upstream.clone().unwrap_or_default();
         let mut upstream = Upstream { url, options: self.options(&settings), ..Upstream::default() };
-        let remote = self.remote(repository, settings)?;
+        let remote = self.remote(repository, settings).await?;
         for _ in 0..=NEEDS_MAX {
             let (relayed, body, given) = (Arc::clone(&request), Arc::clone(&body), upstream.clone());
             let need = match self.call(move |format| format.relay(&relayed, &body.content, &given)).await {

@@ -68,7 +68,10 @@ fn managed<'a>(copier: &Copier<'a>, owner: &'a str) -> Option<Managed<'a>> {
 
 /// The files that this setting would delete now.
 async fn surplus(repository: &Managed<'_>, setting: &Value) -> anyhow::Result<Vec<String>> {
-    let fields = json!({ "keep_versions": setting.get("keep_versions"), "dry_run": true });
+    let fields = match setting.get("keep") {
+        Some(rule) => json!({ "keep": rule, "dry_run": true }),
+        None => json!({ "keep_versions": setting.get("keep_versions"), "dry_run": true }),
+    };
     match repository.call(Method::PUT, "/retention", fields).await {
         Err(error)
             if error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::NotFound) =>

@@ -12,7 +12,9 @@ use serde_json::json;
 
 use crate::api::Api;
 use crate::cli::Output;
+use crate::command::answer::text;
 use crate::command::managed::Managed;
+use crate::command::resource::{Fields, Resource};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
@@ -89,7 +91,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
         let path = format!("/artifacts/{format}/api/v1/repository");
         // A plugin does not know a repository that has only blobs, and may itself be gone.
         if api.find(api.request(Method::DELETE, &path).json(&everything)).await?.is_some() {
-            return ensure_gone(api, name).await;
+            return finish(api, name).await;
         }
     } else if parts.iter().any(|part| part.plugin().is_some()) {
         let repository = Managed::new(api, &format, name);
@@ -97,7 +99,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
             let deleted = repository.call(Method::DELETE, "", json!({})).await;
             deleted
                 .with_context(|| format!("cannot delete all of {given}; check its packages and settings"))?;
-            return ensure_gone(api, name).await;
+            return finish(api, name).await;
         }
     }
     // Otherwise pypi would write its index again, and a plugin would look up the deleted names at its upstream.
@@ -107,7 +109,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
         deleted
             .with_context(|| format!("cannot delete {part}; {done} of {} parts are deleted", parts.len()))?;
     }
-    ensure_gone(api, name).await
+    finish(api, name).await
 }
 
 /// Whether pypi or a package format answers for it. The name does not tell: a plugin called npm may be the user's own.
@@ -120,11 +122,23 @@ async fn is_of_format(repository: &Managed<'_>) -> bool {
     tokio::time::timeout(PROBE_MAX, both).await.unwrap_or(false)
 }
 
-async fn ensure_gone(api: &Api, name: &str) -> anyhow::Result<()> {
+/// Also resets the settings that the core keeps, which would otherwise hold for a later repository of that name.
+async fn finish(api: &Api, name: &str) -> anyhow::Result<()> {
     ensure!(
         !search(api, name).await?.contains_key(name),
         "something has written to {name} meanwhile: repeat the command"
     );
+    let settings = Resource::new(api, "repository", name);
+    let is_stored = |fields: &Fields| text(&json!(fields), "revision").split('.').next() != Some("0");
+    // A cache with this prefix serves other repositories.
+    let is_cache = |fields: &Fields| !name.starts_with("artifacts/") && fields.contains_key("upstream");
+    if let Ok(answer) = settings.read::<Fields>().await
+        && !is_cache(&answer.typed)
+        && is_stored(&answer.typed)
+        && let Err(error) = settings.delete().await
+    {
+        eprintln!("Warning: its settings stay, and hold for a later repository of that name: {error:#}");
+    }
     Ok(())
 }
 

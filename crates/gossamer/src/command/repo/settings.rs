@@ -1,4 +1,4 @@
-//! `gossamer repo set` and `settings`: the upstream of a repository of packages, and the rules for it.
+//! `gossamer repo set` and `settings`: the upstream of a repository, and the rules for it.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
@@ -7,12 +7,14 @@ use anyhow::{Context as _, ensure};
 use reqwest::{Method, StatusCode};
 use serde_json::{Map, Value, json};
 
+use super::resource;
 use crate::api::Api;
 use crate::cli::{Output, RepoSet};
 use crate::command::answer::{items, text};
 use crate::command::managed::Managed;
+use crate::command::resource::Resource;
 use crate::exit::{Class, Failure};
-use crate::{duration, print};
+use crate::{duration, names, print};
 
 /// An attempt fails only if somebody else's has succeeded, so this many commands can run at once.
 const ATTEMPTS_MAX: u32 = 100;
@@ -21,18 +23,79 @@ const PAUSE_MILLIS_MAX: u64 = 100;
 /// Not a struct, so that keys which only a newer plugin knows are sent back as they came.
 type Settings = Map<String, Value>;
 
-pub(super) async fn show(api: &Api, repository: &str, output: Output) -> anyhow::Result<()> {
-    print_answer(&Managed::parse(api, repository)?.settings().await?, output)
+pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Result<()> {
+    if names::is_image(api, given).await? {
+        let resource = Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
+        return print_answer(json!({}), Some(resource), output);
+    }
+    let repository = Managed::parse(api, given)?;
+    let resource = find_resource(api, &repository.name).await?;
+    let answer = settings_beside(&repository, resource.as_ref()).await?;
+    print_answer(answer, resource, output)
 }
 
 pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
-    let repository = Managed::parse(api, &change.repository)?;
+    ensure!(
+        !change.is_empty(),
+        "name a setting to change, such as --upstream URL; `gossamer repo settings` shows them"
+    );
+    let is_image = !change.is_about_packages() && names::is_image(api, &change.repository).await?;
+    let of_format = (!is_image).then(|| Managed::parse(api, &change.repository)).transpose()?;
+    let name = of_format.as_ref().map_or(change.repository.trim_matches('/'), |it| &it.name);
+    let (mut answer, resource) = match &of_format {
+        // Every release of the core and of the plugin takes this call.
+        Some(repository) if is_only_for_format(api, name, change).await? => {
+            (set_in_format(repository, change).await?, None)
+        }
+        Some(repository) => {
+            let resource = resource::set(api, name, change).await?;
+            (repository.settings().await.unwrap_or_else(|_| json!({})), Some(resource))
+        }
+        None => (json!({}), Some(resource::set(api, name, change).await?)),
+    };
+    if (change.upstream.is_some() || change.access.is_about_upstream())
+        && let Some(tried) = resource::try_upstream(api, name).await
+        && let Some(fields) = answer.as_object_mut()
+    {
+        fields.insert("tried".to_owned(), tried);
+    }
+    if is_image && change.upstream.is_some() {
+        eprintln!("{name} is a cache for images: pull {name}/IMAGE.");
+    }
+    print_answer(answer, resource, output)
+}
+
+/// A login must go when its upstream does.
+async fn is_only_for_format(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<bool> {
+    if !change.access.is_empty() || (change.upstream.is_none() && !change.no_upstream) {
+        return Ok(change.access.is_empty());
+    }
+    let upstream = find_resource(api, name).await?.and_then(|mut resource| resource.remove("upstream"));
+    Ok(upstream.iter().filter_map(Value::as_object).flat_map(Map::keys).all(|key| key == "url"))
+}
+
+/// None at an older core, and for a user who may only read what the format keeps.
+async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
+    match Resource::new(api, "repository", name).read().await {
+        Ok(answer) => Ok(Some(answer.typed)),
+        Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// A plugin such as yum has no such settings, which is an error only if there is nothing else to show.
+async fn settings_beside(repository: &Managed<'_>, resource: Option<&Settings>) -> anyhow::Result<Value> {
+    let has_more = resource.is_some_and(|resource| !resource::rows(resource).is_empty());
+    repository.settings().await.or_else(|error| if has_more { Ok(json!({})) } else { Err(error) })
+}
+
+async fn set_in_format(repository: &Managed<'_>, change: &RepoSet) -> anyhow::Result<Value> {
     let mut stored = repository.settings().await?;
     let mut attempt = 0;
     let refusal = loop {
         let fields = json!({ "settings": changed(&stored, change)?, "revision": text(&stored, "revision") });
         let error = match repository.call(Method::PUT, "/settings", fields).await {
-            Ok(answer) => return print_answer(&answer, output),
+            Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
         attempt += 1;
@@ -50,7 +113,7 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
 }
 
 /// The settings of an answer with the change.
-fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
+pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
     let stored = answer.get("settings").unwrap_or(&Value::Null);
     let mut new = Settings::new();
     if change.no_upstream || change.upstream.is_some() {
@@ -69,16 +132,18 @@ fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
         new.insert(key.to_owned(), changed_list(stored, key, names, change.remove)?.into());
     }
     if !change.option.is_empty() {
-        new.insert("options".to_owned(), changed_options(stored, change)?.into());
+        let options = stored.get("options").and_then(Value::as_object).cloned().unwrap_or_default();
+        new.insert("options".to_owned(), changed_options(options, change, |text| text.into())?.into());
     }
-    ensure!(
-        !new.is_empty(),
-        "name a setting to change, such as --upstream URL; `gossamer repo settings` shows them"
-    );
     Ok(stored.as_object().cloned().into_iter().flatten().chain(new).collect())
 }
 
-fn changed_list(stored: &Value, key: &str, names: &[String], remove: bool) -> Result<Vec<Value>, Failure> {
+pub(super) fn changed_list(
+    stored: &Value,
+    key: &str,
+    names: &[String],
+    remove: bool,
+) -> Result<Vec<Value>, Failure> {
     let mut list: Vec<Value> = items(stored, key).cloned().collect();
     for name in names {
         if remove {
@@ -92,8 +157,11 @@ fn changed_list(stored: &Value, key: &str, names: &[String], remove: bool) -> Re
     Ok(list)
 }
 
-fn changed_options(stored: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
-    let mut options = stored.get("options").and_then(Value::as_object).cloned().unwrap_or_default();
+pub(super) fn changed_options(
+    mut options: Settings,
+    change: &RepoSet,
+    read: fn(&str) -> Value,
+) -> anyhow::Result<Settings> {
     for option in &change.option {
         let pair = option.split_once('=');
         if change.remove {
@@ -101,7 +169,7 @@ fn changed_options(stored: &Value, change: &RepoSet) -> anyhow::Result<Settings>
             options.remove(key).ok_or_else(|| absent(key, "options"))?;
         } else {
             let (key, value) = pair.with_context(|| format!("write --option {option}=VALUE"))?;
-            options.insert(key.to_owned(), value.into());
+            options.insert(key.to_owned(), read(value));
         }
     }
     Ok(options)
@@ -112,15 +180,20 @@ fn absent(name: &str, key: &str) -> Failure {
         .advise("Write it as `gossamer repo settings` shows it.")
 }
 
-fn print_answer(answer: &Value, output: Output) -> anyhow::Result<()> {
-    let settings = answer.get("settings").and_then(Value::as_object).into_iter().flatten();
+/// `answer` is the format's, and `resource` the core's.
+fn print_answer(mut answer: Value, resource: Option<Settings>, output: Output) -> anyhow::Result<()> {
+    let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
+    if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
+        settings.extend(resource::rows(&resource));
+        fields.insert("resource".to_owned(), resource.into());
+    }
     let row = |(key, value): (&String, &Value)| match key.strip_suffix("_seconds").zip(value.as_u64()) {
         Some((key, seconds)) => [key.to_owned(), duration::text(seconds)],
         None => [key.clone(), Some(cell(value)).filter(|cell| !cell.is_empty()).unwrap_or("-".to_owned())],
     };
     match output {
-        Output::Json => print::json(answer)?,
-        Output::Text => print::table(["SETTING", "VALUE"], &settings.map(row).collect::<Vec<_>>()),
+        Output::Json => print::json(&answer)?,
+        Output::Text => print::table(["SETTING", "VALUE"], &settings.iter().map(row).collect::<Vec<_>>()),
     }
     Ok(())
 }

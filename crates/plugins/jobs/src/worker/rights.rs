@@ -1,4 +1,6 @@
-//! Keeps the runs for pushes within the rights of the project's deployer, and tells of what the checks have found.
+//! Keeps runs within the rights of the project's deployer, and tells of what the checks have found.
+
+use std::collections::BTreeSet;
 
 use gossamer_sdk::Finding;
 use tokio::time::Instant;
@@ -24,7 +26,7 @@ impl Worker {
 
     /// The push may have been recorded long ago, or under another deployer, as for a replay.
     pub(super) async fn permission(&mut self, run: &Run) -> Result<Permission, Error> {
-        let Some(push) = &run.push else { return Ok(Permission::Granted) };
+        let Some(push) = &run.push else { return Ok(permission_without_push(self.deployer()).await) };
         let checked = match self.deployer() {
             Some(deployer) => deployer.rights_in(&push.repository).await,
             None => Err(CheckError::Unknown),
@@ -49,6 +51,13 @@ impl Worker {
         }
         Ok(())
     }
+}
+
+/// Such a run needs no right, and goes on while no core can tell who deployed it.
+async fn permission_without_push(deployer: Option<Deployer>) -> Permission {
+    let Some(deployer) = deployer else { return Permission::Granted };
+    let rights = deployer.rights(BTreeSet::new()).await.ok();
+    rights.and_then(|rights| rights.why_disabled()).map_or(Permission::Granted, Permission::Refused)
 }
 
 impl View {

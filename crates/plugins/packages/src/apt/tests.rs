@@ -262,6 +262,8 @@ fn the_order_is_that_of_dpkg() {
 fn no_package_passes_for_an_index_of_the_upstream() {
     let hidden = regex::Regex::new(&format!("^(?:{})$", super::UPSTREAM_INDEXES)).unwrap();
     assert!(hidden.is_match("0123/dists/stable/main/binary-all/by-hash/SHA256/00ff"));
+    assert!(hidden.is_match("0123/dists/stable/main/dep11/Components-amd64.yml.gz"));
+    assert!(!hidden.is_match("0123/pool/main/Translation-tool_1_all.deb"));
     assert!(!hidden.is_match("pool/stable/-/main/by-hash/by-hash_1.0_amd64.deb"));
     assert!(!hidden.is_match("pool/stable/-/by-hash/demo/demo_1.0_amd64.deb"));
 }

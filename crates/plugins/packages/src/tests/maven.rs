@@ -239,3 +239,23 @@ async fn an_upstream_may_lack_head_dates_and_sha1() {
         assert_eq!(maven.get(&format!("team/{path}")).await.text(), "b");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn releases_and_builds_have_a_number_each_also_without_poms() {
+    let maven = Instance::start::<Maven>().await;
+    let build = |number: u8| format!("g/a/4-SNAPSHOT/a-4-20260101.120000-{number}.jar");
+    for number in 1..=3 {
+        maven.put(&format!("team/g/a/{number}/a-{number}.jar"), jar()).await.ok();
+        maven.put(&format!("team/{}", build(number)), jar()).await.ok();
+    }
+    maven.call("PUT", "retention", "team", json!({ "keep": { "pre_releases": 1 } })).await.ok();
+    maven.get(&format!("team/{}", build(2))).await.is_refused(404, "");
+    maven.get("team/g/a/1/a-1.jar").await.ok();
+
+    maven.keep("team", 2).await;
+    maven.get("team/g/a/1/a-1.jar").await.is_refused(404, "");
+    maven.get("team/g/a/2/a-2.jar").await.ok();
+
+    let by_time = json!({ "keep": { "unused_for": "1d" } });
+    maven.call("PUT", "retention", "team", by_time).await.is_refused(400, "needs cores of 0.3.0");
+}

@@ -144,7 +144,7 @@ impl Upstreams {
             self.for_user.delete_repository(place.upstream()).await?;
         }
         if let Some(setting) = setting {
-            self.pages.forget(&setting.page_key(place));
+            self.pages.forget(&self.page_key(place, setting).await);
         }
         self.health.forget(&format!("changes of {}", place.repository));
         Ok(files)

@@ -79,7 +79,7 @@ impl Upstreams {
         place: &Place,
         setting: &Setting,
     ) -> Result<ProjectPage, ApiError> {
-        let key = setting.page_key(place);
+        let key = self.page_key(place, setting).await;
         let flight = self.pages.join(key.clone(), |reporter| {
             let (this, place, setting, key) = (Arc::clone(self), place.clone(), setting.clone(), key.clone());
             self.tasks.spawn(async move {

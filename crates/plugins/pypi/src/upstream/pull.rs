@@ -64,13 +64,14 @@ impl Wanted {
 
 impl Upstreams {
     /// The download of a file, which the first request for it starts.
-    pub(super) fn pull(
+    pub(super) async fn pull(
         self: &Arc<Self>,
         place: &Place,
         setting: &Setting,
         wanted: Wanted,
     ) -> Result<Pull, ApiError> {
-        let key = format!("{place}/{} {} {:?}", wanted.name, setting.digest, wanted.checksum);
+        let login = self.client_for(place).revision().await;
+        let key = format!("{place}/{} {} {:?} {login:?}", wanted.name, setting.digest, wanted.checksum);
         let start = |reporter| {
             drop(self.tasks.spawn(Arc::clone(self).run(place.clone(), setting.clone(), wanted, reporter)))
         };

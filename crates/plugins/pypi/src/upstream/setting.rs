@@ -8,7 +8,6 @@ use bytes::Bytes;
 use gossamer_sdk::{
     ClientError, Deleted, Descriptor, Digest, Format, Image, Manifest, Precondition, Reference, Tag,
 };
-use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 use url::Url;
@@ -142,8 +141,7 @@ impl Upstreams {
         let config_media_type = CONFIG_TYPE.parse().map_err(ApiError::internal)?;
         let mut image = Image { config_media_type, layers: Vec::new(), annotations: BTreeMap::new() };
         if let Some(document) = &document {
-            let request = self.client.request(Method::GET, &document.url);
-            request.map(drop).map_err(|error| ApiError::Invalid(error.to_string()))?;
+            self.check_address(repository, document, None).await?;
             let kind =
                 if rules.as_ref().is_some_and(Rules::restrict) { RESTRICTED_TYPE } else { SETTING_TYPE };
             image.layers.push(self.write_layer(repository, kind, document).await?);
@@ -161,6 +159,32 @@ impl Upstreams {
             info!(%repository, upstream = url, "The upstream index of a repository was set");
             Settings { upstream, rules: rules.unwrap_or_default(), revision: Some(tagged.manifest) }
         }))
+    }
+
+    /// `allow` takes the place of the repository's stored leave to reach private networks.
+    pub(crate) async fn check_address(
+        &self,
+        repository: &Repository,
+        document: &Document,
+        allow: Option<&[String]>,
+    ) -> Result<(), ApiError> {
+        let client = self.client.for_repository(repository.as_str());
+        let refusal = client.refusal_of(&document.url, allow).await.map_err(without_core)?;
+        refusal.map_or(Ok(()), |reason| Err(ApiError::Invalid(reason)))
+    }
+
+    /// The upstream's URL, and what has failed.
+    pub(crate) async fn try_once(&self, repository: &Repository) -> Result<(Url, Option<String>), ApiError> {
+        let url = self.setting(repository).await?.document.url;
+        let client = self.client.for_repository(repository.as_str());
+        let failure = client.try_upstream(&url).await.map_err(without_core)?;
+        Ok((url, failure))
+    }
+
+    /// Under which a project's page counts as fresh. With the revisions, a shorter refresh or a new login applies at once.
+    pub(super) async fn page_key(&self, place: &Place, setting: &Setting) -> String {
+        let login = self.client_for(place).revision().await;
+        format!("{place} {} {login:?}", setting.revision)
     }
 
     async fn rules(&self, repository: &Repository, manifest: &Manifest) -> Result<Option<Rules>, ApiError> {
@@ -209,23 +233,21 @@ fn missing(kind: &str) -> ApiError {
     ApiError::UnreadableSetting(format!("it has no layer of the type {kind}"))
 }
 
+fn without_core(error: gossamer_egress::SendError) -> ApiError {
+    ClientError::Refused { status: reqwest::StatusCode::SERVICE_UNAVAILABLE, message: error.to_string() }
+        .into()
+}
+
 fn contended() -> ApiError {
     ApiError::Conflict("somebody else is changing the settings; try again".to_owned())
 }
 
-// === impl Settings, Setting ===
+// === impl Settings ===
 
 impl Settings {
     pub(crate) fn of_upstream(self) -> Option<Setting> {
         let (document, digest) = self.upstream?;
         Some(Setting { document, digest, rules: self.rules, revision: self.revision? })
-    }
-}
-
-impl Setting {
-    /// Under which a project's page counts as fresh. It has the revision, so that a shorter refresh applies at once.
-    pub(super) fn page_key(&self, place: &Place) -> String {
-        format!("{place} {}", self.revision)
     }
 }
 

@@ -39,6 +39,13 @@ impl<'a> Reader<'a> {
         Self { world, terminal, blocks: blocks.collect() }
     }
 
+    /// Adapts the commands, as the prose asks a reader to.
+    pub(super) fn replace(&mut self, from: &str, to: &str) {
+        for block in &mut self.blocks {
+            block.text = block.text.replace(from, to);
+        }
+    }
+
     /// Pastes the next block, and those up to the next pause.
     pub(super) fn paste(&mut self) {
         let goes_on =

@@ -15,7 +15,7 @@ UPDATE receipts SET stranded = last;
 
 CREATE FUNCTION strand_backlog() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-    UPDATE receipts SET stranded = last WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
+    UPDATE receipts SET stranded = (SELECT head FROM log) WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
     RETURN NULL;
 END
 $$;

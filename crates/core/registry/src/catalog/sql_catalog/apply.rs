@@ -14,6 +14,7 @@ use crate::index::{Key, Value};
 
 mod backlogs;
 mod blobs;
+mod clean_up;
 mod collect;
 mod cursors;
 mod edit;
@@ -85,7 +86,7 @@ pub(super) fn apply(
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),
         Change::DeleteManifest { repository, digest, stamp } => {
-            manifests::delete(connection, effects, repository, digest, stamp)
+            clean_up::delete_manifest(connection, effects, repository, digest, stamp)
         }
         Change::DeleteTag { repository, tag, stamp } => {
             manifests::delete_tag(connection, effects, repository, tag, stamp)
@@ -94,7 +95,7 @@ pub(super) fn apply(
             repositories::delete(connection, effects, repository, stamp)
         }
         Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
-        Change::CommitFiles(new) => files::commit(connection, effects, new),
+        Change::CommitFiles(new) => clean_up::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
         Change::Resources(change) => Ok(resources::apply(connection, change)?),

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use gossamer_keep::calls::{AgesPage, Status};
 use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
@@ -10,7 +11,7 @@ use crate::Error;
 use crate::catalog::column::{limit, parsed, time, unsigned};
 use crate::catalog::sql::{self, Parameters, Row, params};
 use crate::catalog::{Amounts, CollectionCatalog, Expiry, OrphanRow, StoredBlob};
-use crate::retention::{CollectionPolicy, Inventory};
+use crate::retention::{Inventory, Rules};
 
 // === impl SqlCatalog ===
 
@@ -35,10 +36,10 @@ impl CollectionCatalog for SqlCatalog {
     fn expiry(
         &self,
         repository: &RepositoryName,
-        policy: &CollectionPolicy,
+        rules: &Rules,
         now: OffsetDateTime,
     ) -> Result<Option<Expiry>, Error> {
-        self.readers.with(|connection| read::expiry(connection, repository, policy, now, usize::MAX))
+        self.readers.with(|connection| read::expiry(connection, repository, rules, now, usize::MAX))
     }
 
     fn amounts(&self) -> Result<Amounts, Error> {
@@ -66,9 +67,24 @@ impl CollectionCatalog for SqlCatalog {
     }
 
     fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
-        let sql = "SELECT DISTINCT r.name, c.at FROM collected c JOIN repositories r ON r.id = c.repository
-            WHERE r.name <> '' AND c.at = (SELECT max(at) FROM collected) ORDER BY r.name";
+        let sql = "SELECT r.name, max(c.at) AS at FROM collected c JOIN repositories r ON r.id = c.repository
+            WHERE r.name <> '' GROUP BY r.name ORDER BY r.name";
         self.select(sql, params![], |row| Ok((parsed(row, "name")?, time(row, "at")?)))
+    }
+
+    fn is_restorable(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM repositories r JOIN collected c ON c.repository = r.id
+            WHERE r.name = ?1 AND c.digest = ?2
+                AND NOT EXISTS (SELECT 1 FROM manifests m WHERE m.repository = r.id AND m.digest = ?2) LIMIT 1";
+        Ok(!self.select(sql, params![repository.as_str(), manifest.to_string()], |_| Ok(()))?.is_empty())
+    }
+
+    fn ages(&self, part: &RepositoryName, after: &str, now: OffsetDateTime) -> Result<AgesPage, Error> {
+        self.readers.with(|connection| read::clean_up::ages(connection, part, after, now))
+    }
+
+    fn clean_up_status(&self, part: &RepositoryName, now: OffsetDateTime) -> Result<Status, Error> {
+        self.readers.with(|connection| read::clean_up::status(connection, part, now))
     }
 
     fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error> {

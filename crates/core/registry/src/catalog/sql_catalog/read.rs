@@ -13,6 +13,7 @@ use crate::catalog::{DELETED, ManifestRow, Part, ReferrersQuery, StoredBlob, Upl
 use crate::model::{TaggedManifest, Upload, UploadId};
 use crate::quota::Usage;
 
+pub(super) mod clean_up;
 mod collect;
 mod events;
 pub(super) mod files;

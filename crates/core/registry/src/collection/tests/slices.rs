@@ -23,8 +23,9 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
     pass().await;
 
     let (catalog, stamp) = (&fixture.registry.inner.catalog, stamp());
+    let rules = crate::retention::Rules { policy, own: None };
     let remove_slice = async |expiry| {
-        let expire = Expire { repository: name("a"), expiry, policy: policy.clone(), stamp: stamp.clone() };
+        let expire = Expire { repository: name("a"), expiry, rules: rules.clone(), stamp: stamp.clone() };
         let applied =
             catalog.apply(Change::Collection(CollectionChange::Expire(Box::new(expire)))).await.unwrap();
         assert!((1..=129).contains(&applied.removals.len()), "{}", applied.removals.len());
@@ -32,7 +33,7 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
         assert_eq!(usage.tags, usage.manifests);
         applied.expiry
     };
-    let first = remove_slice(catalog.expiry(&name("a"), &policy, stamp.at).unwrap().unwrap()).await.unwrap();
+    let first = remove_slice(catalog.expiry(&name("a"), &rules, stamp.at).unwrap().unwrap()).await.unwrap();
     for digest in [child, signature, digest_of(&referrer)] {
         assert!(!has(&fixture, &digest.to_string()).await);
     }

@@ -29,10 +29,10 @@ async fn a_backlog_is_cleared_only_if_all_of_it_was_handed_on() {
     registry.keep_receipt_for(&plugin(), GONE, 2, Some(range(6, 7))).await.unwrap();
 
     for part in [range(3, 5), range(4, 7)] {
-        registry.clear_backlog(&plugin(), GONE, part).await.unwrap();
+        registry.clear_backlog(&plugin(), GONE, part, None).await.unwrap();
         assert_eq!(backlog(registry, GONE).await, Some(range(3, 7)), "{part:?}");
     }
-    registry.clear_backlog(&plugin(), GONE, range(3, 7)).await.unwrap();
+    registry.clear_backlog(&plugin(), GONE, range(3, 7), None).await.unwrap();
     assert_eq!(backlog(registry, GONE).await, None);
     assert_eq!(backlog(registry, OTHER).await, Some(range(3, 5)));
 
@@ -77,12 +77,12 @@ async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
     let is_succeeded = async || registry.is_succeeded(&plugin(), GONE).await.unwrap();
     registry.keep_receipt_for(&plugin(), GONE, 1, Some(range(1, 2))).await.unwrap();
     assert!(!is_succeeded().await);
-    registry.clear_backlog(&plugin(), GONE, range(1, 2)).await.unwrap();
+    registry.clear_backlog(&plugin(), GONE, range(1, 2), None).await.unwrap();
     assert!(is_succeeded().await);
 
     deliver_as_older_core(&fixture);
     assert!(!is_succeeded().await);
-    registry.clear_backlog(&plugin(), GONE, range(3, 20)).await.unwrap();
+    registry.clear_backlog(&plugin(), GONE, range(3, 20), None).await.unwrap();
     assert!(!is_succeeded().await, "the older core may have moved repositories before the succession");
 }
 
@@ -91,11 +91,11 @@ async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;
     let holding = |key: &str| Holding { subscriber: plugin(), key: key.to_owned() };
-    let succeed = async |receipt, unhandled| {
+    let succeed = async |receipt, unhandled: Range| {
         let report = BacklogReport { log: registry.id(), instance: GONE, receipt, range: Some(unhandled) };
         registry.keep_receipt_for(&plugin(), GONE, receipt, Some(unhandled)).await.unwrap();
         registry.report_backlog(plugin(), report).await.unwrap();
-        registry.clear_backlog(&plugin(), GONE, unhandled).await.unwrap();
+        registry.clear_backlog(&plugin(), GONE, unhandled, Some(unhandled.first)).await.unwrap();
         (backlog(registry, GONE).await, registry.is_succeeded(&plugin(), GONE).await.unwrap())
     };
     for key in ["a", "b"] {
@@ -105,7 +105,8 @@ async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
     registry.claim(&holding("a"), OTHER, 1).await.unwrap();
     assert_eq!(succeed(1, range(1, 2)).await, (None, true));
 
-    registry.keep_receipt_for(&plugin(), GONE, 2, Some(range(3, 4))).await.unwrap();
+    // The older core writes its receipt only after the move.
+    fixture.database().execute("UPDATE log SET head = 4").unwrap();
     let moved_by_older_core = format!("UPDATE owners SET owner = '{OTHER}', fence = 2 WHERE key = 'b'");
     fixture.database().execute(&moved_by_older_core).unwrap();
     assert_eq!(succeed(2, range(3, 4)).await, (Some(range(3, 4)), false));
@@ -113,6 +114,12 @@ async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
     // The instance came back and handled those.
     assert_eq!(succeed(3, range(5, 6)).await, (None, true));
     assert_eq!(succeed(4, range(3, 3)).await, (None, true), "an event that was redriven later");
+
+    fixture.database().execute(&format!("UPDATE owners SET owner = '{GONE}' WHERE key = 'b'")).unwrap();
+    fixture.database().execute(&moved_by_older_core).unwrap();
+    assert_eq!(succeed(5, range(3, 4)).await, (Some(range(3, 4)), false));
+    registry.clear_backlog(&plugin(), GONE, range(3, 4), None).await.unwrap();
+    assert_eq!(backlog(registry, GONE).await, None, "none of its events was of the moved repository");
 }
 
 #[tokio::test]

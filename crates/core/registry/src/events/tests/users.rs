@@ -70,6 +70,11 @@ async fn a_trimmed_put_still_has_its_user_and_leaves_no_row() {
     assert_eq!(read(&fixture, PART, 1).await, (Action::ManifestPut, Some("user/bob".to_owned())));
     assert_eq!(read(&fixture, PART, 2).await, (Action::ManifestPut, None));
     assert_eq!(read(&fixture, "team/app", 3).await, (Action::ManifestPut, Some("ann".to_owned())));
+    for (repository, sequence, plugin) in [(PART, 2, "notes".parse().ok()), ("team/app", 3, None)] {
+        let found = fixture.registry.event(&name(repository), Sequence::new(sequence)).await.unwrap();
+        let Found::Whole(event) = &found else { panic!("{found:?}") };
+        assert_eq!(fixture.registry.details(event).await.unwrap().plugin, plugin);
+    }
 }
 
 #[tokio::test]

@@ -31,6 +31,7 @@ fn inventory(tags: &[impl AsRef<str>]) -> Inventory {
         has_uploads: false,
         manifests: tags.iter().map(|(_, digest, pushed)| (*digest, *pushed)).collect(),
         tags,
+        downloaded: BTreeMap::new(),
         of_own_types: BTreeSet::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
@@ -185,4 +186,29 @@ fn no_rule_removes_or_counts_settings_indexes_and_the_files_of_formats() {
         let inventory = Inventory { repository: name(repository), of_own_types, ..inventory(&tags) };
         assert_eq!(removed(&policy, &inventory), expected, "{repository}");
     }
+}
+
+#[test]
+fn an_own_rule_replaces_the_numbers_of_the_file_and_takes_whole_images_with_their_signatures() {
+    let signatures = [attachment("a", ".sig"), attachment("b", ".sig")];
+    let mut inventory =
+        inventory(&["latest", "stable", "a", "b", "1-rc1", "1-rc2", "c", &signatures[0], &signatures[1]]);
+    inventory.tags.push(("v1".parse().unwrap(), digest("b"), THEN));
+    inventory.downloaded.insert(digest("a"), THEN + Duration::days(6));
+    let policy = policy(json!([{ "repositories": ".*", "keep": ["stable"], "keep_newest": 0 }]));
+    let removed = |keep, deletable| -> Vec<String> {
+        let own = OwnRule { keep: serde_json::from_value(keep).unwrap(), is_cache: false, deletable };
+        let plan = policy.plan_with(Some(&own), &inventory, THEN + Duration::WEEK).into_iter();
+        plan.filter_map(|it| if let Item::Tag(tag) = it.item { Some(tag.to_string()) } else { None })
+            .collect()
+    };
+    assert_eq!(removed(json!({ "versions": 1, "protect": ["v*"] }), None), ["1-rc1", "a", &signatures[0]]);
+    assert_eq!(removed(json!({ "pre_releases": 1 }), None), ["1-rc1"]);
+    assert_eq!(
+        removed(json!({ "versions": 1, "unused_for": "2d" }), None),
+        ["1-rc1", "b", &signatures[1], "v1"]
+    );
+    assert!(removed(json!({ "older_than": "8d" }), None).is_empty());
+    let allowed = Arc::new(BTreeSet::from(["b", "c"].map(|tag| tag.parse().unwrap())));
+    assert_eq!(removed(json!({ "older_than": "1d" }), Some(allowed)), ["c"]);
 }

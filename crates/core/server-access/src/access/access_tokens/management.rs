@@ -125,17 +125,14 @@ impl Access {
         team.is_some_and(|(team, _)| self.role_in(principal, team) == Some(Role::Owner))
     }
 
-    pub(super) fn make_token(
-        &self,
-        new: NewToken,
-        (owner, stamp): (String, String),
-        creator: &Principal,
-    ) -> Result<(Listed, String), TokenError> {
+    /// Checks all but who asks. Returns the seconds for which the token would last.
+    #[doc(hidden)]
+    pub fn check_new_token(&self, new: &NewToken) -> Result<u64, TokenError> {
         let NewToken { name, robot, repositories, rights, ttl_seconds } = new;
         for text in robot.iter().flat_map(|robot| robot.splitn(2, '/')).chain([name.as_str()]) {
             text.parse::<Name>().map_err(|error| TokenError::Invalid(format!("{text:.80}: {error}")))?;
         }
-        restrictions::check(&repositories, &rights).map_err(TokenError::Invalid)?;
+        restrictions::check(repositories, rights).map_err(TokenError::Invalid)?;
         let days_max = u64::from(self.rules.load().token_days_max);
         let seconds = ttl_seconds.unwrap_or(DEFAULT_DAYS.min(days_max) * DAY_SECONDS);
         if !(1..=days_max * DAY_SECONDS).contains(&seconds) {
@@ -143,6 +140,17 @@ impl Access {
                 "a token lasts from a second to {days_max} days (access.token_days_max)"
             )));
         }
+        Ok(seconds)
+    }
+
+    pub(super) fn make_token(
+        &self,
+        new: NewToken,
+        (owner, stamp): (String, String),
+        creator: &Principal,
+    ) -> Result<(Listed, String), TokenError> {
+        let seconds = self.check_new_token(&new)?;
+        let NewToken { name, repositories, rights, .. } = new;
         let (id, text) = Secret::generate().ok_or_else(TokenError::no_randomness)?;
         let created = now();
         let token = AccessToken {

@@ -21,6 +21,10 @@ pub(super) struct Cached {
     pub(super) blobs: Vec<(Digest, u64)>,
     /// It has blobs, all are stored, and clients may count on it.
     pub(super) is_whole: bool,
+    /// A rule of `repo keep` decides when it is too old. It still has to fit.
+    pub(super) is_left_to_rule: bool,
+    /// It stays, whatever its age and size.
+    pub(super) is_protected: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -46,6 +50,8 @@ impl Cached {
             is_used_alone: false,
             blobs: Vec::new(),
             is_whole: false,
+            is_left_to_rule: false,
+            is_protected: false,
         }
     }
 }
@@ -58,18 +64,21 @@ pub(super) fn plan(cached: &[Cached], Limits { now, oldest, bytes_max }: Limits)
         if let Some(subject) = one.subject {
             attachments.entry(subject).or_default().push(at);
         }
-        if (one.subject.is_none() || one.is_used_alone) && oldest.is_none_or(|oldest| one.pulled >= oldest) {
+        let is_recent =
+            one.is_protected || one.is_left_to_rule || oldest.is_none_or(|oldest| one.pulled >= oldest);
+        if (one.subject.is_none() || one.is_used_alone) && is_recent {
             // The pull of an attachment is one of its subject, too.
             let top = one.subject.unwrap_or(at);
             let own = &parts(cached, at, &HashMap::new()) | &parts(cached, top, &HashMap::new());
             let is_whole = own.iter().filter_map(|part| cached.get(*part)).any(|part| part.is_whole);
-            images.push((Reverse((is_whole, one.pulled)), top, own));
+            images.push((Reverse((one.is_protected, is_whole, one.pulled)), top, own));
         }
     }
     images.sort_unstable();
     let (mut kept, mut counted) = (HashSet::<usize>::new(), HashSet::new());
     let (mut bytes, mut is_full) = (0_u64, false);
-    for (Reverse((is_whole, pulled)), at, own) in images {
+    let mut is_last_pull = true;
+    for (Reverse((is_protected, is_whole, pulled)), at, own) in images {
         let new_blobs = |parts: &BTreeSet<usize>| -> HashMap<Digest, u64> {
             let blobs = parts.iter().filter_map(|part| cached.get(*part)).flat_map(|part| &part.blobs);
             blobs.filter(|(blob, _)| !counted.contains(blob)).copied().collect()
@@ -78,8 +87,9 @@ pub(super) fn plan(cached: &[Cached], Limits { now, oldest, bytes_max }: Limits)
         let added = new_blobs(&all);
         let total = added.values().fold(bytes, |sum, size| sum.saturating_add(*size));
         // Such as the index of a platform that stays.
-        let is_spared =
-            if is_whole { kept.is_empty() || new_blobs(&own).is_empty() } else { now - pulled < PULL_MAX };
+        let is_spared = is_protected
+            || if is_whole { is_last_pull || new_blobs(&own).is_empty() } else { now - pulled < PULL_MAX };
+        is_last_pull &= is_protected;
         is_full |= !is_spared && bytes_max.is_some_and(|max| total > max);
         if is_spared || !is_full {
             bytes = total;
@@ -160,6 +170,15 @@ mod tests {
                 gone
             );
         }
+    }
+
+    #[test]
+    fn a_rule_takes_the_place_of_the_age_and_what_it_protects_always_stays() {
+        let protected = Cached { is_protected: true, ..image(1, &[50]) };
+        let ruled = Cached { is_left_to_rule: true, ..image(2, &[51]) };
+        let cached = [protected, ruled, image(3, &[52]), image(9, &[53])];
+        assert_eq!(evicted(&cached, Some(5), None), [2]);
+        assert_eq!(evicted(&cached, Some(5), Some(10)), [1, 2]);
     }
 
     #[test]

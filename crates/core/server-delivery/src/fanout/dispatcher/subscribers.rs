@@ -1,9 +1,10 @@
 //! The subscribers that the dispatcher delivers to: how they appear, change and leave, and whose turn it is.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gossamer_events::delivery::{FailurePolicy, Input};
-use gossamer_events::{Cursors, EventLog, Head, LeaseRequest, Ownership, SubscriberName, owners};
+use gossamer_events::{Cursors, EventLog, Head, LeaseRequest, Ownership, Sequence, SubscriberName, owners};
 use gossamer_server_base::info;
 use gossamer_server_routing::directory::Instance;
 use tokio::time::Instant;
@@ -12,9 +13,9 @@ use super::{CoreInput, Dispatcher, Known, MOVING_MAX, Stopping};
 use crate::fanout::backfill::Selection;
 use crate::fanout::destinations::{Destinations, seat};
 use crate::fanout::job::{JobResult, Wanted};
-use crate::fanout::metrics;
 use crate::fanout::transport::Transport;
 use crate::fanout::turns::Changes;
+use crate::fanout::{Subscriber, metrics};
 
 /// How many departed instances are remembered: more than leave at any one time.
 const DEPARTED_MAX: usize = 256;
@@ -70,6 +71,26 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         match self.turns {
             Some(_) => self.ask.reset_immediately(),
             None => self.start(name),
+        }
+    }
+
+    /// Adds a sink, or replaces the one with its name. Events that wait are then tried at once.
+    pub(super) fn set_sink(&mut self, sink: Arc<dyn Subscriber>) {
+        let name = sink.name();
+        let policy = sink.policy();
+        if self.sinks.insert(name.clone(), sink).is_none() {
+            return self.introduce(name, Vec::new(), policy);
+        }
+        self.change(name.clone(), Vec::new(), Some(policy));
+        self.attach(&name);
+    }
+
+    pub(super) fn remove_sink(&mut self, name: &SubscriberName) {
+        self.end(name.clone());
+        self.subscribers.remove(name);
+        self.sinks.remove(name);
+        if let Some(turns) = &mut self.turns {
+            turns.forget(name);
         }
     }
 
@@ -171,8 +192,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let is_there = self.is_in_reach(&subscriber);
         let broken_off = JobResult::NotStarted { subscriber: subscriber.clone() };
         if let Some(sink) = self.sinks.get(&subscriber).cloned() {
+            let begins_after = sink.begins_after();
             let backfill = sink.wants_backfill().then_some(move |head: &Head| sink.wants(head));
-            let wanted = Wanted { backfill, selection: None, destinations: self.current.clone() };
+            let wanted =
+                Wanted { backfill, begins_after, selection: None, destinations: self.current.clone() };
             return self.send(broken_off, context.start(subscriber, is_there, wanted));
         }
         let Some(plugin) = subscriber.plugin() else { return };
@@ -183,7 +206,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             known.selected = selection.clone().zip(Some(wants_backfill));
         }
         let backfill = wants_backfill.then_some(move |head: &Head| current.is_for(&plugin, head));
-        let wanted = Wanted { backfill, selection, destinations: self.current.clone() };
+        let wanted =
+            Wanted { backfill, begins_after: Sequence::ZERO, selection, destinations: self.current.clone() };
         self.send(broken_off, context.start(subscriber, is_there, wanted));
     }
 

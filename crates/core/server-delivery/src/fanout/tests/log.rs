@@ -304,7 +304,13 @@ impl EventLog for Log {
         self.ask(|kept| kept.receipts.get(&instance).and_then(|known| known.backlog))
     }
 
-    async fn clear_backlog(&self, _: &SubscriberName, instance: Owner, range: Range) -> Result<(), Broken> {
+    async fn clear_backlog(
+        &self,
+        _: &SubscriberName,
+        instance: Owner,
+        range: Range,
+        _: Option<Sequence>,
+    ) -> Result<(), Broken> {
         self.wait_for_disk().await;
         self.ask(|kept| {
             let known = kept.receipts.entry(instance).or_default();

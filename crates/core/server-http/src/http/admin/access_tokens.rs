@@ -24,23 +24,27 @@ pub(super) async fn create(
 ) -> Result<Response, Problem> {
     let access = &admin.gateway.access;
     let login = login(access, &extensions);
-    let Fields::<api::NewAccessToken> { name, mut robot, team, mut repositories, rights, ttl_seconds } =
+    let Fields::<api::NewAccessToken> { name, robot, team, repositories, rights, ttl_seconds } =
         body(wanted)?.into();
+    let mut new = NewToken { name, robot, repositories, rights, ttl_seconds };
     if let Some(team) = team {
-        let own_name = robot.ok_or_else(|| bad("a team's token needs the name of a robot"))?;
+        let own_name = new.robot.take().ok_or_else(|| bad("a team's token needs the name of a robot"))?;
+        new.robot = Some(format!("{team}/{own_name}"));
+        // The robot is confined to the team's repositories, as they are at each request.
+        if new.repositories.is_empty() {
+            new.repositories.push("**".to_owned());
+        }
+        // A token that is refused must leave no robot behind.
+        access.check_new_token(&new).map_err(|error| problem(&login.principal, &error))?;
         // A token cannot create another, which is said below.
         if let Some(resources) =
             extensions.get::<Arc<Resources>>().filter(|_| login.principal.restrictions().is_none())
         {
-            let added = resources.add_robot(&login.principal, &team, &own_name, &rights).await;
+            let added = resources.add_robot(&login.principal, &team, &own_name, &new.rights).await;
             added.map_err(|error| super::resources::problem(&login.principal, error))?;
         }
-        robot = Some(format!("{team}/{own_name}"));
-        // The robot is confined to the team's repositories, as they are at each request.
-        repositories.extend(repositories.is_empty().then(|| "**".to_owned()));
     }
-    let created =
-        access.create_access_token(&login, NewToken { name, robot, repositories, rights, ttl_seconds }).await;
+    let created = access.create_access_token(&login, new).await;
     let (listed, text) = created.map_err(|error| problem(&login.principal, &error))?;
     let mut answer = describe(listed);
     let change = Change::of(&answer);

@@ -57,7 +57,7 @@ pub(super) async fn examine(
     warnings.extend(subscriptions::warnings(&admin).await);
     warnings.extend(of_tokens);
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
-    findings.extend(admin.events.sinks.outages().into_iter().map(|(sink, reason)| {
+    findings.extend(super::events::webhooks::outages(&admin).await.into_iter().map(|(sink, reason)| {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
         // Fault `sink-unavailable`: The core cannot deliver events to a webhook or to NATS. The events wait.
         finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)

@@ -11,6 +11,7 @@ mod subscribers;
 mod tail;
 mod types;
 mod verify;
+pub(in crate::http) mod webhooks;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

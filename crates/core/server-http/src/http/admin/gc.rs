@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use gossamer_node::Chain;
@@ -27,6 +27,7 @@ pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/gc", post(boxed(admin, collect)))
         .route("/api/v1/gc/undo", post(boxed(admin, undo)))
+        .route("/api/v1/gc/undo/{*name}", post(boxed(admin, undo_in)))
         .route("/api/v1/scrub", get(boxed(admin, damaged)))
 }
 
@@ -58,6 +59,14 @@ async fn undo(State(admin): State<Arc<Admin>>) -> Result<Json<api::Restored>, Pr
     Ok(Json(admin.gateway.registry.undo_collection().await.map_err(|error| failed(&error))?.into()))
 }
 
+async fn undo_in(
+    State(admin): State<Arc<Admin>>,
+    Path(name): Path<String>,
+) -> Result<Json<api::Restored>, Problem> {
+    let name = name.parse().map_err(super::input::bad)?;
+    Ok(Json(admin.gateway.registry.undo_in(&name).await.map_err(|error| failed(&error))?.into()))
+}
+
 /// The blobs that are damaged or missing and have not been pushed again.
 async fn damaged(State(admin): State<Arc<Admin>>) -> Result<Json<api::DamagedBlobs>, Problem> {
     let damaged = admin.gateway.registry.damaged_blobs().await.map_err(|error| failed(&error))?;
@@ -65,7 +74,7 @@ async fn damaged(State(admin): State<Arc<Admin>>) -> Result<Json<api::DamagedBlo
 }
 
 /// The registry failed. The reason is logged here.
-fn failed(error: &Error) -> Problem {
+pub(super) fn failed(error: &Error) -> Problem {
     error!(error = %Chain(error), "Garbage collection failed");
     if matches!(error, Error::StorageFull) {
         let reason = "the catalog's disk is full and has no reserve left; free some space on it";

@@ -1,4 +1,4 @@
-//! `/api/v1/users`, `teams` and `rules`, and the calls that change several of them or have credentials in their body.
+//! The resources below `/api/v1`, and the calls that change several of them or have credentials in their body.
 
 use std::sync::Arc;
 
@@ -11,11 +11,13 @@ use gossamer_node::Chain;
 use gossamer_server_access::access::{Access, Action, Missing, Principal, Refusal};
 use gossamer_server_api::api;
 use gossamer_server_base::error;
+use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Document, Error, Kind, Resources};
 use http::{Extensions, StatusCode};
 use serde_json::{Value, json};
 
 use super::access_tokens;
+use super::formats::AsCaller;
 use super::input::{BodyOf, body};
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
@@ -28,24 +30,29 @@ const FILE_BYTES_MAX: usize = 32 << 20;
 const OPEN_BYTES_MAX: usize = 64 << 10;
 
 type Changes = Result<Json<api::ResourceChanges>, Problem>;
-type OfKind = State<(Arc<Resources>, Kind)>;
+type OfKind = State<(Arc<Resources>, Arc<Gateway>, Kind)>;
+type WithGateway = State<(Arc<Resources>, Arc<Gateway>)>;
 type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
 
-pub(in crate::http) fn router(resources: &Arc<Resources>, access: &Arc<Access>) -> Router {
+pub(in crate::http) fn router(resources: &Arc<Resources>, gateway: &Arc<Gateway>) -> Router {
+    let access = &gateway.access;
     let mut router = Router::new();
     for kind in Kind::ALL {
-        let state = (Arc::clone(resources), kind);
+        let state = (Arc::clone(resources), Arc::clone(gateway), kind);
+        // A DELETE below `repositories` deletes the content.
+        let path = if kind == Kind::Repository { "repository-settings".to_owned() } else { kind.plural() };
         let one = get(boxed(&state, show)).put(boxed(&state, put)).delete(boxed(&state, delete));
         router = router
-            .route(&format!("/api/v1/{}s", kind.word()), get(boxed(&state, list)))
-            .route(&format!("/api/v1/{}s/{{*name}}", kind.word()), one);
+            .route(&format!("/api/v1/{path}"), get(boxed(&state, list)))
+            .route(&format!("/api/v1/{path}/{{*name}}"), one);
     }
     let large = DefaultBodyLimit::max(FILE_BYTES_MAX);
     let small = DefaultBodyLimit::max(OPEN_BYTES_MAX);
+    let with_gateway = (Arc::clone(resources), Arc::clone(gateway));
     let both = (Arc::clone(resources), Arc::clone(access));
     router
-        .route("/api/v1/export", get(boxed(resources, export)))
-        .route("/api/v1/apply", post(boxed(resources, apply)).layer(large))
+        .route("/api/v1/export", get(boxed(&with_gateway, export)))
+        .route("/api/v1/apply", post(boxed(&with_gateway, apply)).layer(large))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
         .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
@@ -64,54 +71,60 @@ async fn refuse_visitors(State(access): State<Arc<Access>>, request: Request, ne
 }
 
 async fn list(
-    State((resources, kind)): OfKind,
+    State((resources, gateway, kind)): OfKind,
     Extension(by): Extension<Principal>,
 ) -> Result<Json<Value>, Problem> {
-    let documents = resources.list(&by, kind).await.map_err(|error| problem(&by, error))?;
-    Ok(Json(json!({ format!("{}s", kind.word()): documents.iter().map(Document::json).collect::<Vec<_>>() })))
+    let client = AsCaller::new(gateway, by.clone());
+    let documents = resources.list_whole(&client, kind).await.map_err(|error| problem(&by, error))?;
+    Ok(Json(json!({ kind.plural(): documents.iter().map(Document::json).collect::<Vec<_>>() })))
 }
 
 async fn show(
-    State((resources, kind)): OfKind,
+    State((resources, gateway, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
 ) -> Result<Json<Value>, Problem> {
-    let document = resources.get(&by, kind, &name).await.map_err(|error| problem(&by, error))?;
+    let client = AsCaller::new(gateway, by.clone());
+    let document = resources.get_whole(&client, kind, &name).await.map_err(|error| problem(&by, error))?;
     Ok(Json(document.json()))
 }
 
 async fn put(
-    State((resources, kind)): OfKind,
+    State((resources, gateway, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
     wanted: BodyOf<Value>,
 ) -> Result<Json<Value>, Problem> {
     let wanted = Document::parse(kind, &name, body(wanted)?).map_err(|error| problem(&by, error))?;
-    let document = resources.put(&by, wanted).await.map_err(|error| problem(&by, error))?;
+    let client = AsCaller::new(gateway, by.clone());
+    let document = resources.put(&client, wanted).await.map_err(|error| problem(&by, error))?;
     Ok(Json(document.json()))
 }
 
 async fn delete(
-    State((resources, kind)): OfKind,
+    State((resources, gateway, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
 ) -> Changes {
-    resources.delete(&by, kind, &name).await.map(Json).map_err(|error| problem(&by, error))
+    let client = AsCaller::new(gateway, by.clone());
+    resources.delete(&client, kind, &name).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn export(
-    State(resources): State<Arc<Resources>>,
+    State((resources, gateway)): WithGateway,
     Extension(by): Extension<Principal>,
 ) -> Result<Json<Value>, Problem> {
-    resources.export(&by).await.map(Json).map_err(|error| problem(&by, error))
+    let client = AsCaller::new(gateway, by.clone());
+    resources.export(&client).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn apply(
-    State(resources): State<Arc<Resources>>,
+    State((resources, gateway)): WithGateway,
     Extension(by): Extension<Principal>,
     call: BodyOf<api::ApplyResources>,
 ) -> Changes {
-    resources.apply(&by, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
+    let client = AsCaller::new(gateway, by.clone());
+    resources.apply(&client, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn import(
@@ -173,10 +186,13 @@ pub(super) fn problem(principal: &Principal, error: Error) -> Problem {
             );
         }
         Error::Registry(error) => {
-            error!(error = %Chain(error), "Cannot use the catalog for users, teams and rules");
+            error!(error = %Chain(error), "Cannot use the catalog for resources");
             return Problem::of_registry(error, "cannot use the catalog");
         }
-        Error::Policy(_) | Error::Stopping => StatusCode::SERVICE_UNAVAILABLE,
+        Error::ShortName(_) => StatusCode::UNPROCESSABLE_ENTITY,
+        Error::Format(status @ 400.., _) => StatusCode::from_u16(*status).unwrap_or(StatusCode::BAD_GATEWAY),
+        Error::Format(..) | Error::Partial(_) => StatusCode::BAD_GATEWAY,
+        Error::Sealing | Error::Policy(_) | Error::Stopping => StatusCode::SERVICE_UNAVAILABLE,
     };
     Problem::new(status, Chain(&error).to_string())
 }

@@ -107,8 +107,13 @@ async fn activity(
     let of = match (team, repository) {
         (Some(_), Some(_)) => return Err(bad("name a team or a repository, not both")),
         (Some(team), None) => {
-            resources.get(&by, Kind::Team, &team).await.map_err(|error| problem(&by, error))?;
-            HistoryOf::Team(team)
+            let of = HistoryOf::Team(team.clone());
+            // What happened in a team is of interest also once it is deleted.
+            let newest = gateway.registry.history_rows(of.clone(), u64::MAX, 1);
+            if !is_observer || newest.await.map_err(|error| failed(&error))?.is_empty() {
+                resources.get(&by, Kind::Team, &team).await.map_err(|error| problem(&by, error))?;
+            }
+            of
         }
         (None, Some(repository)) => {
             let name: RepositoryName = field("repository", &repository)?;

@@ -45,6 +45,7 @@ pub(super) async fn answer(
     let Some(deployer) = current.map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason))?
     else {
         rights.is_removed = true;
+        rights.is_disabled = feed.access.managed().is_disabled(&user);
         return Ok(Json(rights));
     };
     for repository in repositories {

@@ -1,7 +1,7 @@
 //! Keeps the backlogs of plugin instances beside their receipts. Reports and receipts arrive in any order.
 
 use gossamer_events::backlog::{BacklogReport, LaneStarts, Range};
-use gossamer_events::{Owner, SubscriberName};
+use gossamer_events::{Owner, Sequence, SubscriberName};
 
 use crate::catalog::column::signed;
 use crate::catalog::sql::{self, Connection, params};
@@ -58,14 +58,16 @@ pub(super) fn clear(
     connection: &Connection,
     (subscriber, instance): (&SubscriberName, Owner),
     Range { first, last }: Range,
+    first_of_others: Option<Sequence>,
 ) -> sql::Result<()> {
     let sql = "UPDATE receipts SET first = NULL, last = NULL, lanes = NULL, rest = NULL, succeeded = covered
         WHERE subscriber = ?1 AND instance = ?2 AND first >= ?3 AND last <= ?4
-            AND (stranded IS NULL OR stranded < first)";
+            AND (stranded IS NULL OR stranded < ?5)";
+    let first_of_others = first_of_others.map_or(i64::MAX, |first| signed(first.get()));
     let [first, last] = [first.get(), last.get()].map(signed);
     connection
         .prepare_cached(sql)?
-        .execute(params![subscriber.as_str(), instance.to_string(), first, last])
+        .execute(params![subscriber.as_str(), instance.to_string(), first, last, first_of_others])
         .map(drop)
 }
 

@@ -75,12 +75,12 @@ fn put_orphan(connection: &Connection, location: &str, row: Option<OrphanRow>) -
 
 /// Removes some tags and manifests that the repository's rule does not keep in its current state.
 fn expire(connection: &Connection, effects: &mut Effects, change: &Expire) -> Result<Applied, Fault> {
-    let Expire { repository, expiry, policy, stamp } = change;
+    let Expire { repository, expiry, rules, stamp } = change;
     let current = if read::fingerprint(connection, repository)? == Some(expiry.fingerprint) {
         Some(expiry.clone())
     } else {
         // Within the transaction, or steady pushes would outdate every plan.
-        read::expiry(connection, repository, policy, stamp.at, REPLANNED_SLICES_MAX)?
+        read::expiry(connection, repository, rules, stamp.at, REPLANNED_SLICES_MAX)?
     };
     let Some(Expiry { slices, done, .. }) = current else { return Ok(Applied::default()) };
     let removals = slices.get(done).cloned().unwrap_or_default();

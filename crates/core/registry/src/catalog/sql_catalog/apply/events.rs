@@ -58,8 +58,8 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
             owners::keep_receipt(connection, (subscriber, report.instance), report.receipt, *at)?;
             backlogs::replace(connection, subscriber, report, starts.as_ref())?;
         }
-        EventChange::ClearBacklog { subscriber, instance, range } => {
-            backlogs::clear(connection, (subscriber, *instance), *range)?;
+        EventChange::ClearBacklog { subscriber, instance, range, first_of_others } => {
+            backlogs::clear(connection, (subscriber, *instance), *range, *first_of_others)?;
         }
         EventChange::Replayed { subscriber, range } => backlogs::shorten(connection, subscriber, *range)?,
         EventChange::Resume => {}

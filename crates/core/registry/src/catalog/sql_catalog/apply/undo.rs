@@ -1,5 +1,6 @@
 //! Records the tags and manifests that rules remove, and restores them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_oci::{Digest, Manifest, MediaType, RepositoryName, Tag};
@@ -10,8 +11,12 @@ use super::{Effects, blobs, manifests, repository_id};
 use crate::catalog::column::{maybe_parsed, microseconds, parsed};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
+use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, NewManifest, Stamp, Undo};
 use crate::{Error, Item, Removal, StoredManifest};
+
+/// In place of the time of a push: the tag was not removed, but keeps the name of the row's manifest taken.
+const STAND_IN: i64 = -1;
 
 /// A removed manifest, or one of its tags.
 struct Collected {
@@ -46,10 +51,27 @@ pub(super) fn record(connection: &Connection, removal: &Removal, at: OffsetDateT
     };
     let sql = format!(
         "INSERT INTO collected (repository, at, digest, media_type, tag, pushed)
-        SELECT r.id, CAST(?3 AS BIGINT), m.digest, m.media_type, {select} WHERE r.name = ?1"
+        SELECT r.id, CAST(?3 AS BIGINT), m.digest, m.media_type, {select} WHERE r.name = ?1
+        ON CONFLICT DO NOTHING"
     );
     let parameters = params![removal.repository.as_str(), name, microseconds(at)];
     connection.prepare_cached(&sql)?.execute(parameters).map(drop)
+}
+
+/// Records that `stand_in` is about to take the place of `deleted`, and has to go if that comes back.
+pub(super) fn record_stand_in(
+    connection: &Connection,
+    repository: i64,
+    deleted: &Tag,
+    stand_in: &Tag,
+    at: OffsetDateTime,
+) -> sql::Result<()> {
+    let sql = "INSERT INTO collected (repository, at, digest, media_type, tag, pushed)
+        SELECT t.repository, CAST(?3 AS BIGINT), m.digest, m.media_type, CAST(?4 AS TEXT), CAST(?5 AS BIGINT)
+        FROM tags t JOIN manifests m ON m.repository = t.repository AND m.digest = t.digest
+        WHERE t.repository = ?1 AND t.name = ?2 ON CONFLICT DO NOTHING";
+    let parameters = params![repository, deleted.as_str(), microseconds(at), stand_in.as_str(), STAND_IN];
+    connection.prepare_cached(sql)?.execute(parameters).map(drop)
 }
 
 /// Restores what the collection removed, and counts what cannot be restored.
@@ -62,6 +84,7 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
         RETURNING digest, nullif(tag, '') AS tag, media_type, pushed";
     let rows = connection.prepare_cached(sql)?.query_map([id, microseconds(*collected)], Collected::of)?;
     let mut open = rows.collect::<sql::Result<Vec<_>>>()?;
+    let stand_ins: Vec<_> = open.extract_if(.., |row| row.pushed == STAND_IN).collect();
     open.sort_by_key(|row| row.pushed);
     // An index needs its children, which may come after it.
     loop {
@@ -76,9 +99,21 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
             applied.removals.push(Removal { repository: repository.clone(), item, reason: "restored" });
         }
         if open.len() == before {
-            return Ok(Applied { count: before as u64, ..applied });
+            break;
         }
     }
+    let lost: BTreeSet<_> = open.iter().map(|row| row.digest).collect();
+    for tag in stand_ins.iter().filter(|row| !lost.contains(&row.digest)).filter_map(|row| row.tag.as_ref()) {
+        applied.sequence = target.remove_stand_in(tag, effects)?.sequence.or(applied.sequence);
+    }
+    if repository.plugin().is_some() {
+        let sql = "INSERT INTO leases (name, holder, until) VALUES (?1, '', ?2)
+            ON CONFLICT (name) DO UPDATE SET until = excluded.until";
+        connection
+            .prepare_cached(sql)?
+            .execute(params![read::clean_up::undo_mark(repository), microseconds(stamp.at)])?;
+    }
+    Ok(Applied { count: open.len() as u64, ..applied })
 }
 
 // === impl Collected ===
@@ -94,6 +129,15 @@ impl Collected {
 // === impl Target ===
 
 impl Target<'_> {
+    fn remove_stand_in(&self, tag: &Tag, effects: &mut Effects) -> Result<Applied, Fault> {
+        let sql = "SELECT digest FROM tags WHERE repository = ?1 AND name = ?2";
+        let found = self
+            .connection
+            .query_row(sql, params![self.id, tag.as_str()], |row| parsed::<Digest>(row, "digest"));
+        let Some(digest) = found.optional()? else { return Ok(Applied::default()) };
+        manifests::delete(self.connection, effects, self.repository, &digest, self.stamp)
+    }
+
     /// `None` if content is missing, or the tag names another manifest by now.
     fn put(&self, row: &Collected, effects: &mut Effects) -> Result<Option<Applied>, Fault> {
         let Self { connection, repository, id, sparse, stamp } = *self;

@@ -10,7 +10,7 @@ use super::stored_blob;
 use crate::catalog::column::{limit, microseconds, parsed, time};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::{Expiry, Fingerprint, StoredBlob};
-use crate::retention::{CollectionPolicy, Inventory, records, slices};
+use crate::retention::{Inventory, Rules, records, slices};
 
 /// The tags and manifests that a rule removes in one transaction, for which other writes wait.
 const EXPIRY_SLICE: usize = 128;
@@ -44,7 +44,7 @@ pub(in crate::catalog::sql_catalog) fn inventory(
 pub(in crate::catalog::sql_catalog) fn expiry(
     connection: &Connection,
     repository: &RepositoryName,
-    policy: &CollectionPolicy,
+    rules: &Rules,
     now: OffsetDateTime,
     slices_max: usize,
 ) -> sql::Result<Option<Expiry>> {
@@ -52,7 +52,7 @@ pub(in crate::catalog::sql_catalog) fn expiry(
     let Some(fingerprint) = fingerprint(connection, repository)? else { return Ok(None) };
     let Some(inventory) = inventory(connection, repository, true)? else { return Ok(None) };
     let size = EXPIRY_SLICE.max(inventory.manifests.len() / slices_max);
-    let slices = slices::split(&inventory, policy.plan(&inventory, now), size);
+    let slices = slices::split(&inventory, rules.plan(&inventory, now), size);
     Ok((!slices.is_empty()).then(|| Expiry { fingerprint, slices: slices.into(), done: 0 }))
 }
 
@@ -111,6 +111,7 @@ fn empty_inventory(
         has_uploads,
         tags: Vec::new(),
         manifests: BTreeMap::new(),
+        downloaded: BTreeMap::new(),
         of_own_types: BTreeSet::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
@@ -170,6 +171,12 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
             referenced.push(parsed(row, "target")?);
             Ok(true)
         })?;
+    inventory.downloaded = connection
+        .prepare_cached(
+            "SELECT manifest, max(latest) AS latest FROM downloads WHERE repository = ?1 GROUP BY manifest",
+        )?
+        .query_map([id], |row| Ok((parsed(row, "manifest")?, time(row, "latest")?)))?
+        .collect::<sql::Result<_>>()?;
     inventory.subjects = connection
         .prepare_cached("SELECT digest, subject FROM referrers WHERE repository = ?1")?
         .query_map([id], |row| Ok((parsed(row, "digest")?, parsed(row, "subject")?)))?

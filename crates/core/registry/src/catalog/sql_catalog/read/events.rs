@@ -89,7 +89,7 @@ pub(in crate::catalog::sql_catalog) fn details(
     event: &Event,
 ) -> sql::Result<Details> {
     let recorded = |row: &Row<'_>| {
-        Ok(Details { user: row.get("principal")?, replaces: row.get::<i64>("replaces")? != 0 })
+        Ok(Details { user: row.get("principal")?, replaces: row.get::<i64>("replaces")? != 0, plugin: None })
     };
     let details = connection
         .prepare_cached("SELECT principal, replaces FROM event_details WHERE sequence = ?1")?
@@ -97,14 +97,35 @@ pub(in crate::catalog::sql_catalog) fn details(
         .optional()?;
     match details {
         Some(details) => Ok(details),
-        None => Ok(Details { user: pusher(connection, event)?, replaces: false }),
+        None => Ok(Details {
+            user: pusher(connection, event)?,
+            replaces: false,
+            plugin: storing_plugin(connection, event)?,
+        }),
     }
+}
+
+fn is_rebuilt(event: &Event) -> bool {
+    matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR)
+}
+
+fn storing_plugin(connection: &Connection, event: &Event) -> sql::Result<Option<gossamer_oci::PluginName>> {
+    if !is_rebuilt(event) {
+        return Ok(None);
+    }
+    let sql =
+        "SELECT CASE WHEN p.principal LIKE 'plugin/%' THEN substr(p.principal, 8) ELSE p.plugin END AS plugin
+        FROM repositories r JOIN pushes p ON p.repository = r.id AND p.manifest = ?2 WHERE r.name = ?1";
+    let manifest = params![event.repository.as_str(), event.digest.to_string()];
+    let push =
+        connection.prepare_cached(sql)?.query_row(manifest, |row| maybe_parsed(row, "plugin")).optional()?;
+    Ok(push.flatten())
 }
 
 /// Who pushed the manifest of an event that does not name its user: one that is trimmed, or that a plugin caused at an
 /// older core.
 fn pusher(connection: &Connection, event: &Event) -> sql::Result<Option<String>> {
-    let is_rebuilt = matches!(&event.origin, Origin::External { principal } if principal == UNKNOWN_AUTHOR);
+    let is_rebuilt = is_rebuilt(event);
     let is_by_plugin = matches!(event.origin, Origin::Plugin { .. });
     let is_manifest = event.action == Action::ManifestPut;
     if !(is_rebuilt || (is_by_plugin && is_manifest)) {

@@ -1,4 +1,4 @@
-//! Finds what keeps users, teams and rules from having the effect that they seem to have.
+//! Finds what keeps the catalog's resources from having the effect that they seem to have.
 
 use gossamer_server_access::access::managed::meant_for_formats;
 use gossamer_server_api::api;
@@ -13,14 +13,14 @@ pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
     let mut faults = Vec::new();
     let older = if managed.is_in_use { cores::older(&admin.cluster).await } else { Vec::new() };
     if !older.is_empty() {
-        let evidence = "these cores refuse the catalog's users, admit disabled ones, and know no teams, rules or quotas of it";
+        let evidence = "these cores refuse the catalog's users, admit disabled ones, and know no teams, rules, caches or webhooks of it";
         // Fault `resources-unknown`: A core before 0.3.0 is in the mesh, and knows nothing of the catalog's users,
         // teams and rules.
         faults.push(finding_of(&older, "resources-unknown", &[evidence.to_owned()], "Upgrade them."));
     }
     if !managed.unreadable.is_empty() {
         let advice = "Upgrade this core if a later release has written it. Otherwise replace or delete it.";
-        // Fault `resource-unreadable`: The core cannot read a user, team or rule of the catalog. It grants nothing,
+        // Fault `resource-unreadable`: The core cannot read a resource of the catalog. It grants nothing,
         // and such a user is disabled.
         faults.push(finding_of(&here, "resource-unreadable", &managed.unreadable, advice));
     }
@@ -37,6 +37,16 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // Warning `short-name`: An access rule names `npm/shop`, which there means an image and not the repository of
         // that format.
         warnings.push(finding_of(&here, "short-name", &short, advice));
+    }
+    let missing = resources.map(|it| it.in_force().missing_secrets()).unwrap_or_default();
+    if !missing.is_empty() {
+        let advice = if resources.is_some_and(Resources::lacks_keys) {
+            "This core lacks a key. Start the core at which the secret was set, or set the secret again."
+        } else {
+            "Set the secret."
+        };
+        // Warning `secret-missing`: An upstream's login or a webhook has no secret, or the core cannot open it.
+        warnings.push(finding_of(&here, "secret-missing", &missing, advice));
     }
     if access.lets_developers_configure() {
         let evidence =

@@ -41,7 +41,7 @@ pub(super) async fn list(
     let registry = &admin.gateway.registry;
     let mut last_errors = admin.events.fanout.last_errors().await;
     // A sink knows better why it cannot reach its receiver.
-    last_errors.extend(admin.events.sinks.outages());
+    last_errors.extend(super::webhooks::outages(&admin).await);
     let known = Known {
         last_errors,
         marks: registry.low_water_marks().await.map_err(|error| failed(&error))?,

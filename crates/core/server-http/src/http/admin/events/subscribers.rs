@@ -71,6 +71,9 @@ async fn retire(admin: &Admin, subscriber: &SubscriberName, retirement: Retireme
     if is_there(admin, subscriber).await {
         let detail = match subscriber.plugin() {
             Some(plugin) => format!("{plugin} has an instance; stop it first"),
+            None if admin.events.sinks.stored_names().contains(subscriber) => {
+                format!("{subscriber} is a webhook of the catalog; use `gossamer webhook delete`")
+            }
             None => {
                 format!("{subscriber} is configured; remove it from the configuration of every core first")
             }

@@ -5,7 +5,7 @@ use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::{Action, Missing, Principal, deferred};
-use gossamer_server_cache::cache::Caches;
+use gossamer_server_cache::cache::{Caches, note_push};
 use gossamer_server_gateway::admission::{Admission, Question, Source};
 
 use super::{not_admitted, parts, snapshots};
@@ -42,7 +42,11 @@ pub(super) async fn require_copied_content(
 ) -> Result<(), Failure> {
     parts::require_push(call, put).await?;
     require_deferred(call, put).await?;
-    require_admitted(call, put, source).await
+    require_admitted(call, put, source).await?;
+    if !call.is_dry_run() {
+        Box::pin(note_push(call.registry(), put, digest(put))).await?;
+    }
+    Ok(())
 }
 
 /// Returns the tags that the client may create but not move; the registry enforces this in the transaction. If the

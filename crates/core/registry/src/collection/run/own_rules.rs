@@ -1,0 +1,130 @@
+//! Applies the rules that repositories of images have in the catalog: in a collection, or for one name at once.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gossamer_oci::{RepositoryName, Tag};
+use time::OffsetDateTime;
+
+use super::{BATCH, LISTED_MAX, Run};
+use crate::clean_up::{Cleaned, KeepRule, KeepRules};
+use crate::retention::{Item, OwnRule, Removal, Rules, records};
+use crate::{Error, Registry};
+
+impl Registry {
+    /// Removes the images that the rule with this name does not keep, and nothing else.
+    #[doc(hidden)]
+    pub async fn clean_up(
+        &self,
+        name: &RepositoryName,
+        keep_rules: KeepRules,
+        is_dry_run: bool,
+    ) -> Result<Cleaned, Error> {
+        if keep_rules.of(name).is_some_and(|(_, rule)| rule.unused_for.is_some()) {
+            self.flush_downloads().await?;
+        }
+        let mut policy = self.inner.collection.keeping_tags();
+        policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
+        let now = OffsetDateTime::now_utc();
+        let before = now.saturating_sub(policy.grace());
+        let run = Run { registry: self, policy: Arc::new(policy), keep_rules, now, before };
+        let mut cleaned = Cleaned::default();
+        // The name and all below it lie between these two, since `0` follows `/`.
+        let mut after = name.to_string();
+        after.pop();
+        let end = format!("{name}0");
+        while after < end {
+            let names = self.query(move |catalog| catalog.repositories(&after, BATCH)).await?;
+            after = names.last().map_or(end.clone(), ToString::to_string);
+            for repository in names {
+                if run.keep_rules.of(&repository).is_some_and(|(holder, _)| holder == name.as_str()) {
+                    run.clean_up(&repository, is_dry_run, &mut cleaned).await?;
+                }
+            }
+        }
+        Ok(cleaned)
+    }
+
+    /// A full disk takes no counts of downloads, and must still be collected.
+    pub(super) async fn rules_to_collect_by(&self, warnings: &mut Vec<String>) -> Result<KeepRules, Error> {
+        let mut rules = self.keep_rules().await?;
+        if rules.by_name.values().any(|rule| rule.unused_for.is_some())
+            && let Err(error) = self.flush_downloads().await
+        {
+            warnings.push(format!(
+                "rules with unused_for delete nothing while downloads cannot be stored: {error}"
+            ));
+            for rule in rules.by_name.values_mut().filter(|rule| rule.unused_for.is_some()) {
+                *rule = KeepRule::default();
+            }
+        }
+        Ok(rules)
+    }
+}
+
+impl Run<'_> {
+    pub(super) async fn rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
+        let is_of_images = repository.plugin().is_none() && !records::is_notes(repository);
+        let own = self.keep_rules.of(repository).filter(|_| is_of_images).map(|(_, keep)| OwnRule {
+            keep: keep.clone(),
+            is_cache: self.keep_rules.cache_of(repository.as_str()).is_some(),
+            deletable: None,
+        });
+        let mut rules = Rules { policy: self.policy_for(repository), own };
+        if let Some(own) = rules.own.clone()
+            && let Some(source) = self.registry.inner.rule_source.get()
+        {
+            let mut deletable = BTreeSet::new();
+            for tag in tags(self.plan(repository, &rules.without_grace()).await?.0) {
+                if source.may_delete(repository, &tag).await {
+                    deletable.insert(tag);
+                }
+            }
+            rules.own = Some(OwnRule { deletable: Some(Arc::new(deletable)), ..own });
+        }
+        Ok(rules)
+    }
+
+    /// A collection can take long. Where the rule has changed since it began, it removes no tags.
+    pub(super) async fn latest_rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
+        let mut rules = self.rules_for(repository).await?;
+        if rules.apply_to(repository)
+            && self.registry.keep_rules().await?.of(repository) != self.keep_rules.of(repository)
+        {
+            rules.own = Some(OwnRule { keep: KeepRule::default(), is_cache: false, deletable: None });
+        }
+        Ok(rules)
+    }
+
+    async fn clean_up(
+        &self,
+        repository: &RepositoryName,
+        is_dry_run: bool,
+        cleaned: &mut Cleaned,
+    ) -> Result<(), Error> {
+        let rules = self.rules_for(repository).await?;
+        let (mut removals, at_last) = self.plan(repository, &rules).await?;
+        if !is_dry_run {
+            removals.clear();
+            self.expire(repository, &rules, &mut |removal| removals.push(removal)).await?;
+        }
+        let deleted = tags(removals);
+        for tag in deleted.union(&tags(at_last)) {
+            let list = if deleted.contains(tag) { &mut cleaned.deleted } else { &mut cleaned.waiting };
+            if list.len() < LISTED_MAX {
+                list.push(format!("{repository}:{tag}"));
+            } else {
+                cleaned.unlisted += 1;
+            }
+        }
+        cleaned.repositories += 1;
+        Ok(())
+    }
+}
+
+fn tags(removals: Vec<Removal>) -> BTreeSet<Tag> {
+    removals
+        .into_iter()
+        .filter_map(|removal| if let Item::Tag(tag) = removal.item { Some(tag) } else { None })
+        .collect()
+}

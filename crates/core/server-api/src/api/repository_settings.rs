@@ -1,0 +1,85 @@
+//! The settings of a repository, as one resource for images and for every format.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::KeepRule;
+
+/// A text that can be written and never read.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(transparent)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(secret)")
+    }
+}
+
+requests! {
+    /// A repository that has no settings reads as its name alone.
+    #[serde(default)]
+    struct RepositoryResource {
+        /// Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
+        name: String,
+        /// Principals who may pull besides those that teams and rules name, such as `authenticated` or `anonymous`.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        readers: Vec<String>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        upstream: Option<UpstreamSettings>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        keep: Option<KeepRule>,
+        /// Those that differ from their defaults: of a format, such as `reserved`, or of a cache of images, such as
+        /// `default_namespace`.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        settings: BTreeMap<String, Value>,
+        /// As for a user.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        revision: Option<String>,
+        /// Only read: `catalog` or `file`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
+    }
+
+    /// A secret that is left out stays, for as long as the URL has the same scheme, host and port.
+    #[serde(default)]
+    struct UpstreamSettings {
+        url: String,
+        /// For a Basic login, whose `secret` is the password.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        username: Option<String>,
+        /// Whether `secret` is a bearer token.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        bearer: bool,
+        /// Never read.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        secret: Option<Secret>,
+        /// In PEM, with its chain.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        client_certificate: Option<String>,
+        /// Never read. In PEM.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        client_key: Option<Secret>,
+        /// Certificates in PEM that are trusted for this upstream, besides the system's.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        authority: Option<String>,
+        /// The private networks in which this upstream may be. Only administrators set them.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        allow: Vec<String>,
+    }
+
+    struct TryUpstream {
+        repository: String,
+    }
+}
+
+answers! {
+    struct TriedUpstream {
+        url: String,
+        /// What has failed, and what to do about it. None if the upstream has answered and accepted the login.
+        failure: Option<String>,
+    }
+}

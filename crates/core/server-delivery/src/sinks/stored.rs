@@ -1,0 +1,186 @@
+//! The catalog's webhooks as subscribers, which come, change and go while the core runs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use gossamer_events::{Event, LogId, SubscriberName, Summary, TimelineId};
+use gossamer_registry::management::{TeamShare, TeamShares};
+use gossamer_registry::{LettersFilter, Registry};
+use gossamer_server_base::warn;
+use gossamer_sinks::{DeliveryError, Sink, StoredWebhook, Webhook};
+use gossamer_wire::MeshName;
+use time::OffsetDateTime;
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::task::spawn_blocking;
+
+use super::{Outages, SinkSubscriber, Sinks};
+use crate::fanout::Fanout;
+
+/// How long an event waits for a team's webhook: a long weekend. Meanwhile the log keeps all later events.
+const TEAM_WAIT_MAX: Duration = Duration::from_secs(3 * 24 * 60 * 60);
+
+/// How many dead letters a team's webhook keeps. Each keeps its event in the log.
+const TEAM_LETTERS_MAX: u64 = 1_000;
+
+/// How many requests a team's webhook has open. Each takes one of the core's sockets.
+const TEAM_REQUESTS_MAX: usize = 4;
+
+pub(super) type Stored = BTreeMap<SubscriberName, Arc<SinkSubscriber<StoredSink>>>;
+
+/// What confines a team's webhook.
+pub(super) struct OfTeam {
+    /// Of this team alone.
+    pub(super) shares: TeamShares,
+    created: OffsetDateTime,
+}
+
+/// Opened for its first event, so that many webhooks do not delay a start or a change.
+pub(super) struct StoredSink {
+    webhook: StoredWebhook,
+    mesh: String,
+    opened: OnceCell<Webhook>,
+    /// Closed once the webhook is changed or deleted.
+    requests: Semaphore,
+}
+
+// === impl Sinks ===
+
+impl Sinks {
+    /// Has `fanout` deliver to these webhooks of the catalog, and no longer to its others.
+    #[doc(hidden)]
+    pub async fn adopt(&self, webhooks: Vec<StoredWebhook>, mesh: &MeshName, fanout: &Fanout) {
+        let mut outdated = self.stored().clone();
+        for webhook in webhooks {
+            let name = webhook.config.name.subscriber();
+            if outdated.remove(&name).is_none_or(|present| present.sink.webhook != webhook) {
+                let subscriber = Arc::new(subscriber(webhook, mesh));
+                self.replace(&name, Some(Arc::clone(&subscriber)));
+                fanout.set_sink(subscriber).await;
+            }
+        }
+        for name in outdated.into_keys() {
+            self.replace(&name, None);
+            fanout.remove_sink(name).await;
+        }
+    }
+
+    fn replace(&self, name: &SubscriberName, next: Option<Arc<SinkSubscriber<StoredSink>>>) {
+        let mut stored = self.stored();
+        if let Some(former) = stored.remove(name) {
+            former.sink.requests.close();
+        }
+        stored.extend(next.map(|next| (name.clone(), next)));
+    }
+
+    /// The names of the catalog's webhooks.
+    #[doc(hidden)]
+    pub fn stored_names(&self) -> Vec<SubscriberName> {
+        self.stored().keys().cloned().collect()
+    }
+
+    pub(super) fn stored(&self) -> std::sync::MutexGuard<'_, Stored> {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Drops the oldest dead letters of each team's webhook that has too many.
+    #[doc(hidden)]
+    pub async fn limit_letters(&self, registry: &Registry) -> Result<(), gossamer_registry::Error> {
+        let mut of_teams = self.stored().clone();
+        of_teams.retain(|_, subscriber| subscriber.team.is_some());
+        if of_teams.is_empty() {
+            return Ok(());
+        }
+        for count in registry.letter_counts().await? {
+            let excess = count.parked.saturating_sub(TEAM_LETTERS_MAX);
+            if excess > 0 && of_teams.contains_key(&count.subscriber) {
+                warn!(subscriber = %count.subscriber, excess, "Dropping the oldest dead letters of a team's webhook");
+                drop_oldest(registry, count.subscriber, usize::try_from(excess).unwrap_or_default()).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn drop_oldest(
+    registry: &Registry,
+    subscriber: SubscriberName,
+    mut count: usize,
+) -> Result<(), gossamer_registry::Error> {
+    let parked = LettersFilter { subscriber: Some(subscriber), parked: true, ..LettersFilter::default() };
+    while count > 0 {
+        let mut drops = Vec::new();
+        for letter in registry.letters(&parked, count).await?.items {
+            let one = LettersFilter { sequence: Some(letter.sequence), ..parked.clone() };
+            drops.push(async move { registry.drop_letters(&one).await });
+        }
+        let dropped = try_join_all(drops).await?;
+        // Another core is at the same work.
+        if dropped.is_empty() || dropped.contains(&0) {
+            break;
+        }
+        count = count.saturating_sub(dropped.len());
+    }
+    Ok(())
+}
+
+fn subscriber(webhook: StoredWebhook, mesh: &MeshName) -> SinkSubscriber<StoredSink> {
+    let team = webhook.team.as_ref().map(|(team, owned)| {
+        let owned = owned.iter().filter_map(|pattern| pattern.parse().ok()).collect();
+        let share = team.parse().ok().map(|team| TeamShare { team, owned, quota_bytes: None });
+        OfTeam { shares: TeamShares::new(share), created: webhook.created }
+    });
+    let requests = Semaphore::new(if team.is_some() { TEAM_REQUESTS_MAX } else { Semaphore::MAX_PERMITS });
+    SinkSubscriber {
+        name: webhook.config.name.subscriber(),
+        filter: webhook.config.filter(),
+        policy: webhook.config.retry.policy(),
+        backfill: webhook.config.backfill,
+        takes_derived: webhook.takes_derived,
+        begins_after: webhook.begins_after,
+        team,
+        // Its own, so that the late failure of a former URL is not shown.
+        outages: Outages::default(),
+        sink: Arc::new(StoredSink { webhook, mesh: mesh.to_string(), opened: OnceCell::new(), requests }),
+    }
+}
+
+// === impl OfTeam ===
+
+impl OfTeam {
+    /// The events of a backfill are older than the webhook.
+    pub(super) fn is_overdue(&self, event: &Event) -> bool {
+        OffsetDateTime::now_utc() - event.time.max(self.created) > TEAM_WAIT_MAX
+    }
+}
+
+// === impl StoredSink ===
+
+impl StoredSink {
+    async fn open(&self) -> Result<Webhook, String> {
+        let webhook = self.webhook.clone();
+        let mesh = self.mesh.clone();
+        spawn_blocking(move || webhook.open(&mesh)).await.map_err(|error| error.to_string())?
+    }
+}
+
+impl Sink for StoredSink {
+    async fn deliver(&self, log: LogId, event: &Event) -> Result<(), DeliveryError> {
+        self.deliver_summarised(log, TimelineId::first_of(log), event, &Summary::of(event)).await
+    }
+
+    async fn deliver_summarised(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> Result<(), DeliveryError> {
+        let unreachable = |reason| DeliveryError::Unreachable { reason };
+        let opened = self.opened.get_or_try_init(|| self.open()).await.map_err(unreachable)?;
+        let request = self.requests.acquire().await;
+        let _request = request.map_err(|_| unreachable("the webhook has changed".to_owned()))?;
+        opened.deliver_summarised(log, timeline, event, summary).await
+    }
+}

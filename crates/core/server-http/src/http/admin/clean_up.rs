@@ -1,0 +1,86 @@
+//! `/api/v1/clean-up`: tries a rule on images, or applies the stored one ahead of the next collection.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_events::snapshot_marks_of_any;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::clean_up::Cleaned;
+use gossamer_registry::{Error, Page, Registry};
+use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use http::StatusCode;
+
+use super::Admin;
+use super::gc::failed;
+use super::input::{BodyOf, bad, body};
+use crate::http::problem::Problem;
+
+pub(super) async fn run(
+    State(admin): State<Arc<Admin>>,
+    Extension(by): Extension<Principal>,
+    wanted: BodyOf<api::CleanUp>,
+) -> Result<Json<api::CleanedUp>, Problem> {
+    let api::CleanUp { repository, preview, .. } = body(wanted)?;
+    let name: RepositoryName = repository.parse().map_err(bad)?;
+    if name.plugin().is_some() {
+        return Err(bad("this call is for images; a format has the call `retention`"));
+    }
+    let registry = &admin.gateway.registry;
+    let mut rules = registry.keep_rules().await.map_err(|error| failed(&error))?;
+    let is_cache = rules.cache_of(&repository) == Some(repository.as_str());
+    require_rights(&admin.gateway.access, &by, &name, is_cache)
+        .await
+        .map_err(|missing| Problem::lacking(&by, missing))?;
+
+    let is_dry_run = preview.is_some();
+    rules.by_name.extend(preview.map(|rule| (repository.clone(), rule)));
+    let keep = rules.by_name.get(&repository).cloned().unwrap_or_default();
+    keep.check(is_cache).map_err(bad)?;
+    if !keep.keeps_all() && !admin.deletes {
+        return Err(Problem::new(StatusCode::CONFLICT, "deletes are turned off: see `registry.deletes`"));
+    }
+    if !keep.keeps_all() && is_snapshot(registry, &name).await.map_err(|error| failed(&error))? {
+        return Err(Problem::new(
+            StatusCode::CONFLICT,
+            format!("{name} is a snapshot, and keeps all that it has"),
+        ));
+    }
+    let Cleaned { repositories, deleted, waiting, unlisted } =
+        registry.clean_up(&name, rules, is_dry_run).await.map_err(|error| failed(&error))?;
+    let warning = if repositories == 0 && !is_cache && !keep.keeps_all() {
+        Some(format!(
+            "{name} has no images yet, and the rule is not for repositories below it. If the name is misspelt, lift \
+             the rule by keeping 0 versions."
+        ))
+    } else {
+        (unlisted > 0).then(|| format!("{unlisted} more tags are not listed."))
+    };
+    Ok(Json(Fields::<api::CleanedUp> { keep, deleted, waiting, warning }.build()))
+}
+
+/// Those of setting the rule, and `pull` because the answer names tags.
+async fn require_rights(
+    access: &Access,
+    by: &Principal,
+    name: &RepositoryName,
+    is_cache: bool,
+) -> Result<(), Box<Missing>> {
+    if access.may_everywhere(by, Action::Administer).await {
+        return Ok(());
+    }
+    if is_cache {
+        return Err(Box::new(Missing::new(by, Action::Administer, None)));
+    }
+    access.require_on_whole(by, &[Action::Pull, Action::Delete], name).await?;
+    access.require_configure(by, Action::Update, name).await
+}
+
+async fn is_snapshot(registry: &Registry, name: &RepositoryName) -> Result<bool, Error> {
+    let Some(marks) = snapshot_marks_of_any(name) else { return Ok(false) };
+    match registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await {
+        Err(Error::NameUnknown(_)) => Ok(false),
+        tags => Ok(!tags?.is_empty()),
+    }
+}

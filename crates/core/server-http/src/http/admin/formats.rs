@@ -1,0 +1,83 @@
+//! Calls the management API of a format for a user of the admin API, through the gateway and all its checks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, to_bytes};
+use futures::future::BoxFuture;
+use gossamer_server_access::access::Principal;
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_resources::resources::{Client, Error, FormatCall};
+use http::{Request, StatusCode, header};
+use serde_json::Value;
+use tokio::time::timeout;
+use url::form_urlencoded::Serializer;
+
+/// A clean-up lists all that it deletes.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// A new clean-up answers when it has deleted.
+const CALL_MAX: Duration = Duration::from_secs(600);
+
+pub(in crate::http) struct AsCaller {
+    gateway: Arc<Gateway>,
+    principal: Principal,
+}
+
+impl AsCaller {
+    pub(in crate::http) fn new(gateway: Arc<Gateway>, principal: Principal) -> Self {
+        Self { gateway, principal }
+    }
+
+    fn request(
+        &self,
+        FormatCall { method, repository, path, mut fields }: FormatCall<'_>,
+    ) -> Option<Request<Body>> {
+        fields.as_object_mut()?.insert("repository".to_owned(), repository.as_str().into());
+        let path = format!("/artifacts/{}/api/v1/repository{path}", repository.plugin()?);
+        // No plugin is mounted on this host.
+        let request = Request::builder().method(method).header(header::HOST, "core.invalid");
+        let request = request.extension(self.principal.clone());
+        if method == "GET" {
+            let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            let pairs = fields.as_object()?.iter().map(|(key, value)| (key, text(value)));
+            let query = Serializer::new(String::new()).extend_pairs(pairs).finish();
+            return request.uri(format!("{path}?{query}")).body(Body::empty()).ok();
+        }
+        let body = fields.to_string();
+        let request = request.uri(path).header(header::CONTENT_TYPE, "application/json");
+        request.header(header::CONTENT_LENGTH, body.len()).body(body.into()).ok()
+    }
+
+    async fn send(&self, call: FormatCall<'_>) -> Result<Value, Error> {
+        let request = self.request(call).ok_or_else(|| failure(StatusCode::NOT_FOUND, "it has no format"))?;
+        let (head, body) = self.gateway.respond(request).await.into_parts();
+        let body = to_bytes(body, ANSWER_BYTES_MAX).await;
+        let body = body.map_err(|_| failure(StatusCode::BAD_GATEWAY, "its plugin's answer broke off"))?;
+        let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
+        if head.status.is_success() {
+            return Ok(answer);
+        }
+        // The gateway words its refusals as the format's clients expect them.
+        let places = ["/error/message", "/detail", "/error", "/errors/0/detail"];
+        let reason = places.into_iter().find_map(|place| answer.pointer(place)?.as_str());
+        Err(failure(head.status, reason.unwrap_or(String::from_utf8_lossy(&body).trim())))
+    }
+}
+
+impl Client for AsCaller {
+    fn principal(&self) -> &Principal {
+        &self.principal
+    }
+
+    fn call<'a>(&'a self, call: FormatCall<'a>) -> BoxFuture<'a, Result<Value, Error>> {
+        Box::pin(async move {
+            let answer = timeout(CALL_MAX, self.send(call)).await;
+            answer.map_err(|_| failure(StatusCode::GATEWAY_TIMEOUT, "its plugin does not answer"))?
+        })
+    }
+}
+
+fn failure(status: StatusCode, reason: &str) -> Error {
+    Error::Format(status.as_u16(), format!("{reason:.1000}"))
+}

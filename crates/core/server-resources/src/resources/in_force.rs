@@ -1,0 +1,53 @@
+//! The repositories and webhooks of one moment, with their secrets, for the parts of a core that act on them. Pure.
+
+use std::sync::Arc;
+
+use gossamer_server_api::api;
+
+use super::repositories::is_of_format;
+use super::state::{Kind, Record, State};
+
+/// Cheap to clone. A secret is missing if none was given, or if this core lacks its key.
+#[derive(Clone, Debug, Default)]
+pub struct InForce(pub(super) Arc<State>);
+
+impl InForce {
+    /// How to reach the upstream of a format's repository. Its `url` is the one origin for which that holds.
+    pub fn upstream(&self, repository: &str) -> Option<api::UpstreamSettings> {
+        Some(self.0.repository(repository)?.upstream.as_ref()?.opened(repository, &self.0.keys))
+    }
+
+    /// The catalog's caches of images.
+    pub fn caches(&self) -> Vec<api::RepositoryResource> {
+        self.0.caches()
+    }
+
+    /// The clean-up of repositories of images, and of caches by their prefixes.
+    pub fn keep_rules(&self) -> impl Iterator<Item = (&str, &api::KeepRule)> {
+        self.0.repositories().filter_map(|(name, repository)| Some((name, repository.keep.as_ref()?)))
+    }
+
+    /// One sentence for each login or signature that lacks its secret.
+    pub fn missing_secrets(&self) -> Vec<String> {
+        let keys = &self.0.keys;
+        let of_upstreams =
+            self.0.repositories().filter_map(|(name, it)| it.upstream.as_ref()?.lacks(name, keys));
+        let of_webhooks = self.0.of_kind(Kind::Webhook).filter_map(|(name, record)| {
+            if let Record::Webhook(webhook) = record { webhook.lacks(name, keys) } else { None }
+        });
+        of_upstreams.chain(of_webhooks).collect()
+    }
+}
+
+impl State {
+    pub(super) fn caches(&self) -> Vec<api::RepositoryResource> {
+        let of_images = self.repositories().filter(|(name, _)| !is_of_format(name));
+        let caches = of_images.filter_map(|(name, repository)| {
+            let upstream = repository.upstream.as_ref()?.opened(name, &self.keys);
+            let mut cache = repository.document(name, None);
+            cache.upstream = Some(upstream);
+            Some(cache)
+        });
+        caches.collect()
+    }
+}

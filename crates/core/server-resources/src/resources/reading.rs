@@ -1,0 +1,199 @@
+//! Reads resources for the admin API, and decides who may see which.
+
+use std::collections::BTreeSet;
+
+use gossamer_server_access::access::teams::Role;
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::api;
+use serde_json::{Map, Value};
+
+use super::draft::UNSET;
+use super::formats::{Client, FormatPart};
+use super::repositories::{Repository, is_of_format, parse_name};
+use super::view::View;
+use super::{Document, Error, Kind, Resources};
+
+impl Resources {
+    /// What the catalog and the files define, and the principal may see.
+    pub async fn list(&self, principal: &Principal, kind: Kind) -> Result<Vec<Document>, Error> {
+        self.require_reader(principal, kind).await?;
+        let documents = self.read(|view| view.documents(kind)).await?;
+        Ok(self.visible(principal, documents).await)
+    }
+
+    /// A resource does not exist for those who may not see it.
+    pub async fn get(&self, principal: &Principal, kind: Kind, name: &str) -> Result<Document, Error> {
+        self.require_reader(principal, kind).await?;
+        let document = self.read(|view| view.document(kind, name)).await?;
+        self.visible(principal, Vec::from_iter(document))
+            .await
+            .pop()
+            .ok_or_else(|| Error::unknown(kind, name))
+    }
+
+    /// Like [`list`](Self::list), with what formats keep.
+    pub async fn list_whole(&self, client: &dyn Client, kind: Kind) -> Result<Vec<Document>, Error> {
+        let documents = self.list(client.principal(), kind).await?;
+        if kind == Kind::Repository { self.with_formats(client, documents).await } else { Ok(documents) }
+    }
+
+    /// Like [`get`](Self::get), with what a format keeps. Every name has the settings of a repository.
+    pub async fn get_whole(&self, client: &dyn Client, kind: Kind, name: &str) -> Result<Document, Error> {
+        let principal = client.principal();
+        if kind != Kind::Repository {
+            return self.get(principal, kind, name).await;
+        }
+        self.check_repository_name(name)?;
+        if !self.may_see(principal, kind, name).await {
+            return Err(Error::lacks_configure(&principal.name(), name));
+        }
+        Ok(Document::Repository(self.whole_repository(client, name).await?))
+    }
+
+    /// What no file defines and the caller may see, in the form that [`apply`](Self::apply) takes.
+    pub async fn export(&self, client: &dyn Client) -> Result<Value, Error> {
+        self.require_reader(client.principal(), Kind::Team).await?;
+        let all = self.read(|view| Kind::ALL.map(|kind| (kind, view.catalog_documents(kind)))).await?;
+        let mut exported = Map::new();
+        for (kind, documents) in all {
+            let mut documents = self.visible(client.principal(), documents).await;
+            if kind == Kind::Repository {
+                documents = self.with_formats(client, documents).await?;
+            }
+            if !documents.is_empty() {
+                exported.insert(kind.plural(), documents.iter().map(Document::written).collect());
+            }
+        }
+        Ok(exported.into())
+    }
+
+    pub(super) async fn read<T>(&self, read: impl FnOnce(View<'_>) -> T) -> Result<T, Error> {
+        let state = self.refresh().await?;
+        Ok(read(View { state: &state, files: &self.access.files() }))
+    }
+}
+
+// === who sees what ===
+
+impl Resources {
+    async fn require_reader(&self, principal: &Principal, kind: Kind) -> Result<(), Error> {
+        let is_for_observers = matches!(kind, Kind::User | Kind::Rule) || principal.is_anonymous();
+        if is_for_observers && !self.access.may_observe(principal).await {
+            return Err(Error::Forbidden(Missing::new(principal, Action::Administer, None).to_string()));
+        }
+        Ok(())
+    }
+
+    async fn visible(&self, principal: &Principal, documents: Vec<Document>) -> Vec<Document> {
+        let mut visible = Vec::new();
+        for document in documents {
+            if self.may_see(principal, document.kind(), document.name()).await {
+                visible.push(document);
+            }
+        }
+        visible
+    }
+
+    /// Observers see everything but webhooks, whose URLs may be all that their receivers ask for.
+    async fn may_see(&self, principal: &Principal, kind: Kind, name: &str) -> bool {
+        let role_in = |team| self.access.role_in(principal, team);
+        match kind {
+            Kind::Webhook => {
+                name.split_once('/').is_some_and(|(team, _)| role_in(team) == Some(Role::Owner))
+                    || self.access.may_everywhere(principal, Action::Administer).await
+            }
+            Kind::Team if role_in(name).is_some() => true,
+            Kind::Repository if self.rights_in(principal, name).await.may_configure => true,
+            Kind::User | Kind::Rule | Kind::Team | Kind::Repository => {
+                self.access.may_observe(principal).await
+            }
+        }
+    }
+}
+
+// === repositories ===
+
+impl Resources {
+    /// Settings for images called `npm/shop` would be a misunderstanding, unless they are older than that format.
+    pub(super) fn check_repository_name(&self, name: &str) -> Result<(), Error> {
+        parse_name(name).map_err(|error| error.about(Kind::Repository, name))?;
+        let formats = self.formats();
+        let mut components = name.split('/');
+        let first = components.next().unwrap_or_default();
+        let second = components.next();
+        if self.in_force().0.entry(Kind::Repository, name).is_some() {
+            Ok(())
+        } else if formats.contains(first) && second.is_some() {
+            Err(Error::ShortName(name.to_owned()))
+        } else if formats.contains(first) {
+            Err(Error::invalid(format!(
+                "{name} is a format: name one of its repositories, such as {name}/shop"
+            )))
+        } else if let Some(format) = second.filter(|it| is_of_format(name) && !formats.contains(*it)) {
+            Err(Error::Unknown(format!("there is no format {format}: see `gossamer mesh plugins`")))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Without what its format keeps.
+    pub(super) async fn stored_repository(&self, name: &str) -> Result<Box<api::RepositoryResource>, Error> {
+        match self.read(|view| view.document(Kind::Repository, name)).await? {
+            Some(Document::Repository(stored)) => Ok(stored),
+            Some(_) | None => Ok(Box::new(Repository::default().document(name, Some(UNSET.to_owned())))),
+        }
+    }
+
+    pub(super) async fn whole_repository(
+        &self,
+        client: &dyn Client,
+        name: &str,
+    ) -> Result<Box<api::RepositoryResource>, Error> {
+        let mut document = self.stored_repository(name).await?;
+        if is_of_format(name) {
+            let part = FormatPart::read(client, parse_name(name)?).await;
+            part.map_err(|error| error.about(Kind::Repository, name))?.add_to(&mut document);
+        }
+        Ok(document)
+    }
+
+    /// Fails if a format is down, since a list without its repositories would have `apply --prune` reset them.
+    async fn with_formats(&self, client: &dyn Client, stored: Vec<Document>) -> Result<Vec<Document>, Error> {
+        let mut names: BTreeSet<_> = stored.iter().map(|document| document.name().to_owned()).collect();
+        for name in self.set_in_formats().await? {
+            if self.may_see(client.principal(), Kind::Repository, &name).await {
+                names.insert(name);
+            }
+        }
+        let mut documents = Vec::new();
+        for name in names {
+            documents.push(Document::Repository(self.whole_repository(client, &name).await?));
+        }
+        documents.retain(|document| !document.is_only_name());
+        Ok(documents)
+    }
+
+    /// The repositories that have a part in which formats keep settings. Those of a snapshot never change.
+    pub(super) async fn set_in_formats(&self) -> Result<BTreeSet<String>, Error> {
+        let formats = self.formats();
+        let mut names = BTreeSet::new();
+        let mut snapshots = BTreeSet::new();
+        let mut after = String::new();
+        loop {
+            let rows = self.registry.repository_rows("artifacts/".to_owned(), after).await?;
+            let Some(last) = rows.last() else { return Ok(&names - &snapshots) };
+            after = last.name.to_string();
+            for stored in rows.iter().map(|row| &row.name) {
+                let Some((repository, part)) = stored.as_str().rsplit_once('/') else { continue };
+                let declared = self.access.part(stored).and_then(|part| Some(part.settings()?.0));
+                let is_known = stored.plugin().is_some_and(|format| formats.contains(format.as_str()));
+                let has_settings = part == "gossamer.retention" || declared.as_ref() == Some(stored);
+                if part == "gossamer.snapshot" {
+                    snapshots.insert(repository.to_owned());
+                } else if is_known && has_settings && parse_name(repository).is_ok() {
+                    names.insert(repository.to_owned());
+                }
+            }
+        }
+    }
+}

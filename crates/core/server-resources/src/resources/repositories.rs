@@ -1,0 +1,169 @@
+//! What the catalog stores of a repository's settings, and who may change which. Pure.
+//!
+//! A format keeps the URL of its upstream, its clean-up and its other settings itself: see `formats`.
+
+use std::collections::BTreeMap;
+
+use gossamer_oci::RepositoryName;
+use gossamer_server_access::access::settings::{Right, Rule};
+use gossamer_server_api::api;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::draft::{Caller, Draft};
+use super::state::{Kind, Record};
+use super::upstreams::Upstream;
+use super::{Document, Error, checks, keep};
+
+/// A bundle of a hundred authorities fits.
+const BYTES_MAX: usize = 256 << 10;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Repository {
+    readers: Vec<String>,
+    pub(super) upstream: Option<Upstream>,
+    pub(super) keep: Option<api::KeepRule>,
+    settings: BTreeMap<String, Value>,
+}
+
+/// What a caller may do in one repository.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Rights {
+    pub(super) may_configure: bool,
+    pub(super) may_delete: bool,
+}
+
+pub(super) fn is_of_format(name: &str) -> bool {
+    name.starts_with("artifacts/")
+}
+
+pub(super) fn parse_name(name: &str) -> Result<RepositoryName, Error> {
+    let parsed: RepositoryName = name.parse().map_err(Error::invalid)?;
+    if name == "artifacts" || (is_of_format(name) && name.split('/').count() < 3) {
+        return Err(Error::invalid("name one repository of the format, such as artifacts/npm/shop"));
+    }
+    Ok(parsed)
+}
+
+// === impl Repository ===
+
+impl Repository {
+    pub(super) fn unset(name: &str) -> Document {
+        Document::Repository(Box::new(Self::default().document(name, None)))
+    }
+
+    /// The rule that lets its readers pull.
+    pub(super) fn for_access(&self, name: &str) -> Option<Rule> {
+        let has_parts = is_of_format(name) || self.upstream.is_some();
+        let pattern = if has_parts { format!("{name}/**") } else { name.to_owned() };
+        let mut rule = Rule::default();
+        rule.principals.clone_from(&self.readers);
+        rule.repositories = vec![pattern];
+        rule.actions = vec![Right::Pull];
+        (!self.readers.is_empty()).then_some(rule)
+    }
+
+    pub(super) fn document(&self, name: &str, revision: Option<String>) -> api::RepositoryResource {
+        let mut document = api::RepositoryResource::default();
+        document.name = name.to_owned();
+        document.readers.clone_from(&self.readers);
+        document.upstream = self.upstream.as_ref().map(Upstream::document);
+        document.keep.clone_from(&self.keep);
+        document.settings.clone_from(&self.settings);
+        document.revision = revision;
+        document.source = Some("catalog".to_owned());
+        document
+    }
+}
+
+// === impl Draft ===
+
+impl Draft<'_> {
+    /// Settings that say nothing are not stored.
+    pub(super) fn put_repository(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &api::RepositoryResource,
+    ) -> Result<(), Error> {
+        let name = wanted.name.as_str();
+        parse_name(name)?;
+        let state = self.view().state;
+        if let Some(defined) = state.defined.caches.iter().find(|cache| cache.name == name) {
+            return if defined == wanted { Ok(()) } else { Err(super::view::defined_by_file()) };
+        }
+        let present = state.repository(name).cloned().unwrap_or_default();
+        let upstream = |wanted| Upstream::of(name, wanted, present.upstream.as_ref(), &state.keys);
+        let mut repository = Repository {
+            readers: wanted.readers.clone(),
+            upstream: wanted.upstream.as_ref().map(upstream).transpose()?,
+            ..Repository::default()
+        };
+        if is_of_format(name) {
+            repository.upstream = repository.upstream.filter(Upstream::is_needed);
+        } else {
+            check_for_images(wanted)?;
+            repository.keep = wanted.keep.clone().filter(|keep| *keep != api::KeepRule::default());
+            repository.settings.clone_from(&wanted.settings);
+        }
+        self.require_rights(caller, name, &present, &repository)?;
+        if repository.readers != present.readers
+            && let Some(mistake) = repository.readers.iter().find_map(|it| self.files.why_nobody(it))
+        {
+            return Err(Error::invalid(mistake));
+        }
+        if let Some(upstream) = &repository.upstream {
+            checks::upstream(&upstream.opened(name, &state.keys))?;
+            let lacks = upstream.lacks(name, &state.keys);
+            self.notes.extend(lacks);
+        }
+        let record = (repository != Repository::default()).then(|| Record::Repository(Box::new(repository)));
+        if record.as_ref().is_some_and(|record| record.text().len() > BYTES_MAX) {
+            return Err(Error::invalid(format!("its settings can have {BYTES_MAX} bytes at most")));
+        }
+        self.set(Kind::Repository, name, record);
+        Ok(())
+    }
+
+    /// What a change needs besides `configure`, which a released rule gives to everyone who may push.
+    fn require_rights(
+        &self,
+        caller: &Caller<'_>,
+        name: &str,
+        present: &Repository,
+        wanted: &Repository,
+    ) -> Result<(), Error> {
+        if caller.is_administrator || present == wanted {
+            return Ok(());
+        }
+        if !is_of_format(name) && (present.upstream.is_some() || wanted.upstream.is_some()) {
+            caller.require_administrator("change a cache of images")?;
+        }
+        if let Some(Upstream { origin, allow, .. }) = &wanted.upstream {
+            let same = present.upstream.as_ref().filter(|present| present.origin == *origin);
+            if !allow.iter().all(|network| same.is_some_and(|same| same.allow.contains(network))) {
+                caller.require_administrator("let an upstream be in a private network")?;
+            }
+        }
+        if wanted.keep != present.keep && !caller.rights_in(name).may_delete {
+            let reason = format!("{} lacks the right `delete`, needed to set its clean-up", caller.name);
+            return Err(Error::Forbidden(reason));
+        }
+        if wanted.readers != present.readers {
+            match self.view().state.shares().owner(name) {
+                Some(share) => caller.require_owner(share.team.as_str())?,
+                None => caller.require_administrator("say who may read what no team owns")?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {
+    if wanted.upstream.is_some() {
+        checks::cache(wanted)?;
+    } else if let Some(key) = wanted.settings.keys().next() {
+        return Err(Error::invalid(format!("images without an upstream have no setting {key:.80}")));
+    }
+    wanted.keep.as_ref().map_or(Ok(()), |rule| keep::check(rule, wanted.upstream.is_some()))
+}

@@ -1,0 +1,327 @@
+//! Webhooks: what `[[webhooks]]` can say, for all repositories or for those of a team. Pure.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use gossamer_events::delivery::GivenUp;
+use gossamer_events::{Sequence, SubscriberName};
+use gossamer_server_api::api;
+use gossamer_sinks::{SinkName, StoredWebhook, WebhookConfig, without_path};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+
+use super::draft::{Caller, Draft};
+use super::secrets::{Keyring, Sealed};
+use super::state::{Kind, Record, State};
+use super::upstreams::origin;
+use super::view::defined_by_file;
+use super::{Error, InForce};
+
+const PER_TEAM_MAX: usize = 10;
+
+/// The one task that delivers matches every event against all of them.
+const PATTERNS_MAX: usize = 64;
+const BYTES_MAX: usize = 64 << 10;
+
+/// A team's webhook neither keeps a core busy with attempts, nor waits for so long that its events are never given up.
+const TEAM_TIMEOUT_MS: RangeInclusive<u64> = 1..=30_000;
+const TEAM_BACKOFF_MIN_MS: RangeInclusive<u64> = 500..=3_600_000;
+const TEAM_BACKOFF_MAX_MS: RangeInclusive<u64> = 60_000..=3_600_000;
+
+/// The name of a sink is `STEM--ID`. Older cores read it from the catalog, so it has at most 40 bytes and no slash.
+const STEM_BYTES_MAX: usize = 26;
+const ID_DIGITS: usize = 12;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Webhook {
+    /// Without the secret, and without what is only read.
+    settings: api::WebhookResource,
+    secret: Option<Sealed>,
+    creation: Creation,
+}
+
+/// What stays through all changes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Creation {
+    /// The name of its cursors and letters, which a later namesake does not get.
+    sink: String,
+    seconds: u64,
+    log_head: u64,
+}
+
+pub(super) fn has_secret(webhook: &api::WebhookResource) -> bool {
+    webhook.secret.is_some()
+}
+
+/// A change goes to the audit log, and to all members of the team.
+pub(super) fn hide_paths(before: &mut Option<Value>, after: &mut Option<Value>) {
+    let [before, after] = [before, after].map(|side| side.as_mut()?.get_mut("url"));
+    let remark = if before.is_some() && before != after { " (changed)" } else { "" };
+    for (url, remark) in [(before, ""), (after, remark)] {
+        if let Some(Value::String(url)) = url {
+            *url = without_path(url) + remark;
+        }
+    }
+}
+
+fn team_of(name: &str) -> Option<&str> {
+    name.split_once('/').map(|(team, _)| team)
+}
+
+fn stem(name: &str) -> String {
+    name.chars().take(STEM_BYTES_MAX).map(|it| if it.is_ascii_alphanumeric() { it } else { '-' }).collect()
+}
+
+fn purpose(name: &str, url: &str) -> Result<String, Error> {
+    Ok(format!("webhook {name} {}", origin(url)?))
+}
+
+// === impl Webhook ===
+
+impl Webhook {
+    pub(super) fn document(&self, name: &str, revision: Option<String>) -> api::WebhookResource {
+        let mut webhook = self.settings.clone();
+        webhook.name = name.to_owned();
+        webhook.revision = revision;
+        webhook.source = Some("catalog".to_owned());
+        webhook
+    }
+
+    pub(super) fn secrets(&self) -> Vec<&Sealed> {
+        self.secret.iter().collect()
+    }
+
+    /// A sentence, if requests cannot be signed for lack of the secret.
+    pub(super) fn lacks(&self, name: &str, keys: &Keyring) -> Option<String> {
+        (!self.settings.unsigned && self.open_secret(name, keys).is_none()).then(|| {
+            format!("the webhook {name} has no secret, so its events wait: run `gossamer webhook set {name} --secret-file FILE`")
+        })
+    }
+
+    fn open_secret(&self, name: &str, keys: &Keyring) -> Option<String> {
+        let purpose = purpose(name, &self.settings.url).ok()?;
+        keys.open(&purpose, self.secret.as_ref()?).map(|secret| secret.0)
+    }
+
+    /// Read as a table of the configuration is.
+    fn config(&self) -> Result<WebhookConfig, Error> {
+        let mut settings = self.settings.clone();
+        settings.name.clone_from(&self.creation.sink);
+        // Events name the parts of a format's repository.
+        for pattern in &mut settings.repositories {
+            if pattern.starts_with("artifacts/") && !pattern.ends_with("**") {
+                pattern.push_str("/**");
+            }
+        }
+        let mut table = json!(settings);
+        if let Some(table) = table.as_object_mut() {
+            table.retain(|key, _| !["unsigned", "derived", "authority"].contains(&key.as_str()));
+            table.insert("secret_file".to_owned(), "".into());
+        }
+        serde_json::from_value(table).map_err(Error::invalid)
+    }
+
+    fn for_delivery(&self, name: &str, state: &State) -> Result<StoredWebhook, Error> {
+        let owned = |team: &str| state.team(team).map(|it| it.document(team, None).repositories);
+        let team = team_of(name);
+        let obstacle = if state.defined_webhook(name).is_some() {
+            Some(format!(
+                "the configuration has a webhook {name} too: `gossamer webhook delete {name}` deletes the catalog's"
+            ))
+        } else {
+            self.lacks(name, &state.keys)
+        };
+        let with_owned = |team: &str| {
+            let owned = owned(team).ok_or_else(|| Error::unknown(Kind::Team, team))?;
+            Ok::<_, Error>((team.to_owned(), owned))
+        };
+        Ok(StoredWebhook {
+            team: team.map(with_owned).transpose()?,
+            config: self.config()?,
+            secret: self.open_secret(name, &state.keys),
+            authority: self.settings.authority.clone(),
+            takes_derived: self.settings.derived.unwrap_or(true),
+            created: OffsetDateTime::UNIX_EPOCH + Duration::from_secs(self.creation.seconds),
+            begins_after: Sequence::new(self.creation.log_head),
+            obstacle,
+        })
+    }
+}
+
+// === impl State ===
+
+impl State {
+    fn webhook(&self, name: &str) -> Option<&Webhook> {
+        if let Record::Webhook(it) = &*self.entry(Kind::Webhook, name)?.record { Some(it) } else { None }
+    }
+
+    fn defined_webhook(&self, name: &str) -> Option<&api::WebhookResource> {
+        self.defined.webhooks.iter().find(|webhook| webhook.name == name)
+    }
+}
+
+// === impl InForce ===
+
+impl InForce {
+    /// Those of the catalog. One is left out while it or its team cannot be read, and its events wait.
+    pub fn webhooks(&self) -> Vec<StoredWebhook> {
+        self.0.of_kind(Kind::Webhook).filter_map(|(name, _)| self.webhook(name)).collect()
+    }
+
+    pub fn webhook(&self, name: &str) -> Option<StoredWebhook> {
+        self.0.webhook(name)?.for_delivery(name, &self.0).ok()
+    }
+
+    /// Whether this subscriber was a webhook of the catalog, and is none now.
+    pub fn is_deleted_webhook(&self, subscriber: &SubscriberName) -> bool {
+        let sink = subscriber.as_str().strip_prefix("sink:").unwrap_or_default();
+        let Some((start, id)) = sink.rsplit_once("--") else { return false };
+        let may_be = |(name, record): (&str, &Record)| {
+            if let Record::Webhook(it) = record { it.creation.sink == sink } else { stem(name) == start }
+        };
+        id.len() == ID_DIGITS
+            && id.bytes().all(|byte| byte.is_ascii_hexdigit())
+            && self.0.defined_webhook(sink).is_none()
+            && !self.0.defined.other_sinks.iter().any(|other| other == sink)
+            && !self.0.of_kind(Kind::Webhook).any(may_be)
+    }
+}
+
+// === impl Draft ===
+
+impl Draft<'_> {
+    pub(super) fn put_webhook(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &api::WebhookResource,
+    ) -> Result<(), Error> {
+        let name = wanted.name.as_str();
+        let state = self.view().state;
+        if let Some(defined) = state.defined_webhook(name) {
+            return if defined == wanted { Ok(()) } else { Err(defined_by_file()) };
+        }
+        let present = state.webhook(name);
+        let creation = present.map_or_else(|| self.create_webhook(name), |it| Ok(it.creation.clone()))?;
+        check_settings(wanted)?;
+        if wanted.backfill && present.is_some_and(|it| !it.settings.backfill) {
+            return Err(Error::invalid("only a new webhook gets a backfill: delete this one first"));
+        }
+        let wanted_origin = origin(&wanted.url)?;
+        let at_same_origin =
+            present.filter(|it| origin(&it.settings.url).is_ok_and(|it| it == wanted_origin));
+        let is_allowed =
+            |network: &String| at_same_origin.is_some_and(|it| it.settings.allow.contains(network));
+        if !wanted.allow.iter().all(is_allowed) {
+            caller.require_administrator("set `allow`, or to keep it for another host or port")?;
+        }
+        let mut settings = wanted.clone();
+        settings.revision = None;
+        settings.source = None;
+        let secret = match settings.secret.take() {
+            Some(secret) => Some(state.keys.seal(&purpose(name, &wanted.url)?, &secret)?),
+            None => at_same_origin.filter(|_| !wanted.unsigned).and_then(|it| it.secret.clone()),
+        };
+        let webhook = Webhook { settings, secret, creation };
+        let for_delivery = webhook.for_delivery(name, state)?;
+        for_delivery.check().map_err(Error::Invalid)?;
+        if for_delivery.team.is_some() {
+            check_limits_of_team(&for_delivery.config)?;
+        }
+        self.notes.extend(for_delivery.obstacle);
+        self.set(Kind::Webhook, name, Some(Record::Webhook(Box::new(webhook))));
+        Ok(())
+    }
+
+    fn create_webhook(&self, name: &str) -> Result<Creation, Error> {
+        let own_name = name.split_once('/').map_or(name, |(_, own)| own);
+        if own_name.parse::<SinkName>().is_err() {
+            return Err(Error::invalid(
+                "write NAME or TEAM/NAME, where NAME has 1 to 40 lower-case letters, digits and inner hyphens",
+            ));
+        } else if self.view().state.defined.other_sinks.iter().any(|other| other == name) {
+            return Err(Error::Conflict(
+                "the configuration has a sink with this name: choose another".to_owned(),
+            ));
+        }
+        let id = hex::encode(digest(&SHA256, format!("{name} {}", self.now.stamp).as_bytes()));
+        let sink = format!("{}--{id:.ID_DIGITS$}", stem(name));
+        Ok(Creation { sink, seconds: self.now.seconds, log_head: self.log_head })
+    }
+
+    pub(super) fn remove_webhooks_of(&mut self, team: &str) {
+        let all = self.view().state.of_kind(Kind::Webhook).map(|(name, _)| name);
+        let names: Vec<_> = all.filter(|name| team_of(name) == Some(team)).map(str::to_owned).collect();
+        for name in names {
+            self.set(Kind::Webhook, &name, None);
+        }
+    }
+
+    /// A webhook without its team would get the events of a later team with that name.
+    pub(super) fn check_webhooks(&self) -> Result<(), Error> {
+        let state = self.view().state;
+        let mut by_team: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (name, _) in state.of_kind(Kind::Webhook) {
+            if let Some(team) = team_of(name) {
+                by_team.entry(team).or_default().push(name);
+            }
+        }
+        for (team, names) in by_team {
+            let is_new = |name: &&str| self.before().state.entry(Kind::Webhook, name).is_none();
+            if self.is_edited(Kind::Team, team) && state.entry(Kind::Team, team).is_none() {
+                return Err(Error::Conflict(format!(
+                    "the team {team} would be gone, but not its webhooks: delete {}",
+                    names.join(", ")
+                )));
+            } else if names.len() > PER_TEAM_MAX && names.iter().any(is_new) {
+                return Err(Error::Conflict(format!(
+                    "the team {team} can have {PER_TEAM_MAX} webhooks at most"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What the sinks' own code does not check.
+fn check_settings(wanted: &api::WebhookResource) -> Result<(), Error> {
+    let lists = [&wanted.repositories, &wanted.media_types, &wanted.allow];
+    if lists.iter().any(|list| list.len() > PATTERNS_MAX) || json!(wanted).to_string().len() > BYTES_MAX {
+        return Err(Error::invalid(format!(
+            "a webhook has at most {PATTERNS_MAX} entries in a list, and {BYTES_MAX} bytes in all"
+        )));
+    } else if wanted.unsigned && wanted.secret.is_some() {
+        return Err(Error::invalid("give a secret or unsigned, not both"));
+    } else if wanted.authority.as_ref().is_some_and(|pem| pem.contains("PRIVATE KEY")) {
+        return Err(Error::invalid(
+            "the authority has a private key, which others could read: give only certificates",
+        ));
+    }
+    Ok(())
+}
+
+fn check_limits_of_team(WebhookConfig { timeout_ms, retry, .. }: &WebhookConfig) -> Result<(), Error> {
+    for (key, value, range) in [
+        ("timeout_ms", *timeout_ms, TEAM_TIMEOUT_MS),
+        ("retry.backoff_min_ms", retry.backoff_min_ms, TEAM_BACKOFF_MIN_MS),
+        ("retry.backoff_max_ms", retry.backoff_max_ms, TEAM_BACKOFF_MAX_MS),
+    ] {
+        if !range.contains(&value) {
+            return Err(Error::invalid(format!(
+                "for a team, {key} is between {} and {}",
+                range.start(),
+                range.end()
+            )));
+        }
+    }
+    if retry.then == GivenUp::Hold {
+        return Err(Error::invalid(
+            "for a team, retry.then must be park, since a held event keeps all later ones in the log",
+        ));
+    }
+    Ok(())
+}

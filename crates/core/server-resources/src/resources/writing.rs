@@ -1,0 +1,122 @@
+//! Writes resources to the catalog and to formats. Both check all of them before either stores anything.
+
+use gossamer_server_api::api;
+
+use super::draft::{Caller, Draft};
+use super::formats::{Client, FormatChange, FormatPart};
+use super::repositories::{is_of_format, parse_name};
+use super::users::Passwords;
+use super::{Document, Error, Kind, Request, Resources};
+
+#[derive(Clone, Copy)]
+pub(super) enum Writing {
+    Put,
+    Apply { prune: bool, is_dry_run: bool },
+}
+
+impl Resources {
+    pub(super) async fn write(
+        &self,
+        client: &dyn Client,
+        wanted: &[Document],
+        writing: Writing,
+    ) -> Result<api::ResourceChanges, Error> {
+        let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| match writing {
+            Writing::Put => wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace)),
+            Writing::Apply { prune, .. } => draft.apply(caller, wanted, prune),
+        };
+        let is_dry_run = matches!(writing, Writing::Apply { is_dry_run: true, .. });
+        let request = Request { principal: client.principal(), is_dry_run, wanted };
+        let repositories: Vec<_> = wanted.iter().filter_map(Document::as_repository).collect();
+        if !repositories.is_empty() {
+            repositories.iter().try_for_each(|it| self.check_repository_name(&it.name))?;
+            // No format is asked for a caller who lacks a right.
+            self.change(Request { is_dry_run: true, ..request }, &edit).await?;
+        }
+        let mut planned = Vec::new();
+        for repository in repositories {
+            let plan = self.plan(client, repository).await;
+            planned.extend(plan.map_err(|error| error.about(Kind::Repository, &repository.name))?);
+        }
+        // The catalog comes first, because a format needs the leave to reach its upstream.
+        let mut report = self.change(request, &edit).await?;
+        let mut has_changed = !report.changes.is_empty();
+        for (change, described) in planned {
+            if !is_dry_run && let Err(error) = change.make(client).await {
+                let error = error.about(Kind::Repository, change.before.name());
+                return Err(if has_changed { Error::Partial(Box::new(error)) } else { error });
+            }
+            has_changed = true;
+            add_to_report(&mut report, described);
+            report.notes.extend(change.notes);
+        }
+        Ok(report)
+    }
+
+    /// What the repository's format would change, and that change as a part of the whole resource.
+    async fn plan(
+        &self,
+        client: &dyn Client,
+        wanted: &api::RepositoryResource,
+    ) -> Result<Option<(FormatChange, api::ResourceChange)>, Error> {
+        let stored = self.stored_repository(&wanted.name).await?;
+        if !is_of_format(&wanted.name) {
+            if wanted.upstream.is_some() && stored.upstream.is_none() {
+                self.check_new_cache(&wanted.name).await?;
+            }
+            return Ok(None);
+        }
+        let part = FormatPart::read(client, parse_name(&wanted.name)?).await?;
+        let expected = wanted.revision.as_ref().and_then(|revision| revision.split_once('.'));
+        if expected.is_some_and(|(_, expected)| expected != part.revision()) {
+            return Err(Error::outdated(Kind::Repository, &wanted.name));
+        }
+        let change = part.plan(client, wanted).await?;
+        let described = describe(&change, stored, Box::new(wanted.clone()));
+        Ok((!change.is_empty()).then_some((change, described)))
+    }
+
+    /// A cache evicts what is below its prefix. What an earlier cache has left there is known by that one's notes.
+    async fn check_new_cache(&self, prefix: &str) -> Result<(), Error> {
+        let below = self.registry.repository_rows(format!("{prefix}/"), String::new()).await?;
+        let notes = self.registry.repository_rows(format!("{prefix}/gossamer.cache"), String::new()).await?;
+        match below.first().filter(|_| notes.is_empty()) {
+            Some(row) => {
+                Err(Error::Conflict(format!("a cache would replace {}: choose another name", row.name)))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn describe(
+    change: &FormatChange,
+    mut before: Box<api::RepositoryResource>,
+    mut after: Box<api::RepositoryResource>,
+) -> api::ResourceChange {
+    change.before.add_to(&mut before);
+    change.after.add_to(&mut after);
+    if let Some(upstream) = &mut after.upstream {
+        upstream.secret = None;
+        upstream.client_key = None;
+    }
+    let written = |it| Some(Document::Repository(it)).filter(|it| !it.is_only_name()).map(|it| it.written());
+    let mut described = api::ResourceChange::default();
+    described.kind = Kind::Repository.word().to_owned();
+    described.name = change.before.name().to_owned();
+    described.before = written(before);
+    described.after = written(after);
+    let action = match (&described.before, &described.after) {
+        (None, _) => "create",
+        (_, None) => "delete",
+        (Some(_), Some(_)) => "change",
+    };
+    described.action = action.to_owned();
+    described
+}
+
+/// It takes the place of the catalog's part of the same change.
+fn add_to_report(report: &mut api::ResourceChanges, whole: api::ResourceChange) {
+    report.changes.retain(|change| change.kind != whole.kind || change.name != whole.name);
+    report.changes.push(whole);
+}

@@ -1,0 +1,96 @@
+//! Connects the catalog's webhooks to delivery, and shows those of the configuration as resources.
+
+use std::num::NonZeroU32;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossamer_events::delivery::GivenUp;
+use gossamer_node::Chain;
+use gossamer_registry::Registry;
+use gossamer_server_api::api;
+use gossamer_server_resources::resources::{Error, Resources};
+use gossamer_sinks::envelope::Mode;
+use gossamer_sinks::{WebhookConfig, without_path};
+use gossamer_wire::MeshName;
+use tokio::time::timeout;
+use tracing::{debug, info};
+
+use super::Background;
+use super::local::LocalState;
+use crate::fanout::Fanout;
+use crate::settings::Settings;
+use crate::sinks::Sinks;
+
+/// Once is not enough: a delivery that was under way may write a cursor after its webhook was deleted.
+const RELEASE_EVERY: Duration = Duration::from_secs(5);
+
+pub(super) fn start(local: &LocalState, fanout: &Fanout, background: &Background) {
+    let LocalState { resources, sinks, settings, registry, .. } = local;
+    background.run(follow(Arc::clone(resources), sinks.clone(), settings.mesh.clone(), fanout.clone()));
+    background.run(keep_releasing(Arc::clone(resources), sinks.clone(), registry.clone()));
+}
+
+async fn follow(resources: Arc<Resources>, sinks: Sinks, mesh: MeshName, fanout: Fanout) {
+    let mut changes = resources.watch();
+    changes.mark_changed();
+    while changes.changed().await.is_ok() {
+        sinks.adopt(resources.in_force().webhooks(), &mesh, &fanout).await;
+    }
+}
+
+async fn keep_releasing(resources: Arc<Resources>, sinks: Sinks, registry: Registry) {
+    let mut changes = resources.watch();
+    loop {
+        let _ = timeout(RELEASE_EVERY, changes.changed()).await;
+        if let Err(error) = release(&resources, &sinks, &registry).await {
+            debug!(error = %Chain(&error), "Cannot release the events of webhooks, will try again");
+        }
+    }
+}
+
+/// Lets the log drop the events that it keeps for deleted webhooks, and for too many dead letters.
+async fn release(resources: &Resources, sinks: &Sinks, registry: &Registry) -> Result<(), Error> {
+    // In this order, or a webhook that another core has just created would look deleted.
+    let marks = registry.low_water_marks().await?;
+    let latest = resources.latest().await?;
+    for (subscriber, _) in marks {
+        if latest.is_deleted_webhook(&subscriber) {
+            registry.forget_subscriber(&subscriber).await?;
+            info!(%subscriber, "Forgot a deleted webhook; events are no longer kept for it");
+        }
+    }
+    Ok(sinks.limit_letters(registry).await?)
+}
+
+impl Settings {
+    pub(super) fn defined_webhooks(&self) -> Vec<api::WebhookResource> {
+        self.webhooks.iter().map(|webhook| document(&webhook.base, webhook.extra.derived)).collect()
+    }
+
+    pub(super) fn other_sinks(&self) -> Vec<String> {
+        self.nats.iter().map(|nats| nats.base.name.to_string()).collect()
+    }
+}
+
+fn document(config: &WebhookConfig, derived: bool) -> api::WebhookResource {
+    let mut retry = api::WebhookRetry::default();
+    retry.attempts_max = config.retry.attempts_max.map(NonZeroU32::get);
+    retry.backoff_min_ms = Some(config.retry.backoff_min_ms);
+    retry.backoff_max_ms = Some(config.retry.backoff_max_ms);
+    retry.then = (config.retry.then == GivenUp::Hold).then(|| "hold".to_owned());
+    let mut webhook = api::WebhookResource::default();
+    webhook.name = config.name.to_string();
+    webhook.url = without_path(config.url.as_url().as_str());
+    webhook.repositories = config.repositories.iter().map(ToString::to_string).collect();
+    webhook.media_types = config.media_types.iter().map(|pattern| pattern.as_str().to_owned()).collect();
+    webhook.derived = Some(derived);
+    webhook.mode = (config.mode == Mode::Binary).then(|| "binary".to_owned());
+    webhook.manifest_bytes_max = Some(config.manifest_bytes_max);
+    webhook.timeout_ms = Some(config.timeout_ms);
+    webhook.allow = config.allow.iter().map(|network| format!("{network:?}")).collect();
+    webhook.backfill = config.backfill;
+    webhook.retry = Some(retry);
+    webhook.revision = Some("file".to_owned());
+    webhook.source = Some("file".to_owned());
+    webhook
+}

@@ -1,0 +1,70 @@
+//! The clean-up of what was fetched from an upstream. It leaves no record, so the files can be fetched again.
+
+use std::collections::BTreeSet;
+
+use gossamer_sdk::lifecycle::{Entry, Item, Newest, names_pre_release};
+use tracing::info;
+
+use crate::host::proxy::FETCHED;
+use crate::host::row::Row;
+use crate::host::store::{Repository, part, query};
+use crate::host::{Shared, functions};
+use crate::{File, Format, Result};
+
+impl Shared {
+    /// A count alone has always been for published versions. Indexes have no version, and stay for an outage.
+    pub(super) async fn count_fetched(
+        &self,
+        repository: &Repository,
+        newest: &mut Newest<usize>,
+    ) -> Result<()> {
+        if !newest.rule().has_time() {
+            return Ok(());
+        }
+        let part = part(repository, FETCHED)?;
+        let rule = newest.rule().clone();
+        let mut found = Vec::new();
+        let mut visit = |Row { file: File { name, package, version, .. }, manifest, .. }| {
+            let Some((upstream, name)) = name.split_once('/').filter(|_| !version.is_empty()) else { return };
+            let entry = Entry {
+                group: upstream.to_owned(),
+                is_pre_release: names_pre_release(&version),
+                is_protected: rule.protects(&package, &[&version, name]),
+                package,
+                version,
+                ..Entry::default()
+            };
+            found.push((entry, Item { name: format!("{name} (fetched)"), part: part.clone(), manifest }));
+        };
+        self.each_row(&part, query("", "")?, &mut visit).await?;
+        if found.is_empty() {
+            return Ok(());
+        }
+        let versions: BTreeSet<_> = found.iter().map(|(entry, _)| entry.version.clone()).collect();
+        let rank = move |format: &dyn Format| {
+            functions::ranks(format, versions.iter().map(String::as_str).collect())
+        };
+        let ranks = self.call_in(repository, rank).await?;
+        for (entry, item) in found {
+            if let Some(rank) = ranks.get(&entry.version) {
+                newest.add_entry(entry, *rank, item);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn delete_fetched(&self, repository: &Repository, items: &[Item]) -> Result<()> {
+        let part = part(repository, FETCHED)?;
+        let manifests: BTreeSet<_> =
+            items.iter().filter(|item| item.part == part).map(|item| item.manifest).collect();
+        if manifests.is_empty() {
+            return Ok(());
+        }
+        let mut rows = Vec::new();
+        let mut visit = |row: Row| rows.extend(manifests.contains(&row.manifest).then_some(row));
+        self.each_row(&part, query("", "")?, &mut visit).await?;
+        Self::delete_rows(&self.context.registry, &part, &rows).await?;
+        info!(%repository, files = rows.len(), "Deleted fetched files");
+        Ok(())
+    }
+}

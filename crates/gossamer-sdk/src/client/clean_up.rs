@@ -1,0 +1,66 @@
+//! What a clean-up asks a core, and how it marks its deletions.
+
+use std::collections::HashMap;
+
+use axum::body::Body;
+use gossamer_keep::Ages;
+use gossamer_keep::calls::{AGES_PATH, AgesPage, CLEAN_UP_HEADER, STATUS_PATH, Status};
+use gossamer_oci::{Digest, RepositoryName};
+use http::Request;
+use http::request::Builder;
+use serde::de::DeserializeOwned;
+use time::OffsetDateTime;
+
+use super::{ClientError, RegistryClient, found, read};
+
+/// Several times the largest page.
+const ANSWER_BYTES_MAX: usize = 8 << 20;
+
+tokio::task_local! {
+    static STARTED: String;
+}
+
+/// `gossamer gc --undo` brings back all that `deleting` deletes, in one step.
+pub(crate) fn undoable<F: Future>(deleting: F) -> impl Future<Output = F::Output> {
+    STARTED.scope((OffsetDateTime::now_utc().unix_timestamp_nanos() / 1000).to_string(), deleting)
+}
+
+pub(super) fn marked(request: Builder) -> Builder {
+    match STARTED.try_with(String::clone) {
+        Ok(started) => request.header(CLEAN_UP_HEADER, started),
+        Err(_) => request,
+    }
+}
+
+impl RegistryClient {
+    /// The ages of a part's files, by their manifests.
+    #[doc(hidden)]
+    pub async fn ages(&self, part: &RepositoryName) -> Result<HashMap<Digest, Ages>, ClientError> {
+        let mut all = HashMap::new();
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let page = self.of_clean_up::<AgesPage>(&format!("{AGES_PATH}{part}?after={after}")).await?;
+            let page = page.ok_or(ClientError::Nonsense("a core before 0.3.0 tells no ages"))?;
+            for (manifest, ages) in page.manifests {
+                let manifest = manifest.parse().map_err(|_| ClientError::Nonsense("invalid digest"))?;
+                all.entry(manifest).and_modify(|known| *known = ages.youngest(*known)).or_insert(ages);
+            }
+            next = page.next;
+        }
+        Ok(all)
+    }
+
+    /// None from an older core.
+    pub(crate) async fn clean_up_status(&self, part: &RepositoryName) -> Result<Option<Status>, ClientError> {
+        self.of_clean_up(&format!("{STATUS_PATH}{part}")).await
+    }
+
+    async fn of_clean_up<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ClientError> {
+        let ask = || Request::get(path).body(Body::empty());
+        let Some(answer) = found(self.as_plugin().ask(&ask).await?).await? else { return Ok(None) };
+        let json = read(answer, ANSWER_BYTES_MAX).await?;
+        serde_json::from_slice(&json)
+            .map(Some)
+            .map_err(|_| ClientError::Nonsense("not an answer about a clean-up"))
+    }
+}

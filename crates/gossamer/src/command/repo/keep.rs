@@ -1,0 +1,149 @@
+//! `gossamer repo keep`: shows, tries and sets the clean-up of images, packages and files.
+
+use std::io::IsTerminal as _;
+
+use anyhow::{Context as _, ensure};
+use gossamer_server::api::KeepRule;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::catalog::confirm;
+use crate::api::Api;
+use crate::cli::RepoKeep;
+use crate::command::answer::items;
+use crate::command::managed::Managed;
+use crate::command::ostree::show_warning;
+use crate::command::resource::{self, Resource};
+use crate::{names, print};
+
+const OLDER_PLUGIN: &str = "the plugin is older than 0.3.0, and knows only a number of versions: upgrade it";
+
+/// Who stores and applies the rule.
+enum Keeper<'a> {
+    Core(&'a Api, &'a str),
+    Plugin(Managed<'a>),
+}
+
+/// Returns the answer, and its text.
+pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value, String)> {
+    let given = options.repository.trim_matches('/');
+    let (name, keeper) = if names::is_image(api, given).await? {
+        (given.to_owned(), Keeper::Core(api, given))
+    } else {
+        let repository = Managed::parse(api, given)?;
+        (repository.to_string(), Keeper::Plugin(repository))
+    };
+    let Some(rule) = wanted(options) else {
+        let answer = keeper.read().await?;
+        let sentence = format!("{name} keeps {}.", print::visible(&rule_in(&answer)?.to_string()));
+        return Ok((answer, sentence));
+    };
+    if !options.dry_run && !options.yes && keeper.needs_consent(&rule).await {
+        let losses = lines(&keeper.preview(&rule).await?, true);
+        if !losses.is_empty() {
+            eprint!("{losses}");
+            ensure!(
+                std::io::stdin().is_terminal(),
+                "nothing was changed: to delete these, repeat with --yes"
+            );
+            confirm(&name, &format!("Keep only {rule} in {name}?"))?;
+        }
+    }
+    let answer = if options.dry_run { keeper.preview(&rule).await? } else { keeper.set(&rule).await? };
+    show_warning(&answer);
+    let keeps = if options.dry_run { "would keep" } else { "keeps" };
+    let text = format!("{}{name} {keeps} {rule}.", lines(&answer, options.dry_run));
+    Ok((answer, text))
+}
+
+/// None if the rule is only asked for.
+fn wanted(options: &RepoKeep) -> Option<KeepRule> {
+    let RepoKeep { versions, pre_releases, older_than, unused_for, protect, .. } = options.clone();
+    let rest = KeepRule { versions: None, pre_releases, older_than, unused_for, protect };
+    if rest == KeepRule::default() {
+        versions.map(KeepRule::of_count)
+    } else {
+        Some(KeepRule { versions, ..rest })
+    }
+}
+
+fn rule_in(answer: &Value) -> anyhow::Result<KeepRule> {
+    match answer.get("keep") {
+        Some(rule) => {
+            serde_json::from_value(rule.clone()).context("cannot read the rule: upgrade this program")
+        }
+        None => Ok(KeepRule::of_count(
+            answer.get("keep_versions").and_then(Value::as_u64).unwrap_or(0).try_into()?,
+        )),
+    }
+}
+
+fn lines(answer: &Value, is_preview: bool) -> String {
+    let (now, later) = if is_preview { ("Would delete", "Would delete") } else { ("Deleted", "Will delete") };
+    let names = |key| items(answer, key).filter_map(Value::as_str).map(print::visible);
+    let deleted = names("deleted").map(|name| format!("{now} {name}\n"));
+    deleted.chain(names("waiting").map(|name| format!("{later} {name} after the grace period\n"))).collect()
+}
+
+impl Keeper<'_> {
+    /// Scripts set a number without being asked. That holds unless it would drop the rest of a rule.
+    async fn needs_consent(&self, rule: &KeepRule) -> bool {
+        let is_count = |answer: Value| rule_in(&answer).is_ok_and(|present| present.as_count().is_some());
+        // A rule that the plugin cannot read must remain replaceable.
+        rule.as_count().is_none() || !self.read().await.map_or(true, is_count)
+    }
+
+    async fn read(&self) -> anyhow::Result<Value> {
+        match self {
+            Self::Plugin(repository) => repository.read("/retention").await,
+            Self::Core(api, name) => {
+                let settings = Resource::new(api, "repository", name).read::<Value>().await?.typed;
+                Ok(json!({ "keep": rule_in(&settings)? }))
+            }
+        }
+    }
+
+    async fn preview(&self, rule: &KeepRule) -> anyhow::Result<Value> {
+        match self {
+            Self::Plugin(repository) => put(repository, rule, true).await,
+            Self::Core(api, name) => clean_up(api, json!({ "repository": name, "preview": rule })).await,
+        }
+    }
+
+    async fn set(&self, rule: &KeepRule) -> anyhow::Result<Value> {
+        let (api, name) = match self {
+            Self::Plugin(repository) => return put(repository, rule, false).await,
+            Self::Core(api, name) => (api, name),
+        };
+        // What cannot be applied is not saved.
+        self.preview(rule).await?;
+        let resource = Resource::new(api, "repository", name);
+        let saving = resource.change(|fields| {
+            fields.insert("keep".to_owned(), json!(rule));
+            Ok(())
+        });
+        saving.await?;
+        let applied = clean_up(api, json!({ "repository": name })).await;
+        applied.context("the rule is saved, but only the next collection will apply it")
+    }
+}
+
+async fn clean_up(api: &Api, body: Value) -> anyhow::Result<Value> {
+    Ok(resource::call(api, api.request(Method::POST, "/api/v1/clean-up").json(&body)).await?.typed)
+}
+
+/// A count is sent as every release takes it. Any other rule is sent without it, so an older plugin refuses the call.
+async fn put(repository: &Managed<'_>, rule: &KeepRule, is_dry_run: bool) -> anyhow::Result<Value> {
+    if let Some(count) = rule.as_count() {
+        return repository
+            .call(Method::PUT, "/retention", json!({ "keep_versions": count, "dry_run": is_dry_run }))
+            .await;
+    }
+    let answer =
+        repository.call(Method::PUT, "/retention", json!({ "keep": rule, "dry_run": is_dry_run })).await;
+    let answer = answer.map_err(|error| {
+        if format!("{error:#}").contains("keep_versions") { error.context(OLDER_PLUGIN) } else { error }
+    })?;
+    ensure!(rule_in(&answer)? == *rule, OLDER_PLUGIN);
+    Ok(answer)
+}

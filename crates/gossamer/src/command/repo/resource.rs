@@ -1,0 +1,159 @@
+//! `gossamer repo set` and `settings` for what the core keeps: readers, an upstream's login, and caches of images.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
+use gossamer_server::api::TriedUpstream;
+use reqwest::{Method, StatusCode, Url};
+use serde_json::{Value, json};
+
+use super::settings::{changed, changed_list};
+use crate::api::Api;
+use crate::cli::RepoSet;
+use crate::command::resource::{Fields, Resource};
+use crate::exit::Failure;
+use crate::{duration, print};
+
+/// The keys of an upstream that a new login replaces.
+const LOGIN: [&str; 2] = ["username", "bearer"];
+
+/// `name` is the long one. Returns the resource as it is then.
+pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<Fields> {
+    let given = read_files(change)?;
+    let resource = Resource::new(api, "repository", name);
+    let answer = resource.change(|fields| {
+        let readers = changed_list(&json!(fields), "readers", &change.access.readers, change.remove)?;
+        fields.insert("readers".to_owned(), readers.into());
+        let mut settings = if name.starts_with("artifacts/") {
+            changed(&json!(fields), change)?
+        } else {
+            changed_for_cache(fields, change)?
+        };
+        settings.remove("upstream");
+        fields.insert("settings".to_owned(), settings.into());
+        let upstream = changed_upstream(fields.remove("upstream"), change, &given)?;
+        fields.extend(upstream.map(|upstream| ("upstream".to_owned(), upstream.into())));
+        Ok(())
+    });
+    Ok(answer.await?.typed)
+}
+
+/// Once, because one of them may be standard input.
+fn read_files(RepoSet { access, .. }: &RepoSet) -> anyhow::Result<Fields> {
+    let mut given = Fields::new();
+    let files: [(_, &Option<PathBuf>); 5] = [
+        ("secret", &access.upstream_password_file),
+        ("secret", &access.upstream_token_file),
+        ("client_certificate", &access.upstream_certificate),
+        ("client_key", &access.upstream_key),
+        ("authority", &access.upstream_authority),
+    ];
+    for (key, file) in files {
+        let Some(file) = file else { continue };
+        let text = if file == Path::new("-") {
+            gossamer_disk::text::read_from(std::io::stdin().lock())
+        } else {
+            gossamer_disk::text::read(file)
+        };
+        let text = text.with_context(|| format!("cannot read {}", file.display()))?;
+        ensure!(!text.trim().is_empty(), "{} is empty", file.display());
+        // Only a password can end in a space.
+        let is_password = key == "secret" && access.upstream_password_file.is_some();
+        let text = if is_password { text.trim_matches(['\r', '\n']) } else { text.trim() };
+        given.insert(key.to_owned(), text.replace("\r\n", "\n").into());
+    }
+    given.extend(access.upstream_user.as_ref().map(|user| ("username".to_owned(), json!(user))));
+    given.extend(access.upstream_token_file.as_ref().map(|_| ("bearer".to_owned(), json!(true))));
+    Ok(given)
+}
+
+fn changed_upstream(
+    stored: Option<Value>,
+    change: &RepoSet,
+    given: &Fields,
+) -> anyhow::Result<Option<Fields>> {
+    let mut upstream = stored.and_then(|stored| stored.as_object().cloned()).unwrap_or_default();
+    if let Some(url) = &change.upstream {
+        let origin = |url: &str| Url::parse(url.trim_start_matches("sparse+")).ok().map(|url| url.origin());
+        let before = upstream.remove("url");
+        if !upstream.is_empty() && before.and_then(|before| origin(before.as_str()?)) != origin(url) {
+            eprintln!(
+                "gossamer: the earlier upstream's login, authority and networks do not hold for this one"
+            );
+            upstream.clear();
+        }
+        upstream.insert("url".to_owned(), json!(url));
+    }
+    if change.no_upstream || upstream.is_empty() {
+        ensure!(!change.access.is_about_upstream(), "the repository has no upstream: add --upstream URL");
+        return Ok(None);
+    }
+    if change.access.no_upstream_login || LOGIN.iter().any(|key| given.contains_key(*key)) {
+        upstream.retain(|key, _| !LOGIN.contains(&key.as_str()));
+    }
+    if change.access.no_upstream_login {
+        upstream.remove("client_certificate");
+    }
+    if change.access.no_upstream_authority {
+        upstream.remove("authority");
+    }
+    upstream.extend(given.clone());
+    let lacks_user = change.access.upstream_password_file.is_some() && !upstream.contains_key("username");
+    ensure!(!lacks_user, "a password needs --upstream-user NAME");
+    let allow = changed_list(&json!(upstream), "allow", &change.access.upstream_allow, change.remove)?;
+    upstream.insert("allow".to_owned(), allow.into());
+    Ok(Some(upstream))
+}
+
+fn changed_for_cache(stored: &Fields, change: &RepoSet) -> anyhow::Result<Fields> {
+    let stored = stored.get("settings").filter(|_| !change.no_upstream);
+    let mut settings = stored.and_then(Value::as_object).cloned().unwrap_or_default();
+    if let Some(given) = &change.refresh {
+        let seconds = if given == "0" { 0 } else { duration::seconds(given)? };
+        settings.insert("tag_seconds".to_owned(), seconds.into());
+    }
+    let typed = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| text.into());
+    super::settings::changed_options(settings, change, typed)
+}
+
+/// A failure is a warning, because an upstream may be set while it is down. None if it cannot be tried.
+pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
+    let request = api.request(Method::POST, "/api/v1/try-upstream").json(&json!({ "repository": name }));
+    match api.call::<TriedUpstream>(request).await {
+        Ok(answer) => {
+            if let Some(failure) = &answer.typed.failure {
+                eprintln!("Warning: the upstream is saved, but does not work: {}", print::visible(failure));
+            }
+            Some(answer.json)
+        }
+        // Older cores and plugins have no such call.
+        Err(error)
+            if matches!(Failure::status_of(&error), Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)) =>
+        {
+            None
+        }
+        Err(error) => {
+            eprintln!("Warning: the upstream is saved, but could not be tried: {error:#}");
+            None
+        }
+    }
+}
+
+/// What a format's own answer lacks, as settings for people.
+pub(super) fn rows(resource: &Fields) -> Fields {
+    let mut rows = Fields::new();
+    for (key, value) in resource.get("upstream").and_then(Value::as_object).into_iter().flatten() {
+        let (key, value) = match key.as_str() {
+            "url" => ("upstream".to_owned(), value.clone()),
+            "bearer" => ("upstream_token".to_owned(), json!("(set)")),
+            "authority" | "client_certificate" => (format!("upstream_{key}"), json!("(set)")),
+            _ => (format!("upstream_{key}"), value.clone()),
+        };
+        rows.insert(key, value);
+    }
+    rows.extend(resource.get("settings").and_then(Value::as_object).cloned().unwrap_or_default());
+    let is_shown =
+        |key: &str, value: &Value| ["readers", "keep"].contains(&key) || (key == "source" && value == "file");
+    rows.extend(resource.clone().into_iter().filter(|(key, value)| is_shown(key, value)));
+    rows
+}

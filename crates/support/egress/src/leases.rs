@@ -1,0 +1,134 @@
+//! Asks a core for the [`OwnSettings`] of the repository that a request is made for, and keeps the answer for a moment.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::{Client, OwnSettings, SendError};
+
+/// On a core's listener for the mesh. The name of the repository follows.
+pub const OWN_SETTINGS_PATH: &str = "/gossamer/v1/upstreams/";
+
+/// A change is in force within two seconds.
+const LEASE: Duration = Duration::from_secs(1);
+
+/// Beyond this number, all are forgotten.
+const REPOSITORIES_MAX: usize = 4096;
+
+/// Reads a path of a core. None if all cores are too old to have it.
+type Read = Box<dyn Fn(String) -> BoxFuture<'static, Result<Option<Bytes>, String>> + Send + Sync>;
+
+/// Locked while a core is asked, so that one request asks for all.
+type Slot = Arc<tokio::sync::Mutex<Option<Lease>>>;
+
+pub(crate) struct Leases {
+    read: Read,
+    hasher: RandomState,
+    slots: Mutex<HashMap<Arc<str>, Slot>>,
+}
+
+#[derive(Clone)]
+struct Lease {
+    since: Instant,
+    /// A hash of the settings.
+    revision: u64,
+    client: Arc<Client>,
+}
+
+// === impl Client ===
+
+impl Client {
+    /// The client of a plugin. After [`for_repository`](Self::for_repository), each request goes by what a core has for
+    /// that repository. Its address is then checked only when this client sends it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn asking(mut self, read: Read) -> Self {
+        self.leases = Some(Arc::new(Leases { read, hasher: RandomState::new(), slots: Mutex::default() }));
+        self
+    }
+
+    /// Changes with the repository's settings. Remembered answers need it in their key: another login gets others.
+    #[doc(hidden)]
+    pub async fn revision(&self) -> Option<u64> {
+        Some(self.lease(LEASE).await.ok()??.revision)
+    }
+
+    /// With the settings that are in force.
+    pub(crate) async fn current(&self) -> Result<Cow<'_, Self>, SendError> {
+        Ok(self.by(self.lease(LEASE).await?))
+    }
+
+    /// With every change that a core has acknowledged.
+    pub(crate) async fn latest(&self) -> Result<Cow<'_, Self>, SendError> {
+        Ok(self.by(self.lease(Duration::ZERO).await?))
+    }
+
+    fn by(&self, lease: Option<Lease>) -> Cow<'_, Self> {
+        lease.map_or(Cow::Borrowed(self), |lease| Cow::Owned(Self::clone(&lease.client)))
+    }
+
+    pub(crate) fn asks_a_core(&self) -> bool {
+        self.leases.is_some() && self.routes.settings.repository.is_some()
+    }
+
+    fn lease(&self, age_max: Duration) -> BoxFuture<'_, Result<Option<Lease>, SendError>> {
+        Box::pin(async move {
+            let (Some(leases), Some(repository)) = (&self.leases, &self.routes.settings.repository) else {
+                return Ok(None);
+            };
+            let wanted = Instant::now();
+            let mut known = leases.slot(repository).lock_owned().await;
+            if known.as_ref().is_some_and(|known| wanted < known.since + age_max) {
+                return Ok(known.clone());
+            }
+            let since = Instant::now();
+            let renewed = match (leases.read)(format!("{OWN_SETTINGS_PATH}{repository}")).await {
+                Ok(answer) => Lease { since, ..leases.adopt(self, answer, known.take())? },
+                // Like a core without its catalog, it keeps what it last knew.
+                Err(reason) => match known.clone().filter(|_| !age_max.is_zero()) {
+                    Some(last) => Lease { since: Instant::now(), ..last },
+                    None => return Err(SendError::Connection { host: "the core".to_owned(), reason }),
+                },
+            };
+            Ok(Some(known.insert(renewed).clone()))
+        })
+    }
+}
+
+// === impl Leases ===
+
+impl Leases {
+    fn slot(&self, repository: &Arc<str>) -> Slot {
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        if slots.len() >= REPOSITORIES_MAX {
+            slots.clear();
+        }
+        Arc::clone(slots.entry(Arc::clone(repository)).or_default())
+    }
+
+    /// Unchanged settings keep their connections.
+    fn adopt(&self, client: &Client, answer: Option<Bytes>, last: Option<Lease>) -> Result<Lease, SendError> {
+        let unusable = |reason| SendError::Answer { host: "the core".to_owned(), reason };
+        let settings = answer.map_or(Ok(OwnSettings::default()), |answer| serde_json::from_slice(&answer));
+        let settings = settings.map_err(|_| unusable("these are no settings of an upstream".to_owned()))?;
+        let revision = self.hasher.hash_one(&settings);
+        if let Some(same) = last.filter(|last| last.revision == revision) {
+            return Ok(same);
+        }
+        let client = Arc::new(client.with_own(&settings).map_err(unusable)?);
+        Ok(Lease { since: Instant::now(), revision, client })
+    }
+}
+
+impl fmt::Debug for Leases {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Leases").finish_non_exhaustive()
+    }
+}
