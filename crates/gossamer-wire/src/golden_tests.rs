@@ -414,6 +414,7 @@ fn the_feed_keeps_its_json() {
     let rights = feed::DeployerRights {
         deployer: Some("user/ann".into()),
         is_removed: true,
+        is_disabled: false,
         pull: [parse("a/b")].into(),
         push: [parse("a/c")].into(),
     };

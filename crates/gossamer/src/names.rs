@@ -18,7 +18,7 @@ use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
-pub(crate) use self::meaning::{short, shortened};
+pub(crate) use self::meaning::{literal, short, shortened};
 use crate::api::Api;
 use crate::exit::{Class, Failure};
 
@@ -59,7 +59,8 @@ pub(crate) async fn patterns(api: &Api, given: &[String]) -> anyhow::Result<Vec<
 /// it was typed unless the format has such a repository.
 pub(crate) async fn of_token(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
     let mut all = patterns(api, given).await?;
-    let expanded: Vec<_> = given.iter().zip(all.clone()).filter(|(typed, long)| *typed != long).collect();
+    let expanded: Vec<_> =
+        given.iter().zip(all.clone()).filter(|(typed, long)| !typed.ends_with(long.as_str())).collect();
     for (typed, long) in expanded {
         let stored = visible(api, long.split('*').next().unwrap_or_default()).await?;
         if stored.is_empty() {
@@ -117,6 +118,12 @@ pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
     }
 }
 
+/// A stored pattern as people would type it.
+pub(crate) fn shown_pattern(pattern: &str) -> String {
+    let is_whole_repository = pattern.ends_with("/**") && short(pattern) != pattern;
+    if is_whole_repository { short(pattern).to_owned() } else { literal(pattern, &[]) }
+}
+
 /// Whether `given` can be a spelling of a format's repository.
 pub(crate) fn may_have_parts(given: &str) -> bool {
     format_of(short(given)).is_some()
@@ -156,7 +163,7 @@ pub(crate) async fn search(api: &Api, words: &str) -> anyhow::Result<Vec<Reposit
 }
 
 /// Like [`search`], at any core. A user who may not list sees nothing, and can still use the command.
-async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
+pub(crate) async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
     let found = match search(api, word).await {
         Err(error) if is_withheld(&error) => search_catalog(api, word).await,
         found => found,

@@ -255,6 +255,7 @@ async fn a_rule_for_images_is_shown_first_waits_for_the_grace_period_and_can_be_
     assert_eq!(tags(&mesh, "shop/web").await, json!(["new", "v1"]));
     assert!(!has(&mesh, "shop/web", &signature).await);
     run(&mesh, "repo keep shop/web 0");
+    refuses(&mesh, "gc --undo shop/wbe", "no clean-up to undo");
     run(&mesh, "gc --undo shop/web");
     assert!(has(&mesh, "shop/web", "old").await && has(&mesh, "shop/web", &signature).await);
 }
@@ -278,4 +279,18 @@ async fn files_without_a_version_go_by_time_and_take_their_signatures_along() {
     run(&mesh, "gc --undo");
     assert_eq!(mesh.get(&path("build.log")).await.status(), StatusCode::OK);
     assert!(has(&mesh, part, &signature).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_a_promotion_nor_an_import_makes_a_rule_delete_the_newest_images() {
+    let mesh = crate::core().await;
+    for tag in ["1.9", "1.10"] {
+        mesh.push("shop/web", tag, &image(tag)).await;
+    }
+    run(&mesh, "repo promote shop/web shop/live 1.10 1.9");
+    refuses(&mesh, "repo keep shop/live 1", "Would delete shop/live:1.9 ");
+
+    let target = crate::core().await;
+    run(&target, "repo keep shop/web 1");
+    refuses(&target, &format!("import {} shop/web", mesh.base()), "would count as the newest");
 }

@@ -60,6 +60,12 @@ impl KeepRules {
     }
 }
 
+/// The tag with which a cache notes that it has fetched a manifest. Its time is that of the last pull.
+pub fn note_tag(repository: &RepositoryName, manifest: &Digest) -> Result<Tag, Error> {
+    let hash = Digest::sha256(format!("{repository}@{manifest}").as_bytes());
+    hash.hex().to_string().parse().map_err(|error| Error::Catalog(Box::new(error)))
+}
+
 pub(crate) fn is_below(name: &str, prefix: &str) -> bool {
     name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('/'))
 }

@@ -47,6 +47,15 @@ const declared = async (repository, action, values) =>
 /** @param {Json} repository @param {Json} file */
 const deleteFile = (repository, { name, stored }) => declared(repository, "delete_file", { name, part: stored?.split("/").pop() });
 
+/** Its readers and its clean-up would otherwise hold for a later repository of that name. @param {Json} repository */
+async function resetSettings({ repository, plugin }) {
+  const path = `repository-settings/${encodeURIComponent(repository)}`;
+  const settings = await get(path).catch(() => null);
+  const isStored = settings && settings.revision?.split(".")[0] !== "0";
+  const isCache = !plugin && settings?.upstream;
+  if (isStored && !isCache) await send(`api/v1/${path}`, { method: "DELETE" });
+}
+
 /** @param {Json} repository */
 export function repositoryDeletion(repository) {
   const name = shownName(repository.repository);
@@ -59,6 +68,7 @@ export function repositoryDeletion(repository) {
     else if (repository.plugin) await declared(repository, "delete_repository");
     else await send(`api/v1/repositories/${repository.repository}`, { method: "DELETE" });
     if (await exists(repository)) throw new Error(`${name} still exists. Something may have written to it meanwhile: delete it again.`);
+    await resetSettings(repository);
     return "repositories";
   };
   return dialogButton(`Delete ${kind}`, async () => asking([

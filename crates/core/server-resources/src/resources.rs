@@ -143,6 +143,10 @@ impl Error {
         Self::Outdated(format!("the {} {name:.80} has changed: read it again", kind.word()))
     }
 
+    fn too_many(kind: Kind) -> Self {
+        Self::Conflict(format!("there can be {} {} at most", kind.count_max(), kind.plural()))
+    }
+
     fn contended() -> Self {
         Self::Conflict("too many changes are being made at other cores: try again".to_owned())
     }
@@ -274,10 +278,12 @@ impl Resources {
             let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
             let mut rights = BTreeMap::new();
             for repository in wanted.iter().filter(|it| it.kind() == Kind::Repository && !is_administrator) {
-                rights.insert(
-                    repository.name().to_owned(),
-                    self.rights_in(&principal, repository.name()).await,
-                );
+                let has = self.rights_in(&principal, repository.name()).await;
+                // The draft will refuse it, and all other changes wait for this one.
+                if !has.may_configure {
+                    break;
+                }
+                rights.insert(repository.name().to_owned(), has);
             }
             let log_head = self.log_head(wanted).await?;
             let now = OffsetDateTime::now_utc();

@@ -14,7 +14,14 @@ use crate::exit::{Class, Failure};
 use crate::{names, print};
 
 pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
-    let exported = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await?.json;
+    let mut exported = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await?.json;
+    let stored = names::visible(api, "artifacts/").await?;
+    for kind in ["teams", "rules", "webhooks"] {
+        for pattern in items_mut(&mut exported, kind).flat_map(|resource| items_mut(resource, "repositories"))
+        {
+            *pattern = names::literal(pattern.as_str().unwrap_or_default(), &stored).into();
+        }
+    }
     if output == Output::Json {
         return print::json(&exported);
     }
@@ -29,6 +36,10 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
         toml::to_string(&resources)?
     );
     Ok(())
+}
+
+fn items_mut<'a>(object: &'a mut Value, key: &'static str) -> impl Iterator<Item = &'a mut Value> {
+    object.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
 pub(super) async fn apply(
@@ -76,7 +87,7 @@ fn read(file: &Path) -> anyhow::Result<Resources> {
     })
 }
 
-/// One look-up serves all patterns of a kind, however many teams there are.
+/// Replaces short names with long ones.
 async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
     let of_teams: Vec<_> = resources.teams.iter().flat_map(|team| team.repositories.clone()).collect();
     let of_rules: Vec<_> = resources.rules.iter().flat_map(|rule| rule.repositories.clone()).collect();

@@ -2,7 +2,7 @@
 
 pub(super) mod catalog;
 mod images;
-mod keep;
+pub(super) mod keep;
 mod resource;
 mod settings;
 mod tags;

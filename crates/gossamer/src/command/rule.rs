@@ -31,7 +31,8 @@ pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Res
 fn show<'a>(rules: impl Iterator<Item = &'a Value>) {
     let row = |rule: &Value| {
         let list = |key| items(rule, key).filter_map(Value::as_str).collect::<Vec<_>>().join(",");
-        [text(rule, "name"), list("principals"), list("repositories"), list("actions")]
+        let patterns = items(rule, "repositories").filter_map(Value::as_str).map(names::shown_pattern);
+        [text(rule, "name"), list("principals"), patterns.collect::<Vec<_>>().join(","), list("actions")]
     };
     print::table(["RULE", "PRINCIPALS", "REPOSITORIES", "RIGHTS"], &rules.map(row).collect::<Vec<_>>());
 }

@@ -120,7 +120,8 @@ fn row(entry: &ActivityEntry) -> [String; 5] {
         ..
     } = entry;
     let mut what = resource
-        .clone()
+        .as_ref()
+        .map(|resource| resource.replacen("repository/artifacts/", "repository/", 1))
         .unwrap_or_else(|| names::short(repository.as_deref().unwrap_or_default()).to_owned());
     match (tag, package.as_ref().zip(version.as_ref()), file) {
         (Some(tag), ..) => what += &format!(":{tag}"),

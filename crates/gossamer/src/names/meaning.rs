@@ -36,9 +36,16 @@ pub(super) fn format_of(given: &str) -> Option<&str> {
     is_possible.then_some(first)
 }
 
-/// A pattern in the syntax of access rules.
+/// A stored pattern, written so that [`of_pattern`] leaves it as it is.
+pub(crate) fn literal(pattern: &str, stored: &[RepositoryName]) -> String {
+    if is_of_known_format(pattern, stored) { format!("/{pattern}") } else { pattern.to_owned() }
+}
+
+/// A pattern in the syntax of access rules. With a slash before it, it is not expanded.
 pub(super) fn of_pattern(given: &str, stored: &[RepositoryName]) -> Meaning {
-    if !is_of_known_format(given, stored) {
+    if let Some(literal) = given.strip_prefix('/').filter(|rest| format_of(rest).is_some()) {
+        return Meaning::plain(literal);
+    } else if !is_of_known_format(given, stored) {
         return Meaning::plain(given);
     }
     let long = with_parts(&long(given));

@@ -154,3 +154,10 @@ fn the_parts_of_a_repository_leave_out_those_of_nested_ones() {
         assert_eq!(meaning::parts(given, &stored), expected, "{given}");
     }
 }
+
+#[test]
+fn an_exported_pattern_keeps_its_meaning_in_an_empty_registry() {
+    for pattern in ["mirror/**", "go/builder", "shop/**", "artifacts/npm/shop/**", "**"] {
+        assert_eq!(super::meaning::of_pattern(&super::literal(pattern, &[]), &[]).name, pattern);
+    }
+}

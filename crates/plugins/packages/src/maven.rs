@@ -88,10 +88,6 @@ impl Format for Maven {
 
     /// Failed deployments. Of a snapshot, pointers keep the last file of each kind.
     fn unusable(&self, files: &[File]) -> Result<Vec<String>> {
-        // An artifact that is always deployed without a POM lacks nothing.
-        if !files.iter().any(|file| file.name.ends_with(".pom")) {
-            return Ok(Vec::new());
-        }
         let is_whole = |files: &[File]| {
             let mut needs =
                 files.iter().filter_map(|pom| pom.facts.parse::<Value>().ok()?.get("main_file").cloned());

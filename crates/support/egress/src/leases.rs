@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use crate::{Client, OwnSettings, SendError};
 
@@ -19,14 +19,24 @@ pub const OWN_SETTINGS_PATH: &str = "/gossamer/v1/upstreams/";
 /// A change is in force within two seconds.
 const LEASE: Duration = Duration::from_secs(1);
 
-/// Beyond this number, all are forgotten.
+/// How long requests wait for a silent core before they go by its last answer.
+const RENEWAL_MAX: Duration = Duration::from_secs(5);
+
+/// Beyond this number, each new one takes the place of another.
 const REPOSITORIES_MAX: usize = 4096;
 
 /// Reads a path of a core. None if all cores are too old to have it.
 type Read = Box<dyn Fn(String) -> BoxFuture<'static, Result<Option<Bytes>, String>> + Send + Sync>;
 
 /// Locked while a core is asked, so that one request asks for all.
-type Slot = Arc<tokio::sync::Mutex<Option<Lease>>>;
+type Slot = Arc<tokio::sync::Mutex<Known>>;
+
+#[derive(Default)]
+struct Known {
+    lease: Option<Lease>,
+    /// The last one. Requests that have waited for it share it, and do not ask one after the other.
+    failure: Option<(Instant, String)>,
+}
 
 pub(crate) struct Leases {
     read: Read,
@@ -84,20 +94,30 @@ impl Client {
                 return Ok(None);
             };
             let wanted = Instant::now();
-            let mut known = leases.slot(repository).lock_owned().await;
-            if known.as_ref().is_some_and(|known| wanted < known.since + age_max) {
-                return Ok(known.clone());
+            let mut slot = leases.slot(repository).lock_owned().await;
+            if slot.lease.as_ref().is_some_and(|known| wanted < known.since + age_max) {
+                return Ok(slot.lease.clone());
+            }
+            // Like a core without its catalog, it keeps what it last knew.
+            let fallback = slot.lease.clone().filter(|_| !age_max.is_zero());
+            let unreachable = |reason| SendError::Connection { host: "the core".to_owned(), reason };
+            if let Some((_, reason)) = slot.failure.clone().filter(|(at, _)| wanted < *at) {
+                return fallback.map(Some).ok_or_else(|| unreachable(reason));
             }
             let since = Instant::now();
-            let renewed = match (leases.read)(format!("{OWN_SETTINGS_PATH}{repository}")).await {
-                Ok(answer) => Lease { since, ..leases.adopt(self, answer, known.take())? },
-                // Like a core without its catalog, it keeps what it last knew.
-                Err(reason) => match known.clone().filter(|_| !age_max.is_zero()) {
-                    Some(last) => Lease { since: Instant::now(), ..last },
-                    None => return Err(SendError::Connection { host: "the core".to_owned(), reason }),
-                },
+            let reading = (leases.read)(format!("{OWN_SETTINGS_PATH}{repository}"));
+            let patience = if fallback.is_some() { RENEWAL_MAX } else { Duration::MAX };
+            let answer = timeout(patience, reading).await.unwrap_or_else(|late| Err(late.to_string()));
+            let renewed = match (answer, slot.lease.clone()) {
+                // An older core must not undo what a newer one has said.
+                (Ok(None), Some(last)) => Lease { since, ..last },
+                (Ok(answer), _) => Lease { since, ..leases.adopt(self, answer, slot.lease.take())? },
+                (Err(reason), _) => {
+                    slot.failure = Some((Instant::now(), reason.clone()));
+                    Lease { since: Instant::now(), ..fallback.ok_or_else(|| unreachable(reason))? }
+                }
             };
-            Ok(Some(known.insert(renewed).clone()))
+            Ok(Some(slot.lease.insert(renewed).clone()))
         })
     }
 }
@@ -107,8 +127,11 @@ impl Client {
 impl Leases {
     fn slot(&self, repository: &Arc<str>) -> Slot {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
-        if slots.len() >= REPOSITORIES_MAX {
-            slots.clear();
+        if slots.len() >= REPOSITORIES_MAX
+            && !slots.contains_key(repository)
+            && let Some(other) = slots.keys().next().cloned()
+        {
+            slots.remove(&other);
         }
         Arc::clone(slots.entry(Arc::clone(repository)).or_default())
     }

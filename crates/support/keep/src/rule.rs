@@ -93,7 +93,10 @@ impl KeepRule {
                 None if pattern.contains('/') => (pattern.as_str(), "*"),
                 None => ("*", pattern.as_str()),
             };
-            Syntax::Package.matches(repositories, repository) && Syntax::Package.matches(tags, tag)
+            // People leave out the team, or the prefix of a cache.
+            let is_of_repository = Syntax::Package.matches(repositories, repository)
+                || Syntax::Package.matches(&format!("*/{repositories}"), repository);
+            is_of_repository && Syntax::Package.matches(tags, tag)
         })
     }
 
@@ -118,6 +121,9 @@ fn folded(package: &str) -> String {
 fn check_pattern(pattern: &str) -> Result<(), String> {
     if pattern.is_empty() || pattern.len() > PATTERN_BYTES_MAX {
         return Err(format!("a protected pattern has 1 to {PATTERN_BYTES_MAX} bytes"));
+    }
+    if ["sha256:", "sha512:"].iter().any(|algorithm| pattern.contains(algorithm)) {
+        return Err(format!("{pattern:?} has a digest; protect a tag or a version"));
     }
     let is_regular = pattern.contains(['\\', '|', '$', '(', '{', ','])
         || ["^", ".*", "v.*"].iter().any(|start| pattern.starts_with(start))
@@ -153,6 +159,12 @@ impl fmt::Display for KeepRule {
 }
 
 // === impl Period ===
+
+impl Period {
+    pub fn seconds(&self) -> u64 {
+        self.seconds
+    }
+}
 
 impl FromStr for Period {
     type Err = String;

@@ -98,3 +98,13 @@ fn a_variant_is_no_pre_release() {
     assert!(["2.0-rc1", "v2.0.0-beta.1", "1-SNAPSHOT"].into_iter().all(names_pre_release));
     assert!(!["2.0-alpine", "2.0-src", "dev", "3fa9c1"].into_iter().any(names_pre_release));
 }
+
+#[test]
+fn a_pattern_for_images_protects_or_is_refused() {
+    let rule = |pattern: &str| KeepRule { protect: vec![pattern.to_owned()], ..KeepRule::of_count(1) };
+    for pattern in ["hub/library/alpine", "library/alpine", "alpine:3*"] {
+        assert!(rule(pattern).protects_image("hub/library/alpine", "3.20"), "{pattern}");
+    }
+    assert!(!rule("pine:3*").protects_image("hub/library/alpine", "3.20"));
+    assert!(rule("alpine@sha256:ab").check(false).unwrap_err().contains("digest"));
+}

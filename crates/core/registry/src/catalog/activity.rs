@@ -114,7 +114,7 @@ pub(super) fn read(
     let manifest = manifest.to_string();
     let content = content.map(|content| content.to_string()).unwrap_or_default();
     let sql = "SELECT d.total, d.latest FROM repositories r JOIN downloads d ON d.repository = r.id
-        WHERE r.name = ?1 AND d.manifest = ?2 AND (d.content = '' OR d.content = ?3)";
+        WHERE r.name = ?1 AND d.manifest = ?2 AND (d.content = '' OR d.content = ?3) AND d.total > 0";
     let rows = connection
         .prepare_cached(sql)?
         .query_map(params![repository.as_str(), manifest, content], |row| {

@@ -18,7 +18,7 @@ pub(crate) struct OwnRule {
     pub(crate) keep: KeepRule,
     /// A cache can fetch `latest` again.
     pub(crate) is_cache: bool,
-    /// The tags that the access policy lets go. None before it was asked.
+    /// The tags that the access policy and a cache let go. None before they were asked.
     pub(crate) deletable: Option<Arc<BTreeSet<Tag>>>,
 }
 

@@ -168,7 +168,9 @@ impl Access {
     /// Whether an operator's policy would let a developer change settings, because it does not know that right.
     pub fn lets_developers_configure(&self) -> bool {
         let rules = self.rules.load();
-        !rules.authz.knows_configure && !rules.managed.teams.rules().is_empty()
+        let is_needed =
+            !rules.managed.teams.rules().is_empty() || !rules.settings.update_includes_configure.0;
+        is_needed && !rules.authz.knows_configure
     }
 
     /// The role with which a request may read or manage the team itself.

@@ -84,8 +84,7 @@ impl Role {
         match right {
             Right::Pull | Right::List => Some(Self::Reader),
             Right::Push | Right::Create | Right::Update => Some(Self::Developer),
-            Right::Delete | Right::Configure | Right::All => Some(Self::Maintainer),
-            Right::Administer => Some(Self::Owner),
+            Right::Delete | Right::Configure | Right::Administer | Right::All => Some(Self::Maintainer),
             Right::Deploy | Right::Observe => None,
         }
     }

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag, media_type};
+pub(super) use gossamer_registry::clean_up::note_tag as tag;
 use gossamer_registry::{Condition, Error, Page, PutManifest};
 use gossamer_server_base::debug;
 use serde_json::{Value, json};
@@ -152,10 +153,6 @@ impl Cache {
             }
         }
     }
-}
-
-pub(super) fn tag(repository: &RepositoryName, digest: &Digest) -> Result<Tag, Error> {
-    hashed("", &format!("{repository}@{digest}"))
 }
 
 pub(super) fn hashed(prefix: &str, name: &str) -> Result<Tag, Error> {

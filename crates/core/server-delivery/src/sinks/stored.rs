@@ -24,6 +24,9 @@ const TEAM_WAIT_MAX: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 /// How many dead letters a team's webhook keeps. Each keeps its event in the log.
 const TEAM_LETTERS_MAX: u64 = 1_000;
 
+/// How many dead letters are dropped at once.
+const DROPS_MAX: usize = 1_000;
+
 /// How many requests a team's webhook has open. Each takes one of the core's sockets.
 const TEAM_REQUESTS_MAX: usize = 4;
 
@@ -80,6 +83,11 @@ impl Sinks {
         self.stored().keys().cloned().collect()
     }
 
+    #[doc(hidden)]
+    pub fn is_of_team(&self, name: &SubscriberName) -> bool {
+        self.stored().get(name).is_some_and(|subscriber| subscriber.team.is_some())
+    }
+
     pub(super) fn stored(&self) -> std::sync::MutexGuard<'_, Stored> {
         self.stored.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -96,7 +104,7 @@ impl Sinks {
             let excess = count.parked.saturating_sub(TEAM_LETTERS_MAX);
             if excess > 0 && of_teams.contains_key(&count.subscriber) {
                 warn!(subscriber = %count.subscriber, excess, "Dropping the oldest dead letters of a team's webhook");
-                drop_oldest(registry, count.subscriber, usize::try_from(excess).unwrap_or_default()).await?;
+                drop_oldest(registry, count.subscriber).await?;
             }
         }
         Ok(())
@@ -106,23 +114,23 @@ impl Sinks {
 async fn drop_oldest(
     registry: &Registry,
     subscriber: SubscriberName,
-    mut count: usize,
 ) -> Result<(), gossamer_registry::Error> {
-    let parked = LettersFilter { subscriber: Some(subscriber), parked: true, ..LettersFilter::default() };
-    while count > 0 {
+    let parked =
+        LettersFilter { subscriber: Some(subscriber.clone()), parked: true, ..LettersFilter::default() };
+    loop {
+        // In this order, another core at the same work cannot make this one drop too many.
+        let oldest = registry.letters(&parked, DROPS_MAX).await?.items;
+        let count = registry.letter_counts().await?.into_iter().find(|count| count.subscriber == subscriber);
+        let excess = count.map_or(0, |count| count.parked.saturating_sub(TEAM_LETTERS_MAX));
         let mut drops = Vec::new();
-        for letter in registry.letters(&parked, count).await?.items {
+        for letter in oldest.into_iter().take(usize::try_from(excess).unwrap_or_default()) {
             let one = LettersFilter { sequence: Some(letter.sequence), ..parked.clone() };
             drops.push(async move { registry.drop_letters(&one).await });
         }
-        let dropped = try_join_all(drops).await?;
-        // Another core is at the same work.
-        if dropped.is_empty() || dropped.contains(&0) {
-            break;
+        if try_join_all(drops).await?.iter().all(|dropped| *dropped == 0) {
+            return Ok(());
         }
-        count = count.saturating_sub(dropped.len());
     }
-    Ok(())
 }
 
 fn subscriber(webhook: StoredWebhook, mesh: &MeshName) -> SinkSubscriber<StoredSink> {

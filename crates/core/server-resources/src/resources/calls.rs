@@ -55,6 +55,11 @@ impl Resources {
         call: api::ApplyResources,
     ) -> Result<api::ResourceChanges, Error> {
         let mut wanted = Document::all(call.resources);
+        for kind in Kind::ALL {
+            if wanted.iter().filter(|document| document.kind() == kind).count() > kind.count_max() {
+                return Err(Error::too_many(kind));
+            }
+        }
         if let Some(document) = wanted.iter().find(|document| document.has_secret()) {
             let advice = match document.kind() {
                 Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",

@@ -43,6 +43,8 @@ pub(super) struct Draft<'a> {
     /// The end of the event log, if the change writes a webhook.
     pub(super) log_head: u64,
     pub(super) notes: Vec<String>,
+    /// The repositories whose settings somebody has enlarged who is no administrator.
+    pub(super) grown: Vec<String>,
     before: &'a State,
     after: State,
     edited: BTreeSet<Key>,
@@ -103,6 +105,7 @@ impl<'a> Draft<'a> {
             now,
             log_head: 0,
             notes: Vec::new(),
+            grown: Vec::new(),
             before,
             after: before.clone(),
             edited: BTreeSet::new(),
@@ -169,7 +172,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// A user leaves their teams. A team's webhooks go with it, and its repositories stay.
+    /// A user stops being a member or a reader. A team's webhooks go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
         if kind == Kind::Webhook {
             caller.require_writer(kind, name)?;
@@ -183,6 +186,7 @@ impl<'a> Draft<'a> {
         self.remove(kind, name)?;
         if kind == Kind::User && !name.contains('/') {
             self.remove_from_teams(&users::principal(name));
+            self.remove_from_readers(&users::principal(name));
         } else if kind == Kind::Team {
             self.remove_webhooks_of(name);
         }
@@ -196,6 +200,9 @@ impl<'a> Draft<'a> {
             (Some(Record::User(_)) | None, None) => return Err(Error::unknown(kind, name)),
             (None, Some(_)) => return Err(defined_by_file()),
             (Some(_), _) => self.set(kind, name, None),
+        }
+        if kind == Kind::Team {
+            self.note_disowned(name);
         }
         Ok(())
     }
@@ -233,17 +240,14 @@ impl<'a> Draft<'a> {
         self.check_among_others(&teams.map(|(_, name)| name.as_str()).collect::<Vec<_>>())?;
         self.check_members_exist()?;
         self.check_webhooks()?;
+        self.check_room_of_teams()?;
         if self.after.caches() != self.before.caches() {
             checks::among_caches(&self.after.caches(), &self.after.defined.caches)?;
         }
         for kind in Kind::ALL {
             let count = self.after.of_kind(kind).count();
             if count > kind.count_max() && count > self.before.of_kind(kind).count() {
-                return Err(Error::Conflict(format!(
-                    "there can be {} {} at most",
-                    kind.count_max(),
-                    kind.plural()
-                )));
+                return Err(Error::too_many(kind));
             }
         }
         let write = |(kind, name): &Key| {

@@ -180,15 +180,18 @@ impl FormatChange {
         self.before.values() == self.after.values() && self.before.keep == self.after.keep
     }
 
-    pub(super) async fn make(&self, client: &dyn Client) -> Result<(), Error> {
+    /// It takes two calls, so it can fail after it `has_changed` something.
+    pub(super) async fn make(&self, client: &dyn Client, has_changed: &mut bool) -> Result<(), Error> {
         let Self { before, after, .. } = self;
         if let Some(Settings { settings, revision, .. }) = &after.settings
             && before.values() != after.values()
         {
             after.put(client, SETTINGS, json!({ "settings": settings, "revision": revision })).await?;
+            *has_changed = true;
         }
         if before.keep != after.keep {
             after.put(client, RETENTION, json!({ "keep": after.keep })).await?;
+            *has_changed = true;
         }
         Ok(())
     }

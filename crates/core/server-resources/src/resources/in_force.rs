@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use gossamer_registry::clean_up::KeepRules;
 use gossamer_server_api::api;
 
 use super::repositories::is_of_format;
@@ -23,8 +24,10 @@ impl InForce {
     }
 
     /// The clean-up of repositories of images, and of caches by their prefixes.
-    pub fn keep_rules(&self) -> impl Iterator<Item = (&str, &api::KeepRule)> {
-        self.0.repositories().filter_map(|(name, repository)| Some((name, repository.keep.as_ref()?)))
+    pub fn keep_rules(&self) -> KeepRules {
+        let rules = self.0.repositories().filter_map(|(name, it)| Some((name.to_owned(), it.keep.clone()?)));
+        let caches = self.caches().into_iter().chain(self.0.defined.caches.clone());
+        KeepRules { by_name: rules.collect(), caches: caches.map(|cache| cache.name).collect() }
     }
 
     /// One sentence for each login or signature that lacks its secret.

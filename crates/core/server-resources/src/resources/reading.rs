@@ -94,6 +94,21 @@ impl Resources {
         visible
     }
 
+    /// Leaves only who has changed what, where the principal may not see the resource itself.
+    pub async fn hide_settings(&self, principal: &Principal, entries: &mut [api::ActivityEntry]) {
+        for entry in entries {
+            let Some((word, name)) = entry.resource.as_ref().and_then(|it| it.split_once('/')) else {
+                continue;
+            };
+            if let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.word() == word)
+                && !self.may_see(principal, kind, name).await
+            {
+                entry.before = None;
+                entry.after = None;
+            }
+        }
+    }
+
     /// Observers see everything but webhooks, whose URLs may be all that their receivers ask for.
     async fn may_see(&self, principal: &Principal, kind: Kind, name: &str) -> bool {
         let role_in = |team| self.access.role_in(principal, team);

@@ -2,7 +2,7 @@
 //!
 //! A format keeps the URL of its upstream, its clean-up and its other settings itself: see `formats`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::settings::{Right, Rule};
@@ -13,10 +13,17 @@ use serde_json::Value;
 use super::draft::{Caller, Draft};
 use super::state::{Kind, Record};
 use super::upstreams::Upstream;
-use super::{Document, Error, checks, keep};
+use super::users::PRINCIPAL_BYTES_MAX;
+use super::{Document, Error, checks};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
+/// More readers are a group.
+const READERS_MAX: usize = 200;
+
+/// What those who are no administrators can store for one team, or for all that no team owns.
+const TEAM_COUNT_MAX: usize = 1_000;
+const TEAM_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -53,6 +60,11 @@ impl Repository {
         Document::Repository(Box::new(Self::default().document(name, None)))
     }
 
+    /// Settings that say nothing are not stored.
+    fn into_record(self) -> Option<Record> {
+        (self != Self::default()).then(|| Record::Repository(Box::new(self)))
+    }
+
     /// The rule that lets its readers pull.
     pub(super) fn for_access(&self, name: &str) -> Option<Rule> {
         let has_parts = is_of_format(name) || self.upstream.is_some();
@@ -80,7 +92,6 @@ impl Repository {
 // === impl Draft ===
 
 impl Draft<'_> {
-    /// Settings that say nothing are not stored.
     pub(super) fn put_repository(
         &mut self,
         caller: &Caller<'_>,
@@ -107,22 +118,75 @@ impl Draft<'_> {
             repository.settings.clone_from(&wanted.settings);
         }
         self.require_rights(caller, name, &present, &repository)?;
-        if repository.readers != present.readers
-            && let Some(mistake) = repository.readers.iter().find_map(|it| self.files.why_nobody(it))
-        {
-            return Err(Error::invalid(mistake));
+        if repository.readers != present.readers {
+            self.check_readers(&repository.readers)?;
         }
         if let Some(upstream) = &repository.upstream {
             checks::upstream(&upstream.opened(name, &state.keys))?;
             let lacks = upstream.lacks(name, &state.keys);
             self.notes.extend(lacks);
         }
-        let record = (repository != Repository::default()).then(|| Record::Repository(Box::new(repository)));
-        if record.as_ref().is_some_and(|record| record.text().len() > BYTES_MAX) {
+        let record = repository.into_record();
+        let bytes = record.as_ref().map_or(0, |record| record.text().len());
+        if bytes > BYTES_MAX {
             return Err(Error::invalid(format!("its settings can have {BYTES_MAX} bytes at most")));
         }
+        let stored = self.view().state.entry(Kind::Repository, name);
+        let grows = bytes > stored.map_or(0, |entry| entry.record.text().len());
         self.set(Kind::Repository, name, record);
+        if grows && !caller.is_administrator {
+            self.grown.push(name.to_owned());
+        }
         Ok(())
+    }
+
+    /// The policy matches each as a pattern, also in the requests of other teams, so it gets none from an owner.
+    fn check_readers(&self, readers: &[String]) -> Result<(), Error> {
+        if readers.len() > READERS_MAX {
+            return Err(Error::invalid(format!("it can have {READERS_MAX} readers at most: name a group")));
+        }
+        for reader in readers {
+            if reader.len() > PRINCIPAL_BYTES_MAX || reader.contains(['*', '?', '{', '[', '\\']) {
+                return Err(Error::invalid(format!(
+                    "{reader:.80} cannot be a reader: write a user, a group, authenticated or anonymous, without wildcards"
+                )));
+            } else if let Some(mistake) = self.files.why_nobody(reader) {
+                return Err(Error::invalid(mistake));
+            }
+        }
+        Ok(())
+    }
+
+    /// One team must not use up what all can store.
+    pub(super) fn check_room_of_teams(&self) -> Result<(), Error> {
+        if self.grown.is_empty() {
+            return Ok(());
+        }
+        let state = self.view().state;
+        let shares = state.shares();
+        let team_of = |name: &str| shares.owner(name).map(|share| share.team.to_string());
+        for team in self.grown.iter().map(|name| team_of(name)).collect::<BTreeSet<_>>() {
+            let records = state.of_kind(Kind::Repository).filter(|(name, _)| team_of(name) == team);
+            let sizes: Vec<_> = records.map(|(_, record)| record.text().len()).collect();
+            if sizes.len() > TEAM_COUNT_MAX || sizes.iter().sum::<usize>() > TEAM_BYTES_MAX {
+                return Err(Error::Conflict(format!(
+                    "only an administrator can store more settings than {TEAM_BYTES_MAX} bytes, or than those of \
+                     {TEAM_COUNT_MAX} repositories, for one team"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// A later user with that name must not inherit the right.
+    pub(super) fn remove_from_readers(&mut self, reader: &str) {
+        let read =
+            self.view().state.repositories().filter(|(_, it)| it.readers.iter().any(|it| it == reader));
+        let read: Vec<_> = read.map(|(name, it)| (name.to_owned(), it.clone())).collect();
+        for (name, mut repository) in read {
+            repository.readers.retain(|it| it != reader);
+            self.set(Kind::Repository, &name, repository.into_record());
+        }
     }
 
     /// What a change needs besides `configure`, which a released rule gives to everyone who may push.
@@ -149,7 +213,9 @@ impl Draft<'_> {
             let reason = format!("{} lacks the right `delete`, needed to set its clean-up", caller.name);
             return Err(Error::Forbidden(reason));
         }
-        if wanted.readers != present.readers {
+        // Whoever may delete the repository can end its readers' access anyway.
+        let only_removes = wanted.readers.iter().all(|reader| present.readers.contains(reader));
+        if wanted.readers != present.readers && !(only_removes && caller.rights_in(name).may_delete) {
             match self.view().state.shares().owner(name) {
                 Some(share) => caller.require_owner(share.team.as_str())?,
                 None => caller.require_administrator("say who may read what no team owns")?,
@@ -165,5 +231,5 @@ fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {
     } else if let Some(key) = wanted.settings.keys().next() {
         return Err(Error::invalid(format!("images without an upstream have no setting {key:.80}")));
     }
-    wanted.keep.as_ref().map_or(Ok(()), |rule| keep::check(rule, wanted.upstream.is_some()))
+    wanted.keep.as_ref().map_or(Ok(()), |rule| rule.check(wanted.upstream.is_some()).map_err(Error::Invalid))
 }

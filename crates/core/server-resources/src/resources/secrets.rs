@@ -23,7 +23,7 @@ const BYTES_MAX: usize = 16 << 10;
 const KEY_BYTES: usize = 32;
 const ID_BYTES: usize = 8;
 
-pub type Key = [u8; KEY_BYTES];
+pub(super) type Key = [u8; KEY_BYTES];
 
 /// A stored format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -60,6 +60,8 @@ pub struct Defined {
     pub webhooks: Vec<api::WebhookResource>,
     /// The names of the other receivers of events, which no webhook can have.
     pub other_sinks: Vec<String>,
+    /// The opposite of `registry.deletes`.
+    pub forbids_deletes: bool,
 }
 
 // === impl Kind ===

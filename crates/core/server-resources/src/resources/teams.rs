@@ -135,8 +135,18 @@ impl Draft<'_> {
             }
             team.bindings.push(binding);
         }
+        if !present.repositories.iter().all(|pattern| team.repositories.contains(pattern)) {
+            self.note_disowned(name);
+        }
         self.set(Kind::Team, name, Some(Record::Team(team)));
         Ok(())
+    }
+
+    pub(super) fn note_disowned(&mut self, team: &str) {
+        self.notes.push(format!(
+            "check the upstreams that {team} has set up: without a team, they get the unbound logins and networks of \
+             their plugin's environment"
+        ));
     }
 
     fn check_team_name(&self, name: &str) -> Result<(), Error> {

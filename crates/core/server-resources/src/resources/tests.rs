@@ -361,3 +361,22 @@ fn what_is_read_or_exported_can_be_written_back_and_changes_nothing() {
         }
     }
 }
+
+#[test]
+fn a_change_at_a_core_without_the_line_holds_at_one_that_has_it() {
+    let mut world = World::new();
+    world.write_file(&[("ada", 'a', "admins")]);
+    let with_line = world.files.clone();
+    let import = |draft: &mut Draft<'_>, _: &Caller<'_>| {
+        draft.import_user(&with_line.accounts["ada"], true);
+        Ok(())
+    };
+    world.change(None, import).unwrap();
+    let account = |world: &World| View { state: &world.state(), files: &with_line }.account("ada");
+
+    world.files = Files::default();
+    world.put(Kind::User, "ada", json!({ "password_hash": hash('b') })).unwrap();
+    assert_eq!(account(&world).unwrap().hash.as_str(), hash('b'));
+    world.delete(Kind::User, "ada").unwrap();
+    assert!(account(&world).is_none());
+}

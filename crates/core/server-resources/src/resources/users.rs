@@ -135,7 +135,12 @@ impl View<'_> {
         user.password_hash = hash;
         user.is_removed = false;
         let is_required = user.line.as_ref().is_some_and(|line| line.is_required);
-        user.line = self.files.accounts.get(name).map(|line| MovedLine::of(line, is_required));
+        match (self.files.accounts.get(name), &mut user.line) {
+            (Some(line), moved) => *moved = Some(MovedLine::of(line, is_required)),
+            // The file of another core may still have the line, which must not come into force again.
+            (None, Some(moved)) => moved.is_required &= self.files.settings.accounts.is_none(),
+            (None, None) => {}
+        }
         user
     }
 }
@@ -245,7 +250,8 @@ impl Draft<'_> {
             }
             None => user.take(given),
         }
-        self.store_user(name, User { line, ..user });
+        user.line = line.or(user.line);
+        self.store_user(name, user);
     }
 }
 

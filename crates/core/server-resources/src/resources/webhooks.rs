@@ -229,8 +229,17 @@ impl Draft<'_> {
         let webhook = Webhook { settings, secret, creation };
         let for_delivery = webhook.for_delivery(name, state)?;
         for_delivery.check().map_err(Error::Invalid)?;
-        if for_delivery.team.is_some() {
+        if let Some((team, owned)) = &for_delivery.team {
             check_limits_of_team(&for_delivery.config)?;
+            let is_new =
+                |pattern: &&String| present.is_none_or(|it| !it.settings.repositories.contains(pattern));
+            let is_foreign = |pattern: &&String| !owned.iter().any(|owned| may_overlap(pattern, owned));
+            if let Some(pattern) = wanted.repositories.iter().filter(is_new).find(is_foreign) {
+                return Err(Error::invalid(format!(
+                    "{pattern:.200} matches nothing that the team {team} owns: {}",
+                    owned.join(", ")
+                )));
+            }
         }
         self.notes.extend(for_delivery.obstacle);
         self.set(Kind::Webhook, name, Some(Record::Webhook(Box::new(webhook))));
@@ -294,6 +303,8 @@ fn check_settings(wanted: &api::WebhookResource) -> Result<(), Error> {
         return Err(Error::invalid(format!(
             "a webhook has at most {PATTERNS_MAX} entries in a list, and {BYTES_MAX} bytes in all"
         )));
+    } else if wanted.authority.is_some() && !origin(&wanted.url)?.starts_with("https://") {
+        return Err(Error::invalid("an authority needs a URL with https://"));
     } else if wanted.unsigned && wanted.secret.is_some() {
         return Err(Error::invalid("give a secret or unsigned, not both"));
     } else if wanted.authority.as_ref().is_some_and(|pem| pem.contains("PRIVATE KEY")) {
@@ -302,6 +313,13 @@ fn check_settings(wanted: &api::WebhookResource) -> Result<(), Error> {
         ));
     }
     Ok(())
+}
+
+/// False only if two components at the same place, both without wildcards, differ.
+fn may_overlap(one: &str, other: &str) -> bool {
+    let pairs = one.split('/').zip(other.split('/'));
+    let mut aligned = pairs.take_while(|(one, other)| !one.contains("**") && !other.contains("**"));
+    aligned.all(|(one, other)| one == other || one.contains('*') || other.contains('*'))
 }
 
 fn check_limits_of_team(WebhookConfig { timeout_ms, retry, .. }: &WebhookConfig) -> Result<(), Error> {

@@ -34,19 +34,20 @@ impl Resources {
             self.change(Request { is_dry_run: true, ..request }, &edit).await?;
         }
         let mut planned = Vec::new();
+        let mut notes = Vec::new();
         for repository in repositories {
-            let plan = self.plan(client, repository).await;
+            let plan = self.plan(client, repository, &mut notes).await;
             planned.extend(plan.map_err(|error| error.about(Kind::Repository, &repository.name))?);
         }
         // The catalog comes first, because a format needs the leave to reach its upstream.
         let mut report = self.change(request, &edit).await?;
+        report.notes.extend(notes);
         let mut has_changed = !report.changes.is_empty();
         for (change, described) in planned {
-            if !is_dry_run && let Err(error) = change.make(client).await {
+            if !is_dry_run && let Err(error) = change.make(client, &mut has_changed).await {
                 let error = error.about(Kind::Repository, change.before.name());
                 return Err(if has_changed { Error::Partial(Box::new(error)) } else { error });
             }
-            has_changed = true;
             add_to_report(&mut report, described);
             report.notes.extend(change.notes);
         }
@@ -58,11 +59,15 @@ impl Resources {
         &self,
         client: &dyn Client,
         wanted: &api::RepositoryResource,
+        notes: &mut Vec<String>,
     ) -> Result<Option<(FormatChange, api::ResourceChange)>, Error> {
         let stored = self.stored_repository(&wanted.name).await?;
         if !is_of_format(&wanted.name) {
             if wanted.upstream.is_some() && stored.upstream.is_none() {
                 self.check_new_cache(&wanted.name).await?;
+            }
+            if wanted.keep != stored.keep || wanted.upstream.is_some() != stored.upstream.is_some() {
+                notes.extend(self.note_on_keep(client.principal(), wanted).await?);
             }
             return Ok(None);
         }
@@ -80,7 +85,9 @@ impl Resources {
     async fn check_new_cache(&self, prefix: &str) -> Result<(), Error> {
         let below = self.registry.repository_rows(format!("{prefix}/"), String::new()).await?;
         let notes = self.registry.repository_rows(format!("{prefix}/gossamer.cache"), String::new()).await?;
-        match below.first().filter(|_| notes.is_empty()) {
+        let similar = self.registry.repository_rows(prefix.to_owned(), String::new()).await?;
+        let namesake = similar.iter().find(|row| row.name.as_str() == prefix);
+        match below.first().filter(|_| notes.is_empty()).or(namesake) {
             Some(row) => {
                 Err(Error::Conflict(format!("a cache would replace {}: choose another name", row.name)))
             }

@@ -28,8 +28,7 @@ impl RuleSource for Source {
         Box::pin(async {
             let resources = self.resources.upgrade().ok_or(Error::Closed)?;
             let latest = resources.latest().await.map_err(|error| Error::Catalog(Box::new(error)))?;
-            let by_name = latest.keep_rules().map(|(name, rule)| (name.to_owned(), rule.clone())).collect();
-            Ok(KeepRules { by_name, caches: latest.caches().into_iter().map(|cache| cache.name).collect() })
+            Ok(latest.keep_rules())
         })
     }
 

@@ -142,6 +142,7 @@ async fn open_resources(
         caches: settings.defined_caches(),
         webhooks: settings.defined_webhooks(),
         other_sinks: settings.other_sinks(),
+        forbids_deletes: !settings.registry.deletes,
     };
     let wrapping_keys = Box::new(move || issuer.wrapping_keys());
     let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined };

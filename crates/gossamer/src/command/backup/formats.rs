@@ -11,9 +11,13 @@ use super::order::MARKS;
 use crate::api::Api;
 use crate::command::managed::Managed;
 use crate::command::repo::catalog::search;
+use crate::command::repo::keep::check_for_old_images;
 use crate::command::transfer::resolve;
 
 pub(super) async fn check(api: &Api, entries: &[SnapshotEntry]) -> anyhow::Result<()> {
+    for repository in entries.iter().map(|entry| &entry.repository).collect::<BTreeSet<_>>() {
+        check_for_old_images(api, repository).await?;
+    }
     let parts: BTreeSet<_> = entries.iter().filter_map(|entry| entry.repository.rsplit_once('/')).collect();
     for (owner, part) in parts {
         ensure!(

@@ -10,6 +10,7 @@ use super::copy::Copier;
 use super::{Item, Work};
 use crate::command::answer::items;
 use crate::command::managed::Managed;
+use crate::command::repo::keep::check_for_old_images;
 use crate::exit::{Class, Failure};
 
 pub(super) const PART: &str = "/gossamer.retention";
@@ -17,6 +18,7 @@ const TAG: &str = "retention";
 
 /// A warning, if `part` has a setting that must not be copied.
 pub(super) async fn objection(copier: &Copier<'_>, part: &str) -> anyhow::Result<Option<String>> {
+    check_for_old_images(copier.target, part).await?;
     let Some(repository) = part.strip_suffix(PART).and_then(|owner| managed(copier, owner)) else {
         return Ok(None);
     };

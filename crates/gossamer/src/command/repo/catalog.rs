@@ -12,7 +12,6 @@ use serde_json::json;
 
 use crate::api::Api;
 use crate::cli::Output;
-use crate::command::answer::text;
 use crate::command::managed::Managed;
 use crate::command::resource::{Fields, Resource};
 use crate::exit::{Class, Failure};
@@ -129,12 +128,11 @@ async fn finish(api: &Api, name: &str) -> anyhow::Result<()> {
         "something has written to {name} meanwhile: repeat the command"
     );
     let settings = Resource::new(api, "repository", name);
-    let is_stored = |fields: &Fields| text(&json!(fields), "revision").split('.').next() != Some("0");
     // A cache with this prefix serves other repositories.
     let is_cache = |fields: &Fields| !name.starts_with("artifacts/") && fields.contains_key("upstream");
     if let Ok(answer) = settings.read::<Fields>().await
         && !is_cache(&answer.typed)
-        && is_stored(&answer.typed)
+        && super::resource::is_stored(&answer.typed)
         && let Err(error) = settings.delete().await
     {
         eprintln!("Warning: its settings stay, and hold for a later repository of that name: {error:#}");

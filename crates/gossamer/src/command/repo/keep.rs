@@ -14,6 +14,7 @@ use crate::command::answer::items;
 use crate::command::managed::Managed;
 use crate::command::ostree::show_warning;
 use crate::command::resource::{self, Resource};
+use crate::exit::Failure;
 use crate::{names, print};
 
 const OLDER_PLUGIN: &str = "the plugin is older than 0.3.0, and knows only a number of versions: upgrade it";
@@ -56,6 +57,19 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     Ok((answer, text))
 }
 
+/// For an import or a restore. Its images would count as the newest, and a rule with a number would delete the others.
+pub(in crate::command) async fn check_for_old_images(api: &Api, name: &str) -> anyhow::Result<()> {
+    if name.starts_with("artifacts/") {
+        return Ok(());
+    }
+    let rule = rule_in(&json!(super::settings::find_resource(api, name).await?))?;
+    ensure!(
+        rule.versions.is_none() && rule.pre_releases.is_none(),
+        "{name} keeps only {rule}, and these images would count as the newest: first run `gossamer repo keep {name} 0`"
+    );
+    Ok(())
+}
+
 /// None if the rule is only asked for.
 fn wanted(options: &RepoKeep) -> Option<KeepRule> {
     let RepoKeep { versions, pre_releases, older_than, unused_for, protect, .. } = options.clone();
@@ -86,11 +100,15 @@ fn lines(answer: &Value, is_preview: bool) -> String {
 }
 
 impl Keeper<'_> {
-    /// Scripts set a number without being asked. That holds unless it would drop the rest of a rule.
+    /// Released scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule.
     async fn needs_consent(&self, rule: &KeepRule) -> bool {
-        let is_count = |answer: Value| rule_in(&answer).is_ok_and(|present| present.as_count().is_some());
-        // A rule that the plugin cannot read must remain replaceable.
-        rule.as_count().is_none() || !self.read().await.map_or(true, is_count)
+        if matches!(self, Self::Core(..)) || rule.as_count().is_none() {
+            return true;
+        }
+        match self.read().await {
+            Ok(answer) => !rule_in(&answer).is_ok_and(|present| present.as_count().is_some()),
+            Err(error) => !Failure::status_of(&error).is_some_and(|status| status.is_client_error()),
+        }
     }
 
     async fn read(&self) -> anyhow::Result<Value> {
@@ -115,8 +133,6 @@ impl Keeper<'_> {
             Self::Plugin(repository) => return put(repository, rule, false).await,
             Self::Core(api, name) => (api, name),
         };
-        // What cannot be applied is not saved.
-        self.preview(rule).await?;
         let resource = Resource::new(api, "repository", name);
         let saving = resource.change(|fields| {
             fields.insert("keep".to_owned(), json!(rule));

@@ -38,6 +38,11 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
     Ok(answer.await?.typed)
 }
 
+/// Whether the catalog has anything of it, such as a login for an earlier upstream.
+pub(super) fn is_stored(resource: &Fields) -> bool {
+    resource.get("revision").and_then(Value::as_str).and_then(|it| it.split('.').next()) != Some("0")
+}
+
 /// Once, because one of them may be standard input.
 fn read_files(RepoSet { access, .. }: &RepoSet) -> anyhow::Result<Fields> {
     let mut given = Fields::new();
@@ -130,6 +135,7 @@ pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
         Err(error)
             if matches!(Failure::status_of(&error), Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)) =>
         {
+            eprintln!("The upstream is saved, and was not tried.");
             None
         }
         Err(error) => {

@@ -70,12 +70,11 @@ async fn is_only_for_format(api: &Api, name: &str, change: &RepoSet) -> anyhow::
     if !change.access.is_empty() || (change.upstream.is_none() && !change.no_upstream) {
         return Ok(change.access.is_empty());
     }
-    let upstream = find_resource(api, name).await?.and_then(|mut resource| resource.remove("upstream"));
-    Ok(upstream.iter().filter_map(Value::as_object).flat_map(Map::keys).all(|key| key == "url"))
+    Ok(!find_resource(api, name).await?.as_ref().is_some_and(resource::is_stored))
 }
 
 /// None at an older core, and for a user who may only read what the format keeps.
-async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
+pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
     match Resource::new(api, "repository", name).read().await {
         Ok(answer) => Ok(Some(answer.typed)),
         Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => Ok(None),

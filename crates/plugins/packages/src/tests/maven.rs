@@ -241,11 +241,15 @@ async fn an_upstream_may_lack_head_dates_and_sha1() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn releases_and_builds_have_a_number_each_also_without_poms() {
+async fn releases_and_builds_have_a_number_each() {
     let maven = Instance::start::<Maven>().await;
     let build = |number: u8| format!("g/a/4-SNAPSHOT/a-4-20260101.120000-{number}.jar");
     for number in 1..=3 {
         maven.put(&format!("team/g/a/{number}/a-{number}.jar"), jar()).await.ok();
+        maven
+            .put(&format!("team/g/a/{number}/a-{number}.pom"), pom("g", "a", &number.to_string(), ""))
+            .await
+            .ok();
         maven.put(&format!("team/{}", build(number)), jar()).await.ok();
     }
     maven.call("PUT", "retention", "team", json!({ "keep": { "pre_releases": 1 } })).await.ok();

@@ -97,11 +97,14 @@ async fn a_change_reaches_a_client_that_is_in_use_and_an_outage_changes_nothing(
     core.set("own", with_token(&url, "3"));
     let_two_seconds_pass().await;
     client.get(&url).await.unwrap();
+    core.set("own", None); // an older core answers
+    let_two_seconds_pass().await;
+    client.get(&url).await.unwrap();
     core.0.lock().unwrap().clear();
     let_two_seconds_pass().await;
     client.get(&url).await.unwrap();
     assert!(client.try_upstream(&url).await.is_err());
-    assert_eq!(logins(&upstream), ["Bearer 2", "Bearer 3", "Bearer 3"]);
+    assert_eq!(logins(&upstream), ["Bearer 2", "Bearer 3", "Bearer 3", "Bearer 3"]);
 }
 
 #[tokio::test]

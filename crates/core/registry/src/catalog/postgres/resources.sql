@@ -21,3 +21,16 @@ CREATE INDEX history_by_repository ON history (repository, id) WHERE repository 
 CREATE INDEX history_by_item ON history (item, id);
 
 CREATE TABLE history_cursor (sequence BIGINT NOT NULL PRIMARY KEY);
+
+ALTER TABLE receipts ADD COLUMN stranded BIGINT;
+UPDATE receipts SET stranded = last;
+
+CREATE FUNCTION strand_backlog() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    UPDATE receipts SET stranded = (SELECT head FROM log) WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
+    RETURN NULL;
+END
+$$;
+
+CREATE TRIGGER stranded_after_move AFTER UPDATE ON owners
+    FOR EACH ROW WHEN (NEW.owner <> OLD.owner) EXECUTE FUNCTION strand_backlog();

@@ -14,12 +14,3 @@ ALTER TABLE receipts ADD COLUMN rest INTEGER;
 ALTER TABLE receipts ADD COLUMN covered INTEGER;
 -- The receipt at which the next owners were given the instance's backlog. That says nothing about later batches.
 ALTER TABLE receipts ADD COLUMN succeeded INTEGER;
-
--- The end of the log when an older core last took a repository from the instance. If the instance was gone by then,
--- nobody else has got that repository's unhandled events.
-ALTER TABLE receipts ADD COLUMN stranded INTEGER;
-UPDATE receipts SET stranded = last;
--- Only older cores update a row of `owners`. Later ones delete and insert it.
-CREATE TRIGGER stranded_after_move AFTER UPDATE ON owners WHEN NEW.owner <> OLD.owner BEGIN
-    UPDATE receipts SET stranded = (SELECT head FROM log) WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
-END;

@@ -24,3 +24,12 @@ CREATE INDEX history_by_item ON history (item, id);
 
 -- One row: the last event that was considered for `history`.
 CREATE TABLE history_cursor (sequence BIGINT NOT NULL PRIMARY KEY);
+
+-- The end of the log when an older core last took a repository from the instance. If the instance was gone by then,
+-- nobody else has got that repository's unhandled events.
+ALTER TABLE receipts ADD COLUMN stranded INTEGER;
+UPDATE receipts SET stranded = last;
+-- Only older cores update a row of `owners`. Later ones delete and insert it.
+CREATE TRIGGER stranded_after_move AFTER UPDATE ON owners WHEN NEW.owner <> OLD.owner BEGIN
+    UPDATE receipts SET stranded = (SELECT head FROM log) WHERE subscriber = OLD.subscriber AND instance = OLD.owner;
+END;

@@ -7,8 +7,8 @@ use gossamer_oci::{RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use super::{BATCH, LISTED_MAX, Run};
-use crate::clean_up::{Cleaned, KeepRule, KeepRules};
-use crate::retention::{Item, OwnRule, Removal, Rules, records};
+use crate::clean_up::{Cleaned, KeepRule, KeepRules, note_tag};
+use crate::retention::{Item, OwnRule, Removal, Rules, ages, records};
 use crate::{Error, Registry};
 
 impl Registry {
@@ -76,13 +76,35 @@ impl Run<'_> {
         {
             let mut deletable = BTreeSet::new();
             for tag in tags(self.plan(repository, &rules.without_grace()).await?.0) {
-                if source.may_delete(repository, &tag).await {
+                if source.may_delete(repository, &tag).await
+                    && !self.is_kept_by_cache(repository, &tag, &own.keep).await?
+                {
                     deletable.insert(tag);
                 }
             }
             rules.own = Some(OwnRule { deletable: Some(Arc::new(deletable)), ..own });
         }
         Ok(rules)
+    }
+
+    /// No upstream has what users have pushed below a cache. And a cache knows of pulls that have only sent `HEAD`.
+    async fn is_kept_by_cache(
+        &self,
+        repository: &RepositoryName,
+        tag: &Tag,
+        rule: &KeepRule,
+    ) -> Result<bool, Error> {
+        let Some(prefix) = self.keep_rules.cache_of(repository.as_str()) else { return Ok(false) };
+        let Ok(notes) = format!("{prefix}/gossamer.cache").parse() else { return Ok(true) };
+        let digest = match self.registry.manifest(repository, &tag.clone().into()).await {
+            Err(Error::ManifestUnknown(_) | Error::NameUnknown(_)) => return Ok(true),
+            found => found?.digest,
+        };
+        let Some(pulled) = self.registry.tag_time(&notes, &note_tag(repository, &digest)?).await? else {
+            return Ok(true);
+        };
+        let unused = ages(pulled, None, self.now).unused;
+        Ok(rule.unused_for.as_ref().is_some_and(|period| unused < period.seconds()))
     }
 
     /// A collection can take long. Where the rule has changed since it began, it removes no tags.

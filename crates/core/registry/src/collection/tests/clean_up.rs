@@ -31,8 +31,11 @@ async fn only_the_rule_of_a_cache_reaches_below_its_name_and_each_is_undone_by_i
     let fixture = Fixture::with(at_once).await;
     let registry = &fixture.registry;
     registry.take_keep_rules_from(Box::new(Source));
+    fixture.image("hub/c", "pushed", b"it has no note").await;
     for tag in ["fixed", "old", "new"] {
-        for repository in ["a", "a/b", "hub/c", "hub/gossamer.cache", "hub-2"] {
+        let note = clean_up::note_tag(&name("hub/c"), &digest_of(&image(tag.as_bytes()))).unwrap();
+        fixture.image("hub/gossamer.cache", note.as_str(), tag.as_bytes()).await;
+        for repository in ["a", "a/b", "hub/c", "hub-2"] {
             fixture.image(repository, tag, tag.as_bytes()).await;
         }
         pass().await;
@@ -94,4 +97,16 @@ async fn a_file_is_unused_since_its_content_was_downloaded_or_else_since_it_was_
         page.manifests.iter().map(|(_, ages)| (ages.stored / 1000, ages.unused / 1000)).collect();
     ages.sort_unstable();
     assert_eq!(ages, [(1, 0), (1, 0), (1, 1)]);
+}
+
+#[tokio::test]
+async fn what_an_undo_brings_back_is_as_old_as_before_and_counts_as_used() {
+    let fixture = Fixture::new().await;
+    fixture.store_files(PART, &["one"], "x").await;
+    let ageing = "UPDATE tags SET moved = moved - 1000000000";
+    fixture.database().prepare_cached(ageing).unwrap().execute(params![]).unwrap();
+    clean_up::scope(Some(0), fixture.commit(PART, vec![delete("one")])).await.unwrap();
+    fixture.registry.undo_collection().await.unwrap();
+    let (_, ages) = fixture.registry.ages(name(PART), String::new()).await.unwrap().manifests.remove(0);
+    assert_eq!([ages.stored / 1000, ages.unused / 1000], [1, 0]);
 }

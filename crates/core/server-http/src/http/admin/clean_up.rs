@@ -4,22 +4,22 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::{Extension, Json};
-use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::Cleaned;
-use gossamer_registry::{Error, Page, Registry};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
-use http::StatusCode;
+use gossamer_server_resources::resources::Resources;
 
 use super::Admin;
 use super::gc::failed;
 use super::input::{BodyOf, bad, body};
+use super::resources::problem;
 use crate::http::problem::Problem;
 
 pub(super) async fn run(
     State(admin): State<Arc<Admin>>,
     Extension(by): Extension<Principal>,
+    Extension(resources): Extension<Arc<Resources>>,
     wanted: BodyOf<api::CleanUp>,
 ) -> Result<Json<api::CleanedUp>, Problem> {
     let api::CleanUp { repository, preview, .. } = body(wanted)?;
@@ -38,17 +38,12 @@ pub(super) async fn run(
     rules.by_name.extend(preview.map(|rule| (repository.clone(), rule)));
     let keep = rules.by_name.get(&repository).cloned().unwrap_or_default();
     keep.check(is_cache).map_err(bad)?;
-    if !keep.keeps_all() && !admin.deletes {
-        return Err(Problem::new(StatusCode::CONFLICT, "deletes are turned off: see `registry.deletes`"));
+    let mut cleaned =
+        resources.try_keep(&by, &name, rules.clone()).await.map_err(|error| problem(&by, error))?;
+    if !is_dry_run {
+        cleaned = registry.clean_up(&name, rules, false).await.map_err(|error| failed(&error))?;
     }
-    if !keep.keeps_all() && is_snapshot(registry, &name).await.map_err(|error| failed(&error))? {
-        return Err(Problem::new(
-            StatusCode::CONFLICT,
-            format!("{name} is a snapshot, and keeps all that it has"),
-        ));
-    }
-    let Cleaned { repositories, deleted, waiting, unlisted } =
-        registry.clean_up(&name, rules, is_dry_run).await.map_err(|error| failed(&error))?;
+    let Cleaned { repositories, deleted, waiting, unlisted } = cleaned;
     let warning = if repositories == 0 && !is_cache && !keep.keeps_all() {
         Some(format!(
             "{name} has no images yet, and the rule is not for repositories below it. If the name is misspelt, lift \
@@ -75,12 +70,4 @@ async fn require_rights(
     }
     access.require_on_whole(by, &[Action::Pull, Action::Delete], name).await?;
     access.require_configure(by, Action::Update, name).await
-}
-
-async fn is_snapshot(registry: &Registry, name: &RepositoryName) -> Result<bool, Error> {
-    let Some(marks) = snapshot_marks_of_any(name) else { return Ok(false) };
-    match registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await {
-        Err(Error::NameUnknown(_)) => Ok(false),
-        tags => Ok(!tags?.is_empty()),
-    }
 }

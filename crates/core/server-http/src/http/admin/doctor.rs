@@ -57,11 +57,13 @@ pub(super) async fn examine(
     warnings.extend(subscriptions::warnings(&admin).await);
     warnings.extend(of_tokens);
     findings.extend(of_plugins.into_iter().chain(authorities(&admin)));
-    findings.extend(super::events::webhooks::outages(&admin).await.into_iter().map(|(sink, reason)| {
+    for (sink, reason) in super::events::webhooks::outages(&admin).await {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
-        // Fault `sink-unavailable`: The core cannot deliver events to a webhook or to NATS. The events wait.
-        finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice)
-    }));
+        let list = if admin.events.sinks.is_of_team(&sink) { &mut warnings } else { &mut findings };
+        // Fault `sink-unavailable`: The core cannot deliver events to a webhook or to NATS. The events wait. For a
+        // team's webhook, this is a warning.
+        list.push(finding(&admin, "sink-unavailable", &format!("{sink}: {reason}"), advice));
+    }
     findings.extend(providers.iter().map(|outage| {
         let advice = "Check the provider, and `access.sso`. Users who were disabled there keep their access meanwhile.";
         // Fault `provider-unavailable`: The provider of single sign-on does not respond, the core's last recheck of a

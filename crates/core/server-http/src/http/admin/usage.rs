@@ -134,5 +134,7 @@ async fn activity(
         }
     };
     let limit = limit.unwrap_or(ENTRIES).clamp(1, ENTRIES_MAX);
-    activity.read(of, before, limit).await.map(Json).map_err(|error| failed(&error))
+    let mut page = activity.read(of, before, limit).await.map_err(|error| failed(&error))?;
+    resources.hide_settings(&by, &mut page.entries).await;
+    Ok(Json(page))
 }

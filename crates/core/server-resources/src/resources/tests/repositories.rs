@@ -93,3 +93,35 @@ fn a_cache_of_the_configuration_cannot_be_changed() {
     assert_eq!(world.put(Kind::Repository, "hub", cache), Ok(Vec::new()));
     assert!(world.put(Kind::Repository, "hub", json!({})).unwrap_err().contains("configuration defines"));
 }
+
+#[test]
+fn a_reader_is_no_pattern_and_ends_with_the_user() {
+    let mut world = World::new();
+    assert!(
+        world
+            .put(Kind::Repository, SHOP, json!({ "readers": ["user/*{{"] }))
+            .unwrap_err()
+            .contains("wildcards")
+    );
+    world.put(Kind::User, "bob", json!({})).unwrap();
+    world.put(Kind::Repository, SHOP, json!({ "readers": ["user/bob"] })).unwrap();
+    world.delete(Kind::User, "bob").unwrap();
+    assert!(world.state().managed().rules.is_empty());
+}
+
+#[test]
+fn one_team_cannot_use_up_the_settings_of_all() {
+    let mut world = with_team();
+    let public = json!({ "readers": ["anonymous"] });
+    let document =
+        |number| Document::parse(Kind::Repository, &format!("shop/{number}"), public.clone()).unwrap();
+    let many: Vec<_> = (0..1_000).map(document).collect();
+    world.change(None, |draft, caller| draft.apply(caller, &many, false)).unwrap();
+    assert!(
+        world
+            .put_as(Some("shop"), Kind::Repository, SHOP, public.clone())
+            .unwrap_err()
+            .contains("for one team")
+    );
+    world.put(Kind::Repository, SHOP, public).unwrap();
+}

@@ -122,3 +122,20 @@ fn a_webhook_of_the_configuration_takes_the_place_of_the_catalogs() {
     world.delete(Kind::Webhook, "ci").unwrap();
     assert!(in_force(&world).webhooks().is_empty());
 }
+
+#[test]
+fn a_pattern_outside_the_team_is_refused() {
+    let mut world = World::new();
+    world.put(Kind::Team, "shop", json!({})).unwrap();
+    let patterns = [
+        ("shop/web", true),
+        ("**", true),
+        ("artifacts/npm/**", true),
+        ("web", false),
+        ("artifacts/npm/other/**", false),
+    ];
+    for (pattern, is_accepted) in patterns {
+        let webhook = json!({ "url": "https://a.example.org", "unsigned": true, "repositories": [pattern] });
+        assert_eq!(world.put(Kind::Webhook, "shop/ci", webhook).is_ok(), is_accepted, "{pattern}");
+    }
+}

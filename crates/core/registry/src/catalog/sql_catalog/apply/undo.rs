@@ -174,6 +174,14 @@ impl Target<'_> {
             ] {
                 connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
             }
+            // Its downloads have gone with it, and it must not pass for unused since it was pushed.
+            let sql = "INSERT INTO downloads (repository, manifest, content, total, latest)
+                VALUES (?1, ?2, '', 0, ?3) ON CONFLICT DO NOTHING";
+            connection.prepare_cached(sql)?.execute(params![
+                id,
+                row.digest.to_string(),
+                microseconds(stamp.at)
+            ])?;
         }
         Ok(Some(put))
     }

@@ -50,10 +50,10 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
     }
     if access.lets_developers_configure() {
         let evidence =
-            "access.policy is never asked about `configure`, so a team's developers can change settings";
+            "access.policy is never asked about `configure`, so whoever may publish can change settings";
         let advice = "Take the lines about `configure` and `included_in` over from policies/authz.rego.";
-        // Warning `policy-lacks-configure`: There are teams, and the operator's access policy does not know the right
-        // `configure`.
+        // Warning `policy-lacks-configure`: There are teams, or `update_includes_configure` is off, and the operator's
+        // access policy does not know the right `configure`.
         warnings.push(finding_of(&here, "policy-lacks-configure", &[evidence.to_owned()], advice));
     }
     warnings

@@ -108,8 +108,17 @@ impl<'a> Plan<'a> {
         let mut order = Vec::new();
         let mut tags = BTreeMap::<Digest, BTreeSet<Tag>>::new();
         let mut reads = 0;
+        // A clean-up keeps the images that were pushed last, so they arrive in the order in which the source got them.
+        let mut pushed = BTreeMap::new();
         for (tag, top) in &selection.tags {
             tags.entry(*top).or_default().insert(tag.clone());
+            let time = call.registry().tag_time(self.from, tag).await?;
+            let latest = pushed.entry(top).or_insert(time);
+            *latest = time.max(*latest);
+        }
+        let mut tops = Vec::from_iter(pushed);
+        tops.sort_by_key(|(_, time)| *time);
+        for (top, _) in tops {
             if self.manifests.contains(top) {
                 continue;
             }
