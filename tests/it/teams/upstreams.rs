@@ -50,7 +50,7 @@ fn require(upstream: &Upstream, login: &'static str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_is_changed_while_the_registry_runs_and_stays_with_its_host() {
-    let mesh = crate::core().await.plugin("npm").await;
+    let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await.plugin("npm").await;
     let admin = Person::admin(&mesh);
     for secret in ["one", "two"] {
         std::fs::write(mesh.path(secret), format!("{secret}\n")).unwrap();
@@ -135,7 +135,7 @@ async fn behind_tls(mesh: &TestMesh, upstream: &Upstream) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_authority_and_a_client_certificate_hold_for_their_repository_alone() {
-    let mesh = crate::core().await.plugin("pypi").await;
+    let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await.plugin("pypi").await;
     let admin = Person::admin(&mesh);
     admin.run("team create shop");
     let upstream = upstream();

@@ -27,7 +27,7 @@ async fn push(person: &Person<'_>, repository: &str, tag: &str) {
 
 /// Waits until the receiver has accepted the events of exactly these tags.
 async fn until_taken(mesh: &TestMesh, receiver: &Receiver, tags: &[&str]) {
-    let tag = |one: &Received| one.json()["subject"].as_str().unwrap().to_owned();
+    let tag = |one: &Received| one.json()["data"]["tag"].as_str().unwrap().to_owned();
     let taken = || receiver.taken().iter().map(tag).collect::<BTreeSet<_>>();
     mesh.until("the events arrived", async || taken().len() >= tags.len()).await;
     assert_eq!(Vec::from_iter(taken()), tags);

@@ -108,7 +108,7 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
         .await;
     if name == "yum" {
         let properties =
-            json!({ "properties": { "compression": if trial.rank % 2 == 0 { "zstd" } else { "xz" } } });
+            json!({ "properties": { "compression": if trial.rank % 2 == 0 { "zstd" } else { "gzip" } } });
         trial.call(MAINTAINER, name, (Method::PUT, ""), properties).await;
         trial.push_changed(MAINTAINER, admin, "/v2/artifacts/yum/shop/repodata/manifests/properties").await;
         return trial.expect(MAINTAINER, trial.person.request(Method::DELETE, &file(minor))).await;
@@ -130,7 +130,12 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
 
 /// The upstream is never asked, since all names are reserved.
 fn settings(person: &Person<'_>, note: &str) -> Value {
-    json!({ "settings": { "upstream": format!("{}/{note}/", person.base), "reserved": ["**"] } })
+    json!({ "settings": { "upstream": format!("{}/{note}/", core_by_name(person)), "reserved": ["**"] } })
+}
+
+/// A URL with the address of loopback would be refused as soon as it is set.
+fn core_by_name(person: &Person<'_>) -> String {
+    person.base.replace("127.0.0.1", "localhost")
 }
 
 async fn try_images_and_files(trial: &mut Trial<'_>) {

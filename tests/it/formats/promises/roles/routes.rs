@@ -55,8 +55,9 @@ impl Route {
         let Self { plugin, method, path, body, .. } = self;
         let repository = format!("artifacts/{plugin}/{REPOSITORY}");
         let digest = Digest::sha256(b"{}").to_string();
-        let fill =
-            |text: &str| text.replace("$R", &repository).replace("$D", &digest).replace("$U", &person.base);
+        let fill = |text: &str| {
+            text.replace("$R", &repository).replace("$D", &digest).replace("$U", &super::core_by_name(person))
+        };
         let mut body: Value = serde_json::from_str(&fill(body)).unwrap();
         let mut path = fill(path);
         if !path.starts_with('/') {
