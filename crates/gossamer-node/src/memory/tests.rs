@@ -4,6 +4,8 @@ use std::hint::black_box;
 
 use super::return_freed_memory;
 
+const ALONE: &str = "MEMORY_TEST_IS_ALONE";
+
 const MIB: u64 = 1024 * 1024;
 
 /// As large as buffers can be that glibc would otherwise keep.
@@ -18,6 +20,13 @@ fn resident_mib() -> u64 {
 
 #[test]
 fn freed_buffers_use_no_memory() {
+    // Other tests take and free memory at the same time, so this one gets a process of its own.
+    if std::env::var_os(ALONE).is_none() {
+        let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = alone.env(ALONE, "1").arg("freed_buffers_use_no_memory").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains("ok. 1 passed"), "{output:?}");
+        return;
+    }
     return_freed_memory();
     let before = resident_mib();
     for _ in 0..3 {
@@ -25,6 +34,5 @@ fn freed_buffers_use_no_memory() {
         assert!(resident_mib() >= before + BUFFER_MIB / 2, "the buffer uses no memory");
         drop(buffer);
     }
-    // Half a buffer is more than other tests in this process use at the same time.
     assert!(resident_mib() < before + BUFFER_MIB / 2, "{} MiB, and {before} before", resident_mib());
 }
