@@ -157,6 +157,11 @@ async fn an_owner_runs_a_team_without_an_administrator() {
     olga.run("team remove shop robot/shop/ci");
     olga.run("team add shop robot/shop/ci --role developer");
     assert!(!robot.may_log_in().await, "the token was that of an earlier robot");
+    olga.run("access-token create spare --robot spare --team shop --rights pull");
+    assert!(olga.run("access-token list --team shop").contains("robot/shop/spare"));
+    assert!(
+        activity(&olga, "shop").contains(&"user/olga create access-token/robot/shop/spare/spare".to_owned())
+    );
     admin.run("user remove bob");
     assert_eq!(admin.add_user("bob").push("shop/web", "v2", "").await, 403, "a namesake gets no role");
     admin.run("team delete shop");

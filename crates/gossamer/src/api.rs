@@ -240,6 +240,9 @@ async fn refusal(response: Response) -> Failure {
         Class::Refused if reason.contains("the admission policy") => {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }
+        Class::Refused if status == StatusCode::FORBIDDEN && reason.contains("user/") => {
+            failure.advise("Ask the team's owner or an administrator for that, or use `gossamer login` as another user.")
+        }
         Class::Refused => failure.advise(
             "Run `gossamer login`, or set GOSSAMER_TOKEN to an access token or user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
         ),

@@ -234,9 +234,9 @@ pub(crate) enum Command {
     },
     /// Show who has published, deleted or changed what.
     Activity(Activity),
-    /// Print the users, teams and rules of the catalog, without passwords, as a file for `apply`.
+    /// Print the users, teams, rules, repository settings and webhooks, without secrets, as a file for `apply`.
     Export,
-    /// Create and change users, teams and rules so that they are as a file says. Makes all changes, or none.
+    /// Make users, teams, rules, repositories and webhooks match a file. If a part is invalid, nothing changes.
     Apply(Apply),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
     Completions {

@@ -55,6 +55,18 @@ pub(crate) async fn patterns(api: &Api, given: &[String]) -> anyhow::Result<Vec<
     Ok(expanded)
 }
 
+/// For a file, whose meaning must not change when somebody pushes an image. `parts` are those of [`all_parts`].
+pub(crate) fn of_file(given: &str, parts: &[RepositoryName]) -> String {
+    tell(meaning::of_pattern(given, parts))
+}
+
+/// What the formats have stored.
+pub(crate) async fn all_parts(api: &Api) -> anyhow::Result<Vec<RepositoryName>> {
+    let mut parts = visible(api, "artifacts/").await?;
+    parts.retain(|part| part.plugin().is_some());
+    Ok(parts)
+}
+
 /// Like [`patterns`]. A released script may make a token for images before it pushes the first, so a pattern also stays as
 /// it was typed unless the format has such a repository.
 pub(crate) async fn of_token(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
@@ -65,7 +77,7 @@ pub(crate) async fn of_token(api: &Api, given: &[String]) -> anyhow::Result<Vec<
         let stored = visible(api, long.split('*').next().unwrap_or_default()).await?;
         if stored.is_empty() {
             eprintln!(
-                "gossamer: no such repository exists yet, so the token also covers images called {typed}"
+                "gossamer: you can see no such repository yet, so the token also covers images called {typed}"
             );
             all.push(typed.clone());
         }
@@ -163,7 +175,7 @@ pub(crate) async fn search(api: &Api, words: &str) -> anyhow::Result<Vec<Reposit
 }
 
 /// Like [`search`], at any core. A user who may not list sees nothing, and can still use the command.
-pub(crate) async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
+async fn visible(api: &Api, word: &str) -> anyhow::Result<Vec<RepositoryName>> {
     let found = match search(api, word).await {
         Err(error) if is_withheld(&error) => search_catalog(api, word).await,
         found => found,

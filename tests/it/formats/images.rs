@@ -294,3 +294,23 @@ async fn neither_a_promotion_nor_an_import_makes_a_rule_delete_the_newest_images
     run(&target, "repo keep shop/web 1");
     refuses(&target, &format!("import {} shop/web", mesh.base()), "would count as the newest");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_configuration_deletes() {
+    let rule = "registry.collection.rules = [{ repositories = 'shop/web', keep_newest = 1 }]\n";
+    let mesh = TestMesh::start_private(crate::PROGRAMS, rule, "").await;
+    let admin = crate::teams::Person::admin(&mesh);
+    for minor in 1..=12 {
+        mesh.push("shop/web", &format!("1.{minor}"), &image(&minor.to_string())).await;
+    }
+    let plans = || [1, 4, 8].map(|count| admin.run(&format!("repo keep shop/web {count} --dry-run")));
+    let before = plans();
+    admin.run("backup saved --config core.toml");
+    admin.run("repo delete shop/web --yes");
+    admin.run("restore saved --repository shop/web");
+    assert_eq!(plans(), before);
+
+    assert_eq!(admin.run("repo keep shop/web"), "shop/web keeps what its other settings keep.\n");
+    admin.run("repo keep shop/web 20");
+    assert_eq!(admin.run("repo keep shop/web 0 --dry-run").matches("Would delete").count(), 11);
+}

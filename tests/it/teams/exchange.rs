@@ -39,18 +39,23 @@ async fn actions(token: String) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_build_gets_an_hour_as_the_robot_that_is_bound_to_its_claims() {
-    let (key, keys) = (Key::generate("one"), tempfile::NamedTempFile::new().unwrap());
+    let key = Key::generate("one");
+    let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, json!({ "keys": [key.jwk()] }).to_string()).unwrap();
     let issuer = format!(
         "issuers = [{{ name = 'ci', issuer = 'https://ci.example.org', audience = ['127.0.0.1'], jwks = 'file://{}' }}]",
         keys.path().display()
     );
     let mesh = TestMesh::start_private(PROGRAMS, "", &issuer).await;
-    let (admin, build) = (Person::admin(&mesh), Person::with(&mesh, "an-expired-token"));
+    let admin = Person::admin(&mesh);
+    let build = Person::with(&mesh, "an-expired-token");
     admin.run("team create shop");
     admin.run("team bind shop ci --issuer ci --claim repository=acme/shop --claim ref=refs/tags/v*");
     let exchange = "access-token exchange robot/shop/ci --token-file jwt";
+    let old =
+        json!({ "iss": "https://ci.example.org", "aud": "127.0.0.1", "sub": "a", "iat": 1, "exp": 300 });
     for (token, cause) in [
+        (key.sign(&json!({ "alg": "ES256", "kid": "one" }), &old), "has expired"),
         (id_token(&key, "acme/shop2", "refs/tags/v1"), "no binding"),
         (id_token(&key, "acme/shop", "refs/heads/v1"), "no binding"),
         (id_token(&Key::generate("one"), "acme/shop", "refs/tags/v1"), "not valid"),
@@ -72,6 +77,11 @@ async fn a_build_gets_an_hour_as_the_robot_that_is_bound_to_its_claims() {
         .env("ACTIONS_ID_TOKEN_REQUEST_URL", actions(token).await);
     let robot = Person::with(&mesh, &tool::run(command.env("ACTIONS_ID_TOKEN_REQUEST_TOKEN", "of-the-job")));
     assert_eq!([robot.push("shop/web", "v1", "").await, robot.push("other", "v1", "").await], [201, 403]);
+    admin.run("user disable oidc/ci/repo:acme/shop");
+    assert!(!robot.may_log_in().await);
+    admin.run("user enable oidc/ci/repo:acme/shop");
+    let robot = build.token(exchange);
+    assert!(robot.may_log_in().await);
     admin.run("team unbind shop ci");
     build.is_refused(exchange, "no binding");
     admin.run("user disable robot/shop/ci");

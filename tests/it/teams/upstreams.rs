@@ -56,7 +56,8 @@ async fn a_login_is_changed_while_the_registry_runs_and_stays_with_its_host() {
         std::fs::write(mesh.path(secret), format!("{secret}\n")).unwrap();
     }
     admin.run("team create shop");
-    let (first, second) = (upstream(), upstream());
+    let first = upstream();
+    let second = upstream();
     admin.is_refused(&format!("repo set npm/shop --upstream {}", first.url("")), "--upstream-allow");
 
     for (name, path) in [("hub", "/v2/hub/app/manifests"), ("npm/shop", "/artifacts/npm/shop")] {
@@ -154,4 +155,26 @@ async fn an_authority_and_a_client_certificate_hold_for_their_repository_alone()
         let warnings = set(&admin, &format!("{certified} client.key"));
         assert_eq!(upstream.take_requests().len(), 1, "{name}: {warnings}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_restores_a_cached_index_whose_platforms_nobody_has_pulled() {
+    let mesh = TestMesh::start_private(crate::PROGRAMS, "registry.collection.grace_seconds = 0\n", "").await;
+    let admin = Person::admin(&mesh);
+    let upstream = upstream();
+    let digest = gossamer_oci::Digest::sha256(b"absent");
+    let platform =
+        json!({ "mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": digest, "size": 6 });
+    let index = json!({ "schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [platform] });
+    upstream.put("v2/app/manifests/a", index.to_string());
+    set(&admin, &format!("hub --upstream {}", upstream.url("")));
+    for tag in ["a", "b"] {
+        assert_eq!(admin.status(Method::GET, &format!("/v2/hub/app/manifests/{tag}")).await, 200);
+    }
+    assert!(admin.run("repo keep hub 1 --yes").contains("Deleted hub/app:a"));
+    assert!(admin.run("gc --undo hub").contains("tag a: restored"));
+
+    let of_absent_plugin =
+        format!("repo set npm/shop --upstream {} --upstream-allow 127.0.0.1", upstream.url(""));
+    admin.is_refused(&of_absent_plugin, "has not joined");
 }

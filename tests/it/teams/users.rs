@@ -75,7 +75,8 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
     edit(&["add", "bob"], "first");
     let mut mesh =
         TestMesh::start_private(PROGRAMS, "", &format!("accounts = {accounts:?}\nfirst_user = 'ada'")).await;
-    let (admin, bob) = (Person::admin(&mesh), Person::with(&mesh, "bob:first"));
+    let admin = Person::admin(&mesh);
+    let bob = Person::with(&mesh, "bob:first");
     assert_eq!(
         admin.run("user list"),
         "USER  GROUPS  STATE   SOURCE\nada           active  catalog\nbob           active  file\n"

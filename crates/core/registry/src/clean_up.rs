@@ -43,6 +43,8 @@ pub struct Cleaned {
     pub waiting: Vec<String>,
     /// Those for which the lists had no room.
     pub unlisted: u64,
+    /// The repository has no rule, and one of the configuration removes its tags.
+    pub is_left_to_file: bool,
 }
 
 impl KeepRules {

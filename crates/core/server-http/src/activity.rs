@@ -160,7 +160,9 @@ fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'stati
 fn settings(manifest: &[u8]) -> Option<Value> {
     let manifest: Value = serde_json::from_slice(manifest).ok()?;
     let text = SETTINGS.into_iter().find_map(|place| manifest.pointer(place)?.as_str())?;
-    serde_json::from_str(text).ok().filter(|_| text.len() <= SETTINGS_BYTES_MAX)
+    let stored: Value = serde_json::from_str(text).ok().filter(|_| text.len() <= SETTINGS_BYTES_MAX)?;
+    // A format stores them as the facts of a file.
+    Some(stored.get("facts").cloned().unwrap_or(stored))
 }
 
 /// An event does not say what a tag had before, but the previous entry about that tag does.

@@ -306,8 +306,11 @@ impl Resources {
                 return Ok(report);
             }
             let shares = next.shares();
-            let history =
-                report.changes.iter().map(|change| history_entry(change, &shares, &principal, now)).collect();
+            let history = report
+                .changes
+                .iter()
+                .map(|change| history_entry(change, team_of(change, &shares), &principal, now))
+                .collect();
             if self
                 .registry
                 .change_resources(ResourceChange { expected: state.version, writes, history })
@@ -346,7 +349,8 @@ impl Resources {
         (now, log_head): (OffsetDateTime, u64),
         edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
     ) -> Result<Outcome, Error> {
-        let (files, formats) = (self.access.files(), self.formats());
+        let files = self.access.files();
+        let formats = self.formats();
         let now = Now { seconds: seconds(now), stamp: now.unix_timestamp_nanos().to_string() };
         let mut draft = Draft::new(state, &files, &formats, now);
         draft.log_head = log_head;
@@ -359,21 +363,23 @@ fn seconds(at: OffsetDateTime) -> u64 {
     u64::try_from(at.unix_timestamp()).unwrap_or_default()
 }
 
-fn history_entry(
-    change: &api::ResourceChange,
-    shares: &TeamShares,
-    principal: &Principal,
-    at: OffsetDateTime,
-) -> HistoryEntry {
-    let item = format!("{}/{}", change.kind, change.name);
-    let kind = Kind::ALL.into_iter().find(|kind| kind.word() == change.kind);
-    let team = match kind {
+fn team_of(change: &api::ResourceChange, shares: &TeamShares) -> Option<String> {
+    match Kind::ALL.into_iter().find(|kind| kind.word() == change.kind) {
         Some(Kind::Team) => Some(change.name.clone()),
         Some(Kind::Repository) => shares.owner(&change.name).map(|share| share.team.to_string()),
         Some(Kind::Webhook) => change.name.split_once('/').map(|(team, _)| team.to_owned()),
         Some(Kind::User | Kind::Rule) | None => None,
-    };
-    let repository = (kind == Some(Kind::Repository)).then(|| change.name.clone());
+    }
+}
+
+fn history_entry(
+    change: &api::ResourceChange,
+    team: Option<String>,
+    principal: &Principal,
+    at: OffsetDateTime,
+) -> HistoryEntry {
+    let item = format!("{}/{}", change.kind, change.name);
+    let repository = (change.kind == Kind::Repository.word()).then(|| change.name.clone());
     let mut entry = api::ActivityEntry::default();
     entry.time = seconds(at);
     entry.user = principal.name().into_owned();

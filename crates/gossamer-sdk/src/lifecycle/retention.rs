@@ -77,7 +77,8 @@ impl AnyLifecycle {
         is_dry_run: bool,
     ) -> Result<Vec<Item>, ApiError> {
         rule.check(false).map_err(ApiError::InvalidArgument)?;
-        let (registry, part) = (&self.context.registry, repository.part(PART)?);
+        let registry = &self.context.registry;
+        let part = repository.part(PART)?;
         if rule.has_time() && registry.clean_up_status(&part).await?.is_none() {
             return Err(ApiError::FailedPrecondition(
                 "a rule by time needs cores of 0.3.0 or later".to_owned(),
@@ -159,7 +160,8 @@ impl AnyLifecycle {
         if rule.keeps_all() {
             return Ok(rule);
         }
-        let (registry, part) = (&self.context.registry, repository.part(PART)?);
+        let registry = &self.context.registry;
+        let part = repository.part(PART)?;
         let is_owner = self.context.inbox.owns(repository.content()).await?;
         if !is_owner && !registry.clean_up_status(&part).await?.unwrap_or_default().is_unowned {
             return Ok(rule);

@@ -18,6 +18,9 @@ pub(crate) enum AccessToken {
         /// List the tokens of all owners.
         #[arg(long, conflicts_with = "owner")]
         all: bool,
+        /// List the tokens of this team's robots.
+        #[arg(long, conflicts_with_all = ["owner", "all"])]
+        team: Option<String>,
     },
     /// Revoke a token at every core.
     Revoke {

@@ -4,9 +4,10 @@ mod exchange;
 
 use gossamer_server::api::{self, AccessTokens, AccessTokensQuery, NewAccessToken};
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::answer::date;
+use super::resource::Resource;
 use crate::api::Api;
 use crate::cli::{AccessToken, AccessTokenCreate, Output};
 use crate::duration::seconds;
@@ -20,7 +21,8 @@ pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyh
     match command {
         AccessToken::Create(options) => create(options, api, output).await,
         AccessToken::Exchange(options) => exchange::run(options, api, output).await,
-        AccessToken::List { owner, all } => {
+        AccessToken::List { team: Some(team), .. } => list(&of_team(api, &team).await?, output),
+        AccessToken::List { owner, all, team: None } => {
             list(&read(api, owner.or(all.then(|| "*".to_owned()))).await?, output)
         }
         AccessToken::Revoke { token, owner } => {
@@ -66,6 +68,29 @@ pub(super) async fn read(api: &Api, owner: Option<String>) -> anyhow::Result<Vec
     }
 }
 
+/// Those of the team's own robots.
+pub(super) async fn of_team(api: &Api, team: &str) -> anyhow::Result<Vec<api::AccessToken>> {
+    let fields = Resource::new(api, "team", team).read::<Value>().await?.typed;
+    let members = fields.get("members").and_then(Value::as_object).cloned().unwrap_or_default();
+    let mut tokens = Vec::new();
+    for (member, _) in members {
+        if member.starts_with(&format!("robot/{team}/")) {
+            tokens.extend(read(api, Some(member)).await?);
+        }
+    }
+    Ok(tokens)
+}
+
+/// Whoever has created a robot's token may still have it.
+pub(super) fn warn_of_known(tokens: &[api::AccessToken], creator: &str) {
+    let known = tokens.iter().filter(|token| token.created_by == creator && token.ended.is_none());
+    for api::AccessToken { id, name, owner, .. } in known {
+        eprintln!(
+            "gossamer: {creator} has created the token {name} of {owner}, which still works: `gossamer access-token revoke {id}`"
+        );
+    }
+}
+
 fn list(tokens: &[api::AccessToken], output: Output) -> anyhow::Result<()> {
     let row = |token: &api::AccessToken| {
         [
@@ -73,7 +98,12 @@ fn list(tokens: &[api::AccessToken], output: Output) -> anyhow::Result<()> {
             token.owner.clone(),
             token.name.clone(),
             token.rights.join(","),
-            token.repositories.join(","),
+            token
+                .repositories
+                .iter()
+                .map(|pattern| names::shown_pattern(pattern))
+                .collect::<Vec<_>>()
+                .join(","),
             date(token.expires),
             token.last_used.map_or("never".to_owned(), date),
             token.ended.as_deref().unwrap_or("valid").to_owned(),

@@ -15,7 +15,7 @@ use crate::{names, print};
 
 pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     let mut exported = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await?.json;
-    let stored = names::visible(api, "artifacts/").await?;
+    let stored = names::all_parts(api).await?;
     for kind in ["teams", "rules", "webhooks"] {
         for pattern in items_mut(&mut exported, kind).flat_map(|resource| items_mut(resource, "repositories"))
         {
@@ -81,7 +81,15 @@ fn read(file: &Path) -> anyhow::Result<Resources> {
         let line =
             error.span().and_then(|span| text.get(..span.start)).map(|start| start.matches('\n').count() + 1);
         let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-        Failure::new(Class::Failed, format!("{place}{}", error.message()))
+        let faulty = line.and_then(|line| text.lines().nth(line - 1)).unwrap_or_default();
+        let cause = if faulty.contains('\u{a0}') {
+            "; the line has a no-break space"
+        } else if faulty.trim_start().starts_with('/') {
+            "; a comment begins with #, and JSON has none"
+        } else {
+            ""
+        };
+        Failure::new(Class::Failed, format!("{place}{}{cause}", error.message()))
             .advise("Nothing was changed.")
             .into()
     })
@@ -89,15 +97,14 @@ fn read(file: &Path) -> anyhow::Result<Resources> {
 
 /// Replaces short names with long ones.
 async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
-    let of_teams: Vec<_> = resources.teams.iter().flat_map(|team| team.repositories.clone()).collect();
-    let of_rules: Vec<_> = resources.rules.iter().flat_map(|rule| rule.repositories.clone()).collect();
-    let expanded =
-        team::owned(api, &of_teams).await?.into_iter().chain(names::patterns(api, &of_rules).await?);
-    let of_teams = resources.teams.iter_mut().flat_map(|team| &mut team.repositories);
-    let written = of_teams.chain(resources.rules.iter_mut().flat_map(|rule| &mut rule.repositories));
-    written.zip(expanded).for_each(|(written, expanded)| *written = expanded);
-    for webhook in &mut resources.webhooks {
-        webhook.repositories = names::patterns(api, &webhook.repositories).await?;
+    let parts = names::all_parts(api).await?;
+    for pattern in resources.teams.iter_mut().flat_map(|team| &mut team.repositories) {
+        *pattern = names::of_file(&team::complete(pattern), &parts);
+    }
+    let of_rules = resources.rules.iter_mut().flat_map(|rule| &mut rule.repositories);
+    let of_webhooks = resources.webhooks.iter_mut().flat_map(|webhook| &mut webhook.repositories);
+    for pattern in of_rules.chain(of_webhooks) {
+        *pattern = names::of_file(pattern, &parts);
     }
     for repository in &mut resources.repositories {
         if !repository.name.starts_with("artifacts/") && !names::is_image(api, &repository.name).await? {

@@ -50,7 +50,7 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
         println!("{}Restored {} tags and manifests.", list(&undone.removals), undone.restored)
     })?;
     if answer.typed.restored > 0 {
-        eprintln!("Correct the rule now, or a later clean-up deletes the same again.");
+        eprintln!("Unless the rule is corrected, a later clean-up deletes the same again.");
     }
     match answer.typed.not_restored {
         0 => Ok(()),

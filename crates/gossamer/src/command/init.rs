@@ -24,6 +24,9 @@ use crate::{dev, logging, print};
 /// What is written besides a manifest for each plugin.
 const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
 
+/// Tells one hash from another. Without the salt, it says nothing about the password.
+const HASH_END_BYTES: usize = 8;
+
 /// The mesh that is set up, from options that have all been accepted.
 struct Setup<'a> {
     /// The text of `core.toml`.
@@ -49,13 +52,13 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     plugins.dedup_by_key(|plugin| plugin.name);
     refuse_to_replace(&whole, &plugins)?;
     let layout = Layout::choose(&whole, systemd)?;
-    let core = core(&layout, &mesh, &user, port, !hosts.is_empty());
-    let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     let administrator = Account {
         name: user::parse(&user)?,
         groups: vec![user::parse("admins")?],
         hash: user::hash(password)?,
     };
+    let core = core(&layout, &mesh, &administrator, port, !hosts.is_empty());
+    let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     // Nothing is written before all that was typed has been accepted.
     let setup = Setup { core, config, administrator, hosts: &hosts, plugins: &plugins };
     let written = write(&layout, setup).await;
@@ -152,11 +155,13 @@ fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
     directory.join(format!("{}.json", plugin.name))
 }
 
-fn core(layout: &Layout, mesh: &str, user: &str, port: u16, is_public: bool) -> String {
+fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, is_public: bool) -> String {
     let [data, accounts, certificate, key] =
         [layout.core_data(), layout.accounts(), layout.certificate(), layout.key()]
             .map(|path| toml::Value::from(path.display().to_string()));
-    let [mesh, user] = [mesh, user].map(toml::Value::from);
+    let hash = user.hash.as_str();
+    let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or_default();
+    let [mesh, user, hash_end] = [mesh, user.name.as_str(), hash_end].map(toml::Value::from);
     let ip = if is_public { "0.0.0.0" } else { "127.0.0.1" };
     let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
     let tls = if is_public {
@@ -170,7 +175,7 @@ fn core(layout: &Layout, mesh: &str, user: &str, port: u16, is_public: bool) -> 
          [cluster]\nlisten = {for_gossip}\n{tls}\n\
          [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
          # If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
-         accounts = {accounts}\nfirst_user = {user}\nupdate_includes_configure = false\n\
+         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\nupdate_includes_configure = false\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
 }

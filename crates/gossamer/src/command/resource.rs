@@ -86,6 +86,7 @@ pub(super) fn print_changes(
 ) -> anyhow::Result<()> {
     answer.print(output, |ResourceChanges { changes, notes, .. }| {
         for ResourceChange { action, kind, name, before, after, .. } in changes {
+            let action = shown_action(action, kind);
             println!("{action} {kind} {}", print::visible(crate::names::short(name)));
             // What is deleted need not be spelt out.
             for line in after.iter().flat_map(|after| differences(before.as_ref(), Some(after))) {
@@ -99,6 +100,11 @@ pub(super) fn print_changes(
             (count, false) => println!("Made {count} change{}.", if count == 1 { "" } else { "s" }),
         }
     })
+}
+
+/// Deleting the settings of a repository leaves its content.
+pub(super) fn shown_action<'a>(action: &'a str, kind: &str) -> &'a str {
+    if action == "delete" && kind == "repository" { "reset" } else { action }
 }
 
 /// One line for each field that differs, down to single members.

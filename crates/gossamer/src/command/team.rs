@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use super::access_token;
 use super::answer::{items, text};
 use super::resource::{self, Fields, Resource};
 use crate::api::{Answer, Api};
@@ -42,8 +43,13 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
             of(&team).change(add).await?
         }
         Team::Remove { team, member } => {
+            // An owner who leaves cannot list them afterwards.
+            let tokens = access_token::of_team(api, &team).await.unwrap_or_default();
             let changed = of(&team).change(|fields| remove(fields, &team, &member)).await?;
-            warn_of_known_tokens(api, &team, &member, &changed.json).await;
+            access_token::warn_of_known(&tokens, &member);
+            if pairs(&changed.json, "members").all(|(_, role)| role != "owner") {
+                eprintln!("gossamer: {team} has no owner, so only an administrator can change its members");
+            }
             changed
         }
         Team::Bind { team, robot, issuer, claims } => {
@@ -106,14 +112,15 @@ impl Change {
     }
 }
 
+async fn owned(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
+    names::patterns(api, &given.iter().map(|pattern| complete(pattern)).collect::<Vec<_>>()).await
+}
+
 /// A team owns a name with all that is below it.
-pub(super) async fn owned(api: &Api, given: &[String]) -> anyhow::Result<Vec<String>> {
-    let complete = |pattern: String| {
-        let start = if pattern.starts_with("*/") { "artifacts/" } else { "" };
-        let end = if pattern.ends_with("/**") { "" } else { "/**" };
-        format!("{start}{pattern}{end}")
-    };
-    Ok(names::patterns(api, given).await?.into_iter().map(complete).collect())
+pub(super) fn complete(pattern: &str) -> String {
+    let start = if pattern.starts_with("*/") { "artifacts/" } else { "" };
+    let end = if pattern.ends_with("/**") { "" } else { "/**" };
+    format!("{start}{pattern}{end}")
 }
 
 fn members(fields: &mut Fields) -> anyhow::Result<&mut Fields> {
@@ -163,20 +170,6 @@ fn drop_bindings(fields: &mut Fields, robot: &str) -> bool {
     let before = bindings.len();
     bindings.retain(|binding| text(binding, "robot") != robot);
     bindings.len() < before
-}
-
-/// Whoever has created a robot's token may still have it. The member is removed also if this cannot be found out.
-async fn warn_of_known_tokens(api: &Api, team: &str, member: &str, fields: &Value) {
-    let members = fields.get("members").and_then(Value::as_object).into_iter().flat_map(|all| all.keys());
-    for robot in members.filter(|name| name.starts_with(&format!("robot/{team}/"))) {
-        let tokens = super::access_token::read(api, Some(robot.clone())).await.unwrap_or_default();
-        for token in tokens.iter().filter(|token| token.created_by == member && token.ended.is_none()) {
-            eprintln!(
-                "gossamer: {member} has created the token {} of {robot}, which still works: `gossamer access-token revoke {}`",
-                token.name, token.id
-            );
-        }
-    }
 }
 
 fn repositories(team: &Value) -> String {

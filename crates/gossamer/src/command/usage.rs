@@ -138,5 +138,6 @@ fn row(entry: &ActivityEntry) -> [String; 5] {
         (None, None) if after.is_none() => String::new(),
         (None, None) => resource::differences(before.as_ref(), after.as_ref()).join("; "),
     };
-    [date(*time), user.clone(), action.clone(), what, change]
+    let kind = resource.as_ref().and_then(|resource| resource.split('/').next()).unwrap_or_default();
+    [date(*time), user.clone(), resource::shown_action(action, kind).to_owned(), what, change]
 }

@@ -87,6 +87,9 @@ fn remove(file: &AccountsFile, name: &str, output: Output) -> anyhow::Result<()>
         accounts.remove(&name);
         Ok(())
     })?;
+    if output == Output::Text {
+        eprintln!("If you have run `gossamer user import`, also remove {name} without --accounts.");
+    }
     say(&name, "removed", output)
 }
 

@@ -45,6 +45,11 @@ pub(crate) fn literal(pattern: &str, stored: &[RepositoryName]) -> String {
 pub(super) fn of_pattern(given: &str, stored: &[RepositoryName]) -> Meaning {
     if let Some(literal) = given.strip_prefix('/').filter(|rest| format_of(rest).is_some()) {
         return Meaning::plain(literal);
+    } else if given.strip_prefix("*/").is_some_and(|name| !name.starts_with('*')) {
+        let long = with_parts(&format!("{PREFIX}{given}"));
+        let warning =
+            format!("Warning: {given} means images here. For that repository in every format, write {long}");
+        return Meaning { name: given.to_owned(), remark: Some(warning) };
     } else if !is_of_known_format(given, stored) {
         return Meaning::plain(given);
     }

@@ -86,7 +86,8 @@ fn upload(person: &Person<'_>, format: &Format, repository: &str, minor: usize) 
 }
 
 async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) {
-    let (name, minor) = (format.name, 2 + trial.rank);
+    let name = format.name;
+    let minor = 2 + trial.rank;
     let file = |minor: usize| {
         format!("/artifacts/{name}/shop/{}", (format.file)(&format!("{}1.{minor}.0", format.version_prefix)))
     };
@@ -107,8 +108,7 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
         .call(MAINTAINER, name, (Method::PUT, "/retention"), json!({ "keep_versions": 90 + trial.rank }))
         .await;
     if name == "yum" {
-        let properties =
-            json!({ "properties": { "compression": if trial.rank % 2 == 0 { "zstd" } else { "gzip" } } });
+        let properties = json!({ "properties": { "compression": if trial.rank.is_multiple_of(2) { "zstd" } else { "gzip" } } });
         trial.call(MAINTAINER, name, (Method::PUT, ""), properties).await;
         trial.push_changed(MAINTAINER, admin, "/v2/artifacts/yum/shop/repodata/manifests/properties").await;
         return trial.expect(MAINTAINER, trial.person.request(Method::DELETE, &file(minor))).await;

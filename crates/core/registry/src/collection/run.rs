@@ -148,8 +148,10 @@ impl Registry {
                 continue;
             }
             let stamp = stamp(OffsetDateTime::now_utc());
-            let change =
-                CollectionChange::Undo(Undo { repository, collected, sparse: self.inner.sparse, stamp });
+            // A cache has only the platforms and layers that were pulled.
+            let sparse =
+                self.inner.sparse || self.keep_rules().await?.cache_of(repository.as_str()).is_some();
+            let change = CollectionChange::Undo(Undo { repository, collected, sparse, stamp });
             let applied = self.inner.catalog.apply(Change::Collection(change)).await?;
             report.restored += applied.removals.len() as u64;
             report.not_restored += applied.count;
@@ -209,7 +211,9 @@ impl Run<'_> {
         name: &RepositoryName,
         rules: &Rules,
     ) -> Result<(Vec<Removal>, Vec<Removal>), Error> {
-        let (name, rules, now) = (name.clone(), rules.clone(), self.now);
+        let name = name.clone();
+        let rules = rules.clone();
+        let now = self.now;
         let planning = self.registry.query(move |catalog| {
             let plan = |rules: &Rules| -> Result<Vec<_>, Error> {
                 let before = rules.policy.replaced_before(&name, now);
@@ -286,7 +290,9 @@ impl Run<'_> {
         rules: &Rules,
         removed: &mut (dyn FnMut(Removal) + Send),
     ) -> Result<(), Error> {
-        let (name, planned, now) = (repository.clone(), rules.clone(), self.now);
+        let name = repository.clone();
+        let planned = rules.clone();
+        let now = self.now;
         let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &planned, now)).await?;
         while let Some(expiry) = left {
             let rules = Rules { policy: self.policy_for(repository), own: rules.own.clone() };

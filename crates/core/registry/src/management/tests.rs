@@ -72,7 +72,8 @@ async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() 
     share(Some(5 * each));
     fixture.image("artifacts/npm/shop/files", "v1", b"1").await;
     let exceeded = |error: Error| matches!(error, Error::QuotaExceeded { what: "bytes", .. });
-    let (digest, from) = (gossamer_oci::Digest::sha256(b"1"), name("shops"));
+    let digest = gossamer_oci::Digest::sha256(b"1");
+    let from = name("shops");
     for repository in ["shop/api", "artifacts/apt/shop/files"] {
         let mounted = fixture.registry.mount(&name(repository), &digest, &from).await;
         assert!(mounted.is_err_and(exceeded), "{repository}");

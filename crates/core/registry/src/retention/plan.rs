@@ -110,6 +110,10 @@ impl CollectionPolicy {
         self.rule(repository).is_some()
     }
 
+    pub(crate) fn removes_tags(&self, repository: &RepositoryName) -> bool {
+        self.rule(repository).is_some_and(|rule| rule.keep_newest.is_some() || rule.keep_days.is_some())
+    }
+
     /// The time before which a file must have been replaced to be removed. A rule may keep untagged manifests longer.
     pub(crate) fn replaced_before(&self, repository: &RepositoryName, now: OffsetDateTime) -> OffsetDateTime {
         let days = self.rule(repository).and_then(|rule| rule.untagged_days).unwrap_or_default();

@@ -148,6 +148,9 @@ impl Access {
         }
         let rules = self.rules.load_full();
         rules.managed.check_issued(&token.owner, token.created)?;
+        if token.is_exchanged {
+            rules.managed.check_issued(&token.created_by, token.created)?;
+        }
         match token.owner.parse() {
             Ok(Principal::Admin) => self.stamped_administrator(&token.stamp),
             Ok(Principal::User(user)) if user.team().is_some() => {

@@ -92,6 +92,12 @@ impl Refusal {
         Self { account: Some(account.into()), ..self }
     }
 
+    /// Tells the sender of a well-signed token that it is too old, or meant for somebody else.
+    pub(super) fn explained(self) -> Self {
+        let is_about_claims = [Refused::Expired.word(), Refused::Audience.word()].contains(&self.word);
+        if is_about_claims { Self { kind: RefusalKind::Ended, ..self } } else { self }
+    }
+
     /// What the sender is told.
     pub fn detail(&self) -> String {
         const INVALID: &str = "these credentials are not valid";

@@ -13,6 +13,7 @@ use super::{Access, Action, AuthzError, Principal, Refusal, UserKind, lint, user
 
 /// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
 const HASH_END_BYTES: usize = 16;
+const HASH_ENDS_MAX: usize = 64;
 
 /// In [`Managed::ended`], for as long as a user is disabled.
 pub const DISABLED: u64 = u64::MAX;
@@ -38,7 +39,8 @@ pub struct Managed {
 /// A line of the accounts file as it was when the catalog took its user over. Only later edits of that line count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedLine {
-    hash_end: String,
+    /// Of every password that the line has had, at any core. None of them comes into force again.
+    hash_ends: Vec<String>,
     groups: Vec<String>,
     /// Whether removing the line removes the user, as it does for the one that `gossamer init` has written.
     pub is_required: bool,
@@ -55,10 +57,25 @@ pub struct Files {
 // === impl MovedLine ===
 
 impl MovedLine {
-    pub fn of(line: &Account, is_required: bool) -> Self {
-        let hash = line.hash.as_str();
-        let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned();
-        Self { hash_end, groups: line.groups.iter().map(ToString::to_string).collect(), is_required }
+    pub fn of(line: &Account, earlier: Option<&Self>, is_required: bool) -> Self {
+        let hash_ends = earlier.map(|earlier| earlier.hash_ends.clone()).unwrap_or_default();
+        let mut moved =
+            Self { hash_ends, groups: line.groups.iter().map(ToString::to_string).collect(), is_required };
+        moved.add_password(line);
+        moved
+    }
+
+    pub fn add_password(&mut self, line: &Account) {
+        if !self.has_password(line) {
+            let hash = line.hash.as_str();
+            self.hash_ends
+                .insert(0, hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned());
+            self.hash_ends.truncate(HASH_ENDS_MAX);
+        }
+    }
+
+    fn has_password(&self, line: &Account) -> bool {
+        self.hash_ends.iter().any(|end| line.hash.as_str().ends_with(end))
     }
 }
 
@@ -71,7 +88,7 @@ pub fn in_force(
 ) -> Option<Arc<Account>> {
     let Some(moved) = moved else { return line.or_else(|| stored.cloned()) };
     let Some(line) = line else { return stored.filter(|_| !(moved.is_required && has_file)).cloned() };
-    let has_new_password = !line.hash.as_str().ends_with(&moved.hash_end);
+    let has_new_password = !moved.has_password(&line);
     let has_new_groups =
         !line.groups.iter().map(|group| group.as_str()).eq(moved.groups.iter().map(String::as_str));
     let Some(stored) = stored else { return has_new_password.then_some(line) };

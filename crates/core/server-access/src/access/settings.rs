@@ -31,6 +31,9 @@ pub struct Settings {
     /// The user of the accounts file whom the core moves into the catalog when it first starts, as `gossamer init` asks.
     /// Changes to that user's line in the file still count. Example: `"ada"`.
     pub first_user: Option<String>,
+    /// The end of the hash that `gossamer init` has written for that user. This password never replaces the one in the
+    /// catalog, so `init` can be run for each of several cores. Example: `"b2R5IGlz"`.
+    pub first_hash_end: Option<String>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
     /// takes the right `configure`. A team's role never gets settings through `update`.
     pub update_includes_configure: OnByDefault,

@@ -3,15 +3,19 @@
 use gossamer_access::KnownUser;
 use gossamer_access::accounts::{Account, Accounts};
 use gossamer_access::password::{HashedPassword, Scheme};
+use gossamer_node::Chain;
+use gossamer_registry::management::{HistoryEntry, ResourceChange};
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
+use gossamer_server_base::warn;
+use time::OffsetDateTime;
 use tokio::task::spawn_blocking;
 
 use super::repositories::Repository;
 use super::writing::Writing;
-use super::{Client, Document, Error, Kind, Request, Resources};
+use super::{ATTEMPTS_MAX, Client, Document, Error, Kind, Request, Resources, history_entry};
 
 impl Resources {
     /// Creates or replaces a resource, and returns it as it is then.
@@ -29,7 +33,8 @@ impl Resources {
             self.store_keys().await?;
         }
         self.write(client, std::slice::from_ref(&wanted), Writing::Put).await?;
-        let (kind, name) = (wanted.kind(), wanted.name());
+        let kind = wanted.kind();
+        let name = wanted.name();
         if kind == Kind::Repository {
             return self.whole_repository(client, name).await.map(Document::Repository);
         }
@@ -107,10 +112,7 @@ impl Resources {
     pub(super) async fn move_first_user(&self) -> Result<(), Error> {
         let Some(name) = self.access.settings().first_user.clone() else { return Ok(()) };
         self.change(Request::of(&Principal::Core), &|draft, _| {
-            let is_known = draft.view().state.entry(Kind::User, &name).is_some();
-            if let Some(account) = draft.files.accounts.get(&name).filter(|_| !is_known) {
-                draft.import_user(account, true);
-            }
+            draft.move_first_user(&name);
             Ok(())
         })
         .await
@@ -155,6 +157,32 @@ impl Resources {
         })
         .await
         .map(drop)
+    }
+
+    /// Adds the creation or revocation of a token to the activity of its robot's team. The audit log has it in any case.
+    pub async fn record_token(&self, by: &Principal, action: &str, token: &api::AccessToken) {
+        let Some((team, _)) = token.owner.strip_prefix("robot/").and_then(|name| name.split_once('/')) else {
+            return;
+        };
+        let mut change = api::ResourceChange::default();
+        change.action = action.to_owned();
+        change.kind = "access-token".to_owned();
+        change.name = format!("{}/{}", token.owner, token.name);
+        let entry = history_entry(&change, Some(team.to_owned()), by, OffsetDateTime::now_utc());
+        if let Err(error) = self.append(entry).await {
+            warn!(error = %Chain(&error), "Cannot add an access token to a team's activity");
+        }
+    }
+
+    async fn append(&self, entry: HistoryEntry) -> Result<(), Error> {
+        for _ in 0..ATTEMPTS_MAX {
+            let expected = self.registry.resources_version().await?;
+            let change = ResourceChange { expected, writes: Vec::new(), history: vec![entry.clone()] };
+            if self.registry.change_resources(change).await? {
+                return Ok(());
+            }
+        }
+        Err(Error::contended())
     }
 
     async fn hash(&self, password: String) -> Result<HashedPassword, Error> {

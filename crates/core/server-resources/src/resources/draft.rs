@@ -147,7 +147,8 @@ impl<'a> Draft<'a> {
         wanted: &Document,
         passwords: Passwords,
     ) -> Result<(), Error> {
-        let (kind, name) = (wanted.kind(), wanted.name());
+        let kind = wanted.kind();
+        let name = wanted.name();
         caller.require_writer(kind, name)?;
         self.check_revision(kind, name, wanted.revision())?;
         let put = match wanted {

@@ -16,6 +16,9 @@ use super::{Error, upstreams};
 const SETTINGS: &str = "/settings";
 const RETENTION: &str = "/retention";
 
+/// The plugins that use a login, but get their URLs from other calls.
+const WITH_OWN_URLS: [&str; 3] = ["yum", "ostree", "mirror"];
+
 /// Who has sent a request, and a way to call formats in their name.
 pub trait Client: Sync {
     fn principal(&self) -> &Principal;
@@ -157,7 +160,9 @@ impl FormatPart {
                 upstreams::origin(&upstream.url).is_ok_and(|it| it == upstream.url.trim_end_matches('/'));
             let mut bare = api::UpstreamSettings::default();
             bare.url.clone_from(&upstream.url);
-            is_origin && *upstream != bare
+            let has_own_urls =
+                self.repository.plugin().is_some_and(|it| WITH_OWN_URLS.contains(&it.as_str()));
+            has_own_urls && is_origin && *upstream != bare
         };
         if wanted.settings.is_empty() && wanted.upstream.as_ref().is_none_or(is_only_login) {
             return Ok(());

@@ -67,6 +67,15 @@ impl Resources {
         Ok(exported.into())
     }
 
+    /// The users of the catalog who have another password or other groups in this core's accounts file.
+    pub fn overridden_users(&self) -> Vec<String> {
+        let files = self.access.files();
+        let view = View { state: &self.in_force().0, files: &files };
+        let names: BTreeSet<_> =
+            files.accounts.keys().filter(|name| view.is_overridden(name)).cloned().collect();
+        names.into_iter().collect()
+    }
+
     pub(super) async fn read<T>(&self, read: impl FnOnce(View<'_>) -> T) -> Result<T, Error> {
         let state = self.refresh().await?;
         Ok(read(View { state: &state, files: &self.access.files() }))

@@ -218,7 +218,8 @@ impl Draft<'_> {
 
     /// A member without an account is a typing error, or would pass the role on to a later namesake.
     pub(super) fn check_members_exist(&self) -> Result<(), Error> {
-        let (before, after) = (self.before(), self.view());
+        let before = self.before();
+        let after = self.view();
         for (name, team) in after.state.teams() {
             let earlier = before.state.team(name);
             for (member, user) in team.members.keys().filter_map(|it| Some((it, it.strip_prefix("user/")?))) {

@@ -84,7 +84,9 @@ impl World {
             edit(&mut draft, &caller).and_then(|()| draft.finish()).map_err(|error| error.to_string())?;
         for write in outcome.writes {
             self.rows.retain(|row| (row.kind.as_str(), &row.name) != (write.kind, &write.name));
-            let (kind, name, revision) = (write.kind.to_owned(), write.name, self.clock);
+            let kind = write.kind.to_owned();
+            let name = write.name;
+            let revision = self.clock;
             self.rows.extend(write.record.map(|record| ResourceRow { kind, name, revision, record }));
         }
         Ok(outcome.report.changes.iter().map(|it| format!("{} {} {}", it.action, it.kind, it.name)).collect())
@@ -379,4 +381,38 @@ fn a_change_at_a_core_without_the_line_holds_at_one_that_has_it() {
     assert_eq!(account(&world).unwrap().hash.as_str(), hash('b'));
     world.delete(Kind::User, "ada").unwrap();
     assert!(account(&world).is_none());
+}
+
+#[test]
+fn the_first_password_of_a_further_core_replaces_none() {
+    let start = |world: &mut World, written_by_init: char, in_file: char| {
+        let settings = json!({ "accounts": "accounts", "first_hash_end": format!("{written_by_init}A") });
+        world.files.settings = Arc::new(serde_json::from_value(settings).unwrap());
+        world.write_file(&[("ada", in_file, "")]);
+        let moving = world.change(None, |draft, _| {
+            draft.move_first_user("ada");
+            Ok(())
+        });
+        moving.unwrap();
+        world.login("ada").unwrap()
+    };
+    let mut world = World::new();
+    assert_eq!(start(&mut world, 'a', 'a'), "a ");
+    assert_eq!(start(&mut world, 'b', 'b'), "a ");
+    world.put(Kind::User, "ada", json!({ "password_hash": hash('c') })).unwrap();
+    assert_eq!(start(&mut world, 'a', 'a'), "c ");
+
+    assert_eq!(start(&mut world, 'a', 'd'), "d ", "a lost password is reset in the file");
+    assert!(View { state: &world.state(), files: &world.files }.is_overridden("ada"));
+    world.import(false);
+    assert_eq!(start(&mut world, 'b', 'b'), "d ");
+}
+
+#[test]
+fn an_earlier_export_enables_nobody() {
+    let mut world = World::new();
+    world.put(Kind::User, "bob", json!({})).unwrap();
+    let exported = world.export();
+    world.put(Kind::User, "bob", json!({ "disabled": true })).unwrap();
+    assert_eq!(world.apply(exported, false), Ok(Vec::new()));
 }

@@ -103,6 +103,14 @@ impl View<'_> {
         !is_moved && self.files.accounts.contains_key(name) && self.account(name).is_some()
     }
 
+    /// Whether this core's file gives a user of the catalog another password or other groups.
+    pub(super) fn is_overridden(&self, name: &str) -> bool {
+        let stored = self.state.user(name).and_then(|user| user.account(name));
+        stored
+            .zip(self.account(name))
+            .is_some_and(|(stored, used)| stored.hash != used.hash || stored.groups != used.groups)
+    }
+
     pub(super) fn user_document(&self, name: &str) -> Option<api::UserResource> {
         let user = self.state.user(name).filter(|user| !user.is_removed);
         let account = self.account(name);
@@ -136,7 +144,7 @@ impl View<'_> {
         user.is_removed = false;
         let is_required = user.line.as_ref().is_some_and(|line| line.is_required);
         match (self.files.accounts.get(name), &mut user.line) {
-            (Some(line), moved) => *moved = Some(MovedLine::of(line, is_required)),
+            (Some(line), moved) => *moved = Some(MovedLine::of(line, moved.as_ref(), is_required)),
             // The file of another core may still have the line, which must not come into force again.
             (None, Some(moved)) => moved.is_required &= self.files.settings.accounts.is_none(),
             (None, None) => {}
@@ -176,7 +184,12 @@ impl Draft<'_> {
                 user.is_temporary = wanted.password_is_temporary;
             }
         }
-        user.set_disabled(wanted.disabled, self.now.seconds);
+        // A file in git must not undo a lock-out.
+        if passwords == Passwords::OnlyFirst && user.is_disabled && !wanted.disabled {
+            self.notes.push(format!("{name} stays disabled until you run `gossamer user enable {name}`"));
+        } else {
+            user.set_disabled(wanted.disabled, self.now.seconds);
+        }
         self.store_user(name, user);
         Ok(())
     }
@@ -232,11 +245,27 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// `init` may have been run for each core, and only the first one's password counts.
+    pub(super) fn move_first_user(&mut self, name: &str) {
+        let Some(line) = self.files.accounts.get(name) else { return };
+        let end = self.files.settings.first_hash_end.as_ref().filter(|end| !end.is_empty());
+        if self.view().state.entry(Kind::User, name).is_none() {
+            self.import_user(line, true);
+        } else if let Some(mut user) = self.view().state.user(name).cloned()
+            && end.is_some_and(|end| line.hash.as_str().ends_with(end))
+        {
+            user.line.get_or_insert_with(|| MovedLine::of(line, None, false)).add_password(line);
+            self.set(Kind::User, name, Some(Record::User(user)));
+        }
+    }
+
     /// Takes the user of a line over. The hash stays, and with it the user's sessions and tokens.
     pub(super) fn import_user(&mut self, given: &Account, is_required: bool) {
         let name = given.name.as_str();
         let view = self.view();
-        let line = view.files.accounts.get(name).map(|line| MovedLine::of(line, is_required));
+        let earlier = view.state.user(name).and_then(|user| user.line.as_ref());
+        let line = view.files.accounts.get(name).map(|line| MovedLine::of(line, earlier, is_required));
+        let is_overridden = view.is_overridden(name);
         let is_removed = view.state.user(name).is_some_and(|user| user.is_removed && user.line.is_some());
         let mut user = view.current_user(name);
         match view.account(name) {
@@ -251,6 +280,11 @@ impl Draft<'_> {
             None => user.take(given),
         }
         user.line = line.or(user.line);
+        self.notes.extend(
+            is_overridden.then(|| {
+                format!("the file's password and groups replace those that {name} had in the catalog")
+            }),
+        );
         self.store_user(name, user);
     }
 }

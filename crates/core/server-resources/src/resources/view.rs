@@ -184,11 +184,15 @@ impl View<'_> {
         names.iter().filter_map(|name| self.document(kind, name)).collect()
     }
 
-    /// What `export` writes and `--prune` deletes. Of a file's user, the catalog says only that they are disabled.
+    /// What `export` writes and `--prune` deletes. Of other users than its own, the catalog says only that they are disabled.
     pub(super) fn catalog_documents(&self, kind: Kind) -> Vec<Document> {
         let stored = self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name));
-        let is_only_in_file = |document: &Document| matches!(document, Document::User(user) if self.is_of_file(&user.name) && !user.disabled);
+        let is_external = |name: &str| self.is_of_file(name) || name.contains('/');
+        let says_nothing = |document: &Document| match document {
+            Document::User(user) => is_external(&user.name) && !user.disabled,
+            Document::Team(_) | Document::Rule(_) | Document::Repository(_) | Document::Webhook(_) => false,
+        };
         let defined: Vec<_> = self.defined().collect();
-        stored.filter(|document| !is_only_in_file(document) && !defined.contains(document)).collect()
+        stored.filter(|document| !says_nothing(document) && !defined.contains(document)).collect()
     }
 }

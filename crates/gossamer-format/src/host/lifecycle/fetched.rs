@@ -11,6 +11,11 @@ use crate::host::store::{Repository, part, query};
 use crate::host::{Shared, functions};
 use crate::{File, Format, Result};
 
+/// A version that its format puts before this is a pre-release, whatever its words.
+fn without_suffix(version: &str) -> &str {
+    version.split(['-', '~']).next().unwrap_or(version)
+}
+
 impl Shared {
     /// A count alone has always been for published versions. Indexes have no version, and stay for an outage.
     pub(super) async fn count_fetched(
@@ -28,7 +33,6 @@ impl Shared {
             let Some((upstream, name)) = name.split_once('/').filter(|_| !version.is_empty()) else { return };
             let entry = Entry {
                 group: upstream.to_owned(),
-                is_pre_release: names_pre_release(&version),
                 is_protected: rule.protects(&package, &[&version, name]),
                 package,
                 version,
@@ -40,13 +44,19 @@ impl Shared {
         if found.is_empty() {
             return Ok(());
         }
-        let versions: BTreeSet<_> = found.iter().map(|(entry, _)| entry.version.clone()).collect();
+        let versions: BTreeSet<_> = found
+            .iter()
+            .flat_map(|(entry, _)| [entry.version.as_str(), without_suffix(&entry.version)])
+            .map(str::to_owned)
+            .collect();
         let rank = move |format: &dyn Format| {
             functions::ranks(format, versions.iter().map(String::as_str).collect())
         };
         let ranks = self.call_in(repository, rank).await?;
-        for (entry, item) in found {
+        for (mut entry, item) in found {
             if let Some(rank) = ranks.get(&entry.version) {
+                entry.is_pre_release = names_pre_release(&entry.version)
+                    || ranks.get(without_suffix(&entry.version)) > Some(rank);
                 newest.add_entry(entry, *rank, item);
             }
         }

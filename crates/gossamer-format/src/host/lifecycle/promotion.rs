@@ -67,7 +67,8 @@ impl Shared {
         };
         self.each_row(source.content(), query("", "")?, &mut visit).await?;
         packages.retain(|_, package| !package.selected.is_empty());
-        let (keep, mut warnings) = (self.keeping(target).await?, Vec::new());
+        let keep = self.keeping(target).await?;
+        let mut warnings = Vec::new();
         for (name, package) in packages {
             let present = self.rows(target.content(), &name, "").await?;
             let keep = keep.clone();

@@ -36,7 +36,8 @@ impl Shared {
             [false, true].into_iter().filter_map(|kind| keep.rule.count(kind)).min().unwrap_or(u32::MAX);
         for package in catalog.packages.values().filter(|package| package.versions.len() > fewest as usize) {
             let rows = self.rows(repository.content(), &package.name, "").await?;
-            let (keep, counted) = (keep.clone(), Arc::clone(&rows));
+            let keep = keep.clone();
+            let counted = Arc::clone(&rows);
             let names = self.call_in(repository, move |format| keep.surplus(format, &counted, &[])).await?;
             for Row { file, manifest, .. } in
                 rows.all.iter().filter(|row| !row.is_deleted && names.contains(&row.file.name))

@@ -87,7 +87,12 @@ pub(super) async fn restore(
     let report = report.await.context("nothing was restored")?;
     match output {
         Output::Json => print::json(&report)?,
-        Output::Text => report.print(address),
+        Output::Text => {
+            report.print(address);
+            eprintln!(
+                "This leaves out readers, an upstream's login and the clean-up of images: see `gossamer repo settings`."
+            );
+        }
     }
     report.check()
 }
@@ -190,6 +195,10 @@ impl Restorer {
                 .map(|item| async move { (item, self.push(item).await) })
                 .buffered(AT_ONCE);
             while let Some((item, outcome)) = outcomes.next().await {
+                let outcome = match outcome {
+                    Ok(Some(last_step)) => self.api.send(last_step).await.map(drop),
+                    outcome => outcome.map(drop),
+                };
                 let is_mark = matches!(phase, Phase::Begin | Phase::Freeze);
                 report.count(
                     item,
@@ -212,9 +221,10 @@ impl Restorer {
         }
     }
 
-    async fn push(&self, Item { entry, found }: &Item) -> anyhow::Result<()> {
+    /// Leaves the request for the tag of an image to the caller. Those must arrive in order, since a clean-up goes by it.
+    async fn push(&self, Item { entry, found }: &Item) -> anyhow::Result<Option<RequestBuilder>> {
         if self.options.dry_run {
-            return Ok(());
+            return Ok(None);
         }
         // A push to a tag gets a sha256 digest, so other manifests go to their digests and name the tag in the query.
         let is_by_tag = entry.tag.is_some() && entry.digest.algorithm() == Algorithm::Sha256;
@@ -224,12 +234,15 @@ impl Restorer {
         let request = request.context("the snapshot lacks its manifest")?;
         // The conditions protect what somebody has pushed since the comparison.
         let request = match found {
-            Some(found) if *found == entry.digest => return Ok(()),
+            Some(found) if *found == entry.digest => return Ok(None),
             _ if !is_by_tag => request.query(&[("tag", &entry.tag)]),
             Some(found) => request.header(IF_MATCH, format!("\"{found}\"")),
             None => request.header(IF_NONE_MATCH, "*"),
         };
-        self.api.send(request).await.map(drop)
+        if entry.tag.is_some() && !entry.repository.starts_with("artifacts/") {
+            return Ok(Some(request));
+        }
+        self.api.send(request).await.map(|_| None)
     }
 
     /// Pushes what a manifest needs, and returns the request that pushes it, if the snapshot has it.

@@ -36,7 +36,14 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     };
     let Some(rule) = wanted(options) else {
         let answer = keeper.read().await?;
-        let sentence = format!("{name} keeps {}.", print::visible(&rule_in(&answer)?.to_string()));
+        let rule = rule_in(&answer)?;
+        let mut others = Value::Null;
+        if rule.keeps_all() && matches!(keeper, Keeper::Core(..)) {
+            // An observer may read the rule, but not try it.
+            others = keeper.preview(&rule).await.unwrap_or_default();
+            show_warning(&others);
+        }
+        let sentence = format!("{name} keeps {}.", keeper.kept(&rule, &others));
         return Ok((answer, sentence));
     };
     if !options.dry_run && !options.yes && keeper.needs_consent(&rule).await {
@@ -47,13 +54,13 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
                 std::io::stdin().is_terminal(),
                 "nothing was changed: to delete these, repeat with --yes"
             );
-            confirm(&name, &format!("Keep only {rule} in {name}?"))?;
+            confirm(&name, &format!("Change the clean-up of {name}, and lose these?"))?;
         }
     }
     let answer = if options.dry_run { keeper.preview(&rule).await? } else { keeper.set(&rule).await? };
     show_warning(&answer);
     let keeps = if options.dry_run { "would keep" } else { "keeps" };
-    let text = format!("{}{name} {keeps} {rule}.", lines(&answer, options.dry_run));
+    let text = format!("{}{name} {keeps} {}.", lines(&answer, options.dry_run), keeper.kept(&rule, &answer));
     Ok((answer, text))
 }
 
@@ -100,6 +107,15 @@ fn lines(answer: &Value, is_preview: bool) -> String {
 }
 
 impl Keeper<'_> {
+    /// Where a rule deletes nothing, the core warns of other settings that do.
+    fn kept(&self, rule: &KeepRule, answer: &Value) -> String {
+        let has_warning = answer.get("warning").is_some_and(Value::is_string);
+        if *rule == KeepRule::default() && has_warning && matches!(self, Self::Core(..)) {
+            return "what its other settings keep".to_owned();
+        }
+        print::visible(&rule.to_string()).to_string()
+    }
+
     /// Released scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule.
     async fn needs_consent(&self, rule: &KeepRule) -> bool {
         if matches!(self, Self::Core(..)) || rule.as_count().is_none() {

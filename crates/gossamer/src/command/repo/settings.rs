@@ -186,7 +186,11 @@ fn print_answer(mut answer: Value, resource: Option<Settings>, output: Output) -
         settings.extend(resource::rows(&resource));
         fields.insert("resource".to_owned(), resource.into());
     }
-    let row = |(key, value): (&String, &Value)| match key.strip_suffix("_seconds").zip(value.as_u64()) {
+    let row = |(key, value): (&String, &Value)| match key
+        .strip_suffix("_seconds")
+        .filter(|key| *key != "tag")
+        .zip(value.as_u64())
+    {
         Some((key, seconds)) => [key.to_owned(), duration::text(seconds)],
         None => [key.clone(), Some(cell(value)).filter(|cell| !cell.is_empty()).unwrap_or("-".to_owned())],
     };

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::{hash, password, say};
 use crate::api::Api;
 use crate::cli::{Output, Password, UserAdd, UserCommand, UserGroups, UserPassword};
+use crate::command::access_token;
 use crate::command::answer::{items, text};
 use crate::command::resource::{self, Fields, Resource};
 use crate::exit::{Class, Failure};
@@ -48,6 +49,7 @@ pub(super) async fn run(
                 }
                 set => set?,
             }
+            warn_of_known_tokens(api, &name).await;
             say(&name, "disabled", output)
         }
         UserCommand::Enable { name } => {
@@ -56,6 +58,7 @@ pub(super) async fn run(
         }
         UserCommand::Remove { name } => {
             user(api, &name).delete().await?;
+            warn_of_known_tokens(api, &name).await;
             say(&name, "removed", output)
         }
         UserCommand::List => list(api, output).await,
@@ -71,6 +74,13 @@ pub(super) async fn run(
             resource::print_changes(&answer, dry_run, output)
         }
     }
+}
+
+/// The change is made, also if they cannot be listed.
+async fn warn_of_known_tokens(api: &Api, name: &str) {
+    let principal = if name.contains('/') { name.to_owned() } else { format!("user/{name}") };
+    let tokens = access_token::read(api, Some("*".to_owned())).await.unwrap_or_default();
+    access_token::warn_of_known(&tokens, &principal);
 }
 
 fn account(name: &str) -> &str {

@@ -61,7 +61,9 @@ async fn let_two_seconds_pass() {
 
 #[tokio::test]
 async fn login_and_leave_hold_for_one_repository_and_one_origin() {
-    let (core, upstream, elsewhere) = (Core::default(), Upstream::start(), Upstream::start());
+    let core = Core::default();
+    let upstream = Upstream::start();
+    let elsewhere = Upstream::start();
     upstream.put_reply("a", Reply::status(302).header("location", url(&elsewhere).as_str()));
     core.set("own", with_token(&url(&upstream), "t"));
     core.set("other", None);
@@ -84,7 +86,8 @@ async fn login_and_leave_hold_for_one_repository_and_one_origin() {
 
 #[tokio::test]
 async fn a_change_reaches_a_client_that_is_in_use_and_an_outage_changes_nothing() {
-    let (core, upstream) = (Core::default(), Upstream::start());
+    let core = Core::default();
+    let upstream = Upstream::start();
     let url = url(&upstream);
     let client = core.client(loopback()).for_repository("own");
     assert!(client.get(&url).await.is_err(), "it may be a team's");
@@ -109,7 +112,8 @@ async fn a_change_reaches_a_client_that_is_in_use_and_an_outage_changes_nothing(
 
 #[tokio::test]
 async fn a_team_gets_no_leave_and_no_unbound_login_of_the_process() {
-    let (core, upstream) = (Core::default(), Upstream::start());
+    let core = Core::default();
+    let upstream = Upstream::start();
     core.set("other", None);
     core.set("shop", Some(OwnSettings { is_of_team: true, upstream: None }));
     let client = core.client(loopback());

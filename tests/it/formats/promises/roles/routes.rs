@@ -42,7 +42,8 @@ fn routes() -> Vec<Route> {
             "hosted" => HOSTED,
             listed => listed,
         };
-        let (path, body) = (words[3], words.get(4).copied().unwrap_or("{}"));
+        let path = words[3];
+        let body = words.get(4).copied().unwrap_or("{}");
         for plugin in plugins.split(',') {
             routes.extend(words[2].split(',').map(|method| Route { lowest, plugin, method, path, body }));
         }

@@ -9,26 +9,37 @@ use time::OffsetDateTime;
 use super::{BATCH, LISTED_MAX, Run};
 use crate::clean_up::{Cleaned, KeepRule, KeepRules, note_tag};
 use crate::retention::{Item, OwnRule, Removal, Rules, ages, records};
-use crate::{Error, Registry};
+use crate::{CollectionPolicy, Error, Registry};
 
 impl Registry {
-    /// Removes the images that the rule with this name does not keep, and nothing else.
+    /// Removes the images that the rule with this name does not keep, and nothing else. Without such a rule, a dry run
+    /// shows what the configuration's rule removes.
     #[doc(hidden)]
     pub async fn clean_up(
         &self,
         name: &RepositoryName,
-        keep_rules: KeepRules,
+        mut keep_rules: KeepRules,
         is_dry_run: bool,
     ) -> Result<Cleaned, Error> {
         if keep_rules.of(name).is_some_and(|(_, rule)| rule.unused_for.is_some()) {
             self.flush_downloads().await?;
         }
-        let mut policy = self.inner.collection.keeping_tags();
+        keep_rules.by_name.retain(|_, rule| *rule != KeepRule::default());
+        let is_left_to_file = keep_rules.of(name).is_none() && self.inner.collection.removes_tags(name);
+        let shows_file = is_left_to_file && is_dry_run;
+        let mut policy = if shows_file {
+            CollectionPolicy::clone(&self.inner.collection)
+        } else {
+            self.inner.collection.keeping_tags()
+        };
         policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
         let now = OffsetDateTime::now_utc();
         let before = now.saturating_sub(policy.grace());
         let run = Run { registry: self, policy: Arc::new(policy), keep_rules, now, before };
-        let mut cleaned = Cleaned::default();
+        let mut cleaned = Cleaned { is_left_to_file, ..Cleaned::default() };
+        if shows_file {
+            run.clean_up(name, true, &mut cleaned).await?;
+        }
         // The name and all below it lie between these two, since `0` follows `/`.
         let mut after = name.to_string();
         after.pop();

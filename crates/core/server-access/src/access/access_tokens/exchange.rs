@@ -38,7 +38,8 @@ impl Access {
     pub async fn workload(&self, text: &str) -> Result<Workload, Refusal> {
         let rules = self.rules.load_full();
         let token = authentication::parse(text.trim())?;
-        let holder = rules.issuers.verify(&token, now()).await?;
+        let holder =
+            rules.issuers.verify(&token, now()).await.map_err(|error| Refusal::from(error).explained())?;
         let issuer = holder.issuer.clone();
         let principal = Principal::User(User::of_issuer(holder).into());
         rules.admit(&principal)?;

@@ -47,6 +47,9 @@ pub(super) async fn create(
     let created = access.create_access_token(&login, new).await;
     let (listed, text) = created.map_err(|error| problem(&login.principal, &error))?;
     let mut answer = describe(listed);
+    if let Some(resources) = extensions.get::<Arc<Resources>>() {
+        resources.record_token(&login.principal, "create", &answer).await;
+    }
     let change = Change::of(&answer);
     answer.token = Some(text);
     Ok((StatusCode::CREATED, Extension(change), Json(answer)).into_response())
@@ -71,11 +74,15 @@ pub(super) async fn list(
 pub(super) async fn revoke(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
+    resources: Option<Extension<Arc<Resources>>>,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let revoked = admin.gateway.access.revoke_access_token(&principal, &id).await;
     let token = revoked.map_err(|error| problem(&principal, &error))?;
     let answer = describe(Listed { id, token, ended: Some("revoked".to_owned()) });
+    if let Some(resources) = resources {
+        resources.record_token(&principal, "delete", &answer).await;
+    }
     Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
 }
 

@@ -29,6 +29,7 @@ pub(super) async fn run(
     }
     let registry = &admin.gateway.registry;
     let mut rules = registry.keep_rules().await.map_err(|error| failed(&error))?;
+    let is_in_cache = rules.cache_of(&repository).is_some();
     let is_cache = rules.cache_of(&repository) == Some(repository.as_str());
     require_rights(&admin.gateway.access, &by, &name, is_cache)
         .await
@@ -43,11 +44,14 @@ pub(super) async fn run(
     if !is_dry_run {
         cleaned = registry.clean_up(&name, rules, false).await.map_err(|error| failed(&error))?;
     }
-    let Cleaned { repositories, deleted, waiting, unlisted } = cleaned;
-    let warning = if repositories == 0 && !is_cache && !keep.keeps_all() {
+    let Cleaned { repositories, deleted, waiting, unlisted, is_left_to_file } = cleaned;
+    let warning = if is_left_to_file {
+        Some(format!("A retention rule of the core's configuration deletes images of {name}."))
+    } else if keep.keeps_all() && is_in_cache {
+        Some("The cache still evicts images by its own settings.".to_owned())
+    } else if repositories == 0 && !is_cache && !keep.keeps_all() {
         Some(format!(
-            "{name} has no images yet, and the rule is not for repositories below it. If the name is misspelt, lift \
-             the rule by keeping 0 versions."
+            "{name} has no images yet, and the rule is not for repositories below it. Check the name."
         ))
     } else {
         (unlisted > 0).then(|| format!("{unlisted} more tags are not listed."))

@@ -29,7 +29,8 @@ fn writer_with(
     prepare(&mut connection.connection);
     let (head, seen) = watch::channel(Sequence::ZERO);
     let index = Arc::new(Index::new(1 << 20));
-    let (connection, quotas) = (Box::new(connection), Default::default());
+    let connection = Box::new(connection);
+    let quotas = Default::default();
     (
         Writer {
             connection,

@@ -48,6 +48,18 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // Warning `secret-missing`: An upstream's login or a webhook has no secret, or the core cannot open it.
         warnings.push(finding_of(&here, "secret-missing", &missing, advice));
     }
+    let overridden = resources.map(Resources::overridden_users).unwrap_or_default();
+    if !overridden.is_empty() {
+        let evidence = format!(
+            "the accounts file replaces the catalog's password or groups of {}",
+            overridden.join(", ")
+        );
+        let advice =
+            "If that is meant, run `gossamer user import` at this core. Otherwise undo the edit of the file.";
+        // Warning `account-overridden`: The accounts file gives a user of the catalog another password or other
+        // groups. Those count, but only at cores with that file.
+        warnings.push(finding_of(&here, "account-overridden", &[evidence], advice));
+    }
     if access.lets_developers_configure() {
         let evidence =
             "access.policy is never asked about `configure`, so whoever may publish can change settings";
