@@ -312,5 +312,7 @@ async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_configurati
 
     assert_eq!(admin.run("repo keep shop/web"), "shop/web keeps what its other settings keep.\n");
     admin.run("repo keep shop/web 20");
+    admin.run("rule set all --principals authenticated --repositories ** --rights pull");
+    assert!(admin.add_user("bob").run("repo keep shop/web").contains("the last 20"));
     assert_eq!(admin.run("repo keep shop/web 0 --dry-run").matches("Would delete").count(), 11);
 }

@@ -19,6 +19,7 @@ mod index;
 mod last_login;
 mod lint;
 mod login;
+#[doc(hidden)]
 pub mod managed;
 mod memo;
 mod missing;
@@ -31,6 +32,7 @@ mod sessions;
 pub mod settings;
 pub mod sso;
 mod store;
+#[doc(hidden)]
 pub mod teams;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ use super::{Access, Action, AuthzError, Principal, Refusal, UserKind, lint, user
 
 /// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
 const HASH_END_BYTES: usize = 16;
-const HASH_ENDS_MAX: usize = 64;
+const SEEN_MAX: usize = 64;
 
 /// In [`Managed::ended`], for as long as a user is disabled.
 pub const DISABLED: u64 = u64::MAX;
@@ -39,11 +39,16 @@ pub struct Managed {
 /// A line of the accounts file as it was when the catalog took its user over. Only later edits of that line count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MovedLine {
-    /// Of every password that the line has had, at any core. None of them comes into force again.
-    hash_ends: Vec<String>,
-    groups: Vec<String>,
+    /// For every password that the line has had at any core, the latest first. None of them comes into force again.
+    seen: Vec<SeenLine>,
     /// Whether removing the line removes the user, as it does for the one that `gossamer init` has written.
     pub is_required: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct SeenLine {
+    hash_end: String,
+    groups: Vec<String>,
 }
 
 /// What the files define at one moment.
@@ -58,24 +63,26 @@ pub struct Files {
 
 impl MovedLine {
     pub fn of(line: &Account, earlier: Option<&Self>, is_required: bool) -> Self {
-        let hash_ends = earlier.map(|earlier| earlier.hash_ends.clone()).unwrap_or_default();
-        let mut moved =
-            Self { hash_ends, groups: line.groups.iter().map(ToString::to_string).collect(), is_required };
-        moved.add_password(line);
-        moved
+        let hash = line.hash.as_str();
+        let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned();
+        let mut seen = earlier.map(|earlier| earlier.seen.clone()).unwrap_or_default();
+        seen.retain(|other| other.hash_end != hash_end);
+        seen.insert(0, SeenLine { hash_end, groups: line.groups.iter().map(ToString::to_string).collect() });
+        seen.truncate(SEEN_MAX);
+        Self { seen, is_required }
     }
 
-    pub fn add_password(&mut self, line: &Account) {
-        if !self.has_password(line) {
-            let hash = line.hash.as_str();
-            self.hash_ends
-                .insert(0, hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned());
-            self.hash_ends.truncate(HASH_ENDS_MAX);
-        }
+    pub fn has_password(&self, line: &Account) -> bool {
+        self.with_password(line).is_some()
     }
 
-    fn has_password(&self, line: &Account) -> bool {
-        self.hash_ends.iter().any(|end| line.hash.as_str().ends_with(end))
+    fn with_password(&self, line: &Account) -> Option<&SeenLine> {
+        self.seen.iter().find(|seen| line.hash.as_str().ends_with(&seen.hash_end))
+    }
+
+    fn has_groups(&self, line: &Account) -> bool {
+        let seen = self.with_password(line).or(self.seen.first());
+        seen.is_some_and(|seen| line.groups.iter().map(|group| group.as_str()).eq(&seen.groups))
     }
 }
 
@@ -89,8 +96,7 @@ pub fn in_force(
     let Some(moved) = moved else { return line.or_else(|| stored.cloned()) };
     let Some(line) = line else { return stored.filter(|_| !(moved.is_required && has_file)).cloned() };
     let has_new_password = !moved.has_password(&line);
-    let has_new_groups =
-        !line.groups.iter().map(|group| group.as_str()).eq(moved.groups.iter().map(String::as_str));
+    let has_new_groups = !moved.has_groups(&line);
     let Some(stored) = stored else { return has_new_password.then_some(line) };
     if !has_new_password && !has_new_groups {
         return Some(Arc::clone(stored));

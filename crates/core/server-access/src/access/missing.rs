@@ -14,8 +14,10 @@ pub struct Missing {
     pub principal: Principal,
     pub action: Action,
     /// In place of `action`.
+    #[doc(hidden)]
     pub right: Option<Right>,
     /// For the right `configure`: whether a rule or a token that grants `action` would have been enough.
+    #[doc(hidden)]
     pub is_included: bool,
     /// Further rights that are missing in the same repository.
     pub further: Vec<Action>,

@@ -30,12 +30,15 @@ pub struct Settings {
     pub accounts: Option<PathBuf>,
     /// The user of the accounts file whom the core moves into the catalog when it first starts, as `gossamer init` asks.
     /// Changes to that user's line in the file still count. Example: `"ada"`.
+    #[doc(hidden)]
     pub first_user: Option<String>,
     /// The end of the hash that `gossamer init` has written for that user. This password never replaces the one in the
     /// catalog, so `init` can be run for each of several cores. Example: `"b2R5IGlz"`.
+    #[doc(hidden)]
     pub first_hash_end: Option<String>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
     /// takes the right `configure`. A team's role never gets settings through `update`.
+    #[doc(hidden)]
     pub update_includes_configure: OnByDefault,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
@@ -68,6 +71,7 @@ impl Default for TokenDays {
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(transparent)]
+#[doc(hidden)]
 pub struct OnByDefault(pub bool);
 
 impl Default for OnByDefault {
@@ -119,6 +123,7 @@ pub enum Right {
     /// Read the admin API.
     Observe,
     /// Change the settings of a repository, and promote into it. Implies `push` and `pull`.
+    #[doc(hidden)]
     Configure,
     /// All but `administer`, `observe` and `deploy`.
     #[serde(rename = "*")]
@@ -154,6 +159,7 @@ impl Right {
         }
     }
 
+    #[doc(hidden)]
     pub fn from_word(word: &str) -> Option<Self> {
         Self::deserialize(value::StrDeserializer::<value::Error>::new(word)).ok()
     }

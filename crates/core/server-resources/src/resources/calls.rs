@@ -77,6 +77,9 @@ impl Resources {
         }
         if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
             let mut unnamed = self.set_in_formats().await?;
+            // A rule of the configuration may take the place of theirs, and the plan must say so.
+            let rules = self.latest().await?.keep_rules();
+            unnamed.extend(rules.by_name.into_keys().filter(|name| !rules.caches.contains(name)));
             for named in wanted.iter().filter_map(Document::as_repository) {
                 unnamed.remove(&named.name);
             }

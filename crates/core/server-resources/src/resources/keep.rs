@@ -47,10 +47,9 @@ impl Resources {
         by: &Principal,
         wanted: &api::RepositoryResource,
     ) -> Result<Option<String>, Error> {
-        let Some(rule) = &wanted.keep else { return Ok(None) };
         let name = parse_name(&wanted.name)?;
         let mut rules = self.in_force().keep_rules();
-        rules.by_name.insert(wanted.name.clone(), rule.clone());
+        rules.by_name.insert(wanted.name.clone(), wanted.keep.clone().unwrap_or_default());
         rules.caches.extend(wanted.upstream.as_ref().map(|_| wanted.name.clone()));
         let Cleaned { deleted, waiting, unlisted, .. } = self.try_keep(by, &name, rules).await?;
         let count = (deleted.len() + waiting.len()) as u64 + unlisted;

@@ -45,6 +45,15 @@ impl Resources {
         }
         self.check_repository_name(name)?;
         if !self.may_see(principal, kind, name).await {
+            // Whoever imports or restores images must know their clean-up. A format tells its readers too.
+            let mut shown = api::RepositoryResource::default();
+            shown.name = name.to_owned();
+            shown.keep = self.stored_repository(name).await?.keep;
+            if shown.keep.is_some()
+                && self.access.may_on_whole(principal, Action::Pull, &parse_name(name)?).await
+            {
+                return Ok(Document::Repository(Box::new(shown)));
+            }
             return Err(Error::lacks_configure(&principal.name(), name));
         }
         Ok(Document::Repository(self.whole_repository(client, name).await?))

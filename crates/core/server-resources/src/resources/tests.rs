@@ -404,8 +404,9 @@ fn the_first_password_of_a_further_core_replaces_none() {
 
     assert_eq!(start(&mut world, 'a', 'd'), "d ", "a lost password is reset in the file");
     assert!(View { state: &world.state(), files: &world.files }.is_overridden("ada"));
+    world.write_file(&[("ada", 'd', "ops")]);
     world.import(false);
-    assert_eq!(start(&mut world, 'b', 'b'), "d ");
+    assert_eq!(start(&mut world, 'b', 'b'), "d ops");
 }
 
 #[test]

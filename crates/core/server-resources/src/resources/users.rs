@@ -253,8 +253,10 @@ impl Draft<'_> {
             self.import_user(line, true);
         } else if let Some(mut user) = self.view().state.user(name).cloned()
             && end.is_some_and(|end| line.hash.as_str().ends_with(end))
+            && !user.line.as_ref().is_some_and(|moved| moved.has_password(line))
         {
-            user.line.get_or_insert_with(|| MovedLine::of(line, None, false)).add_password(line);
+            let is_required = user.line.as_ref().is_some_and(|moved| moved.is_required);
+            user.line = Some(MovedLine::of(line, user.line.as_ref(), is_required));
             self.set(Kind::User, name, Some(Record::User(user)));
         }
     }

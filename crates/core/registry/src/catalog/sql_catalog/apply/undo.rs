@@ -176,7 +176,7 @@ impl Target<'_> {
             }
             // Its downloads have gone with it, and it must not pass for unused since it was pushed.
             let sql = "INSERT INTO downloads (repository, manifest, content, total, latest)
-                VALUES (?1, ?2, '', 0, ?3) ON CONFLICT DO NOTHING";
+                VALUES (?1, ?2, '', 0, ?3) ON CONFLICT (repository, manifest, content) DO UPDATE SET latest = excluded.latest";
             connection.prepare_cached(sql)?.execute(params![
                 id,
                 row.digest.to_string(),
