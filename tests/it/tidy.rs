@@ -250,6 +250,7 @@ const PURE: &[&str] = &[
     "crates/gossamer-format/src/json.rs",
     "crates/gossamer-format/src/rules.rs",
     "crates/support/gotime/src",
+    "crates/support/keep/src",
     "crates/support/wildcard/src",
     "crates/gossamer-identity/src/known_nodes.rs",
     "crates/gossamer-identity/src/ledger.rs",

@@ -249,6 +249,12 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
         HOST,
         "curl -f 127.0.0.1:5000/api/v1/openapi.json >openapi.json; openapi-spec-validator openapi.json",
     );
+    site.run(
+        HOST,
+        "gossamer team create team --quota 1GiB; gossamer team add team user/ops --role owner
+        gossamer rule set ops --principals user/ops --rights observe; gossamer repo keep team/app 5
+        gossamer webhook set team/app --url http://127.0.0.1:8000 --unsigned --allow 127.0.0.1 --repositories team/idle",
+    );
     let document: Value = serde_json::from_str(&site.read("openapi.json")).unwrap();
     let decision =
         site.json(HOST, &format!("{CURL} 127.0.0.1:5000/api/v1/decisions"))["decisions"][0]["id"].clone();
@@ -256,6 +262,9 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     let mut urls = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         let url = path
+            .replace("users/{name}", "users/ops")
+            .replace("rules/{name}", "rules/ops")
+            .replace("teams/{name}", "teams/team")
             .replace("{name}", "team/app")
             .replace("{plugin}", "notes")
             .replace("{sequence}", "1")
@@ -292,6 +301,10 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     );
     let mut routes: Vec<_> =
         routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
+    // One loop adds these.
+    for kind in ["users", "teams", "rules", "repository-settings", "webhooks"] {
+        routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);
+    }
     routes.sort();
     routes.dedup();
     assert!(

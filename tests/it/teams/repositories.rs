@@ -53,7 +53,7 @@ async fn export_and_apply_include_what_formats_keep() {
     assert!(admin.run("apply -f registry.toml --dry-run").contains("create repository npm/web"));
     assert_eq!(admin.run("export"), exported);
 
-    assert!(admin.run("apply -f registry.toml --prune").contains("delete repository npm/shop"));
+    assert!(admin.run("apply -f registry.toml --prune").contains("reset repository npm/shop"));
     assert_eq!(admin.json("repo settings npm/shop")["settings"]["reserved"], json!([]));
     write(&exported);
     admin.run("apply -f registry.toml --prune");
