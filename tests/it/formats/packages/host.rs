@@ -119,7 +119,8 @@ async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
     let logins = |server: &Upstream| {
         Vec::from_iter(server.requests().iter().map(|asked| asked.header("authorization").map(str::to_owned)))
     };
-    assert_eq!(logins(&upstream), vec![Some("Basic YTpi".to_owned()); 3]);
+    // The first request is the trial of `repo set`.
+    assert_eq!(logins(&upstream), vec![Some("Basic YTpi".to_owned()); 4]);
     assert_eq!(logins(&elsewhere), [None]);
 
     upstream.fail_next(1, 401);
