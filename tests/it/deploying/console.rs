@@ -241,6 +241,29 @@ fn a_page_of_another_site_changes_nothing_in_dev() {
     );
 }
 
+fn names_every_route(site: &Site, document: &Value) {
+    let routes = site.run(
+        HOST,
+        &format!(
+            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/core/server-http/src/http",
+            super::CONFIG
+        ),
+    );
+    let mut routes: Vec<_> =
+        routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
+    // One loop adds these.
+    for kind in ["users", "teams", "rules", "repository-settings", "webhooks"] {
+        routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);
+    }
+    routes.sort();
+    routes.dedup();
+    assert!(
+        routes.len() == document["paths"].as_object().unwrap().len()
+            && routes.iter().all(|route| document["paths"].get(route).is_some()),
+        "{routes:?}"
+    );
+}
+
 #[test]
 fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     let Some(site) = site(&[HOST], &["openapi-spec-validator", "python3", "oras", "script"]) else { return };
@@ -291,27 +314,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     site.run(HOST, "$(dirname $(command -v openapi-spec-validator))/jsonschema -i answers.json schema.json");
     shell::call_with_a_generated_client(&site, &urls);
     shell::only_a_terminal_gets_a_bar(&site);
-
-    let routes = site.run(
-        HOST,
-        &format!(
-            "grep -rhoE '\\.route\\(\"/api/v1/[^\"]+' {}/../crates/core/server-http/src/http",
-            super::CONFIG
-        ),
-    );
-    let mut routes: Vec<_> =
-        routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
-    // One loop adds these.
-    for kind in ["users", "teams", "rules", "repository-settings", "webhooks"] {
-        routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);
-    }
-    routes.sort();
-    routes.dedup();
-    assert!(
-        routes.len() == document["paths"].as_object().unwrap().len()
-            && routes.iter().all(|route| document["paths"].get(route).is_some()),
-        "{routes:?}"
-    );
+    names_every_route(&site, &document);
 
     // A session is as strong as its password, and ends with it.
     let session = "curl -fsS -H \"Authorization: Bearer $(cat session)\" 127.0.0.1:5000/api/v1";
