@@ -9,6 +9,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "Read its log, and check that it runs."
+      - alert: GossamerCoreUnready
+        expr: gossamer_ready{requests="all"} == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve all requests"
+          description: "gossamer doctor has the cause."
+      - alert: GossamerDiskFilling
+        expr: predict_linear(gossamer_registry_free_bytes[6h], 86400) < 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          description: "gossamer usage shows the largest repositories."
+      - alert: GossamerCatalogDamaged
+        expr: gossamer_finding{cause="catalog-damaged"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The database of {{ $labels.instance }} has reported corrupt data"
+          description: "gossamer doctor says what to do."
+      - alert: GossamerBackupOverdue
+        expr: max(gossamer_finding{cause="backup-overdue"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup is too old"
+          description: "Check the job that runs gossamer backup."
+      - alert: GossamerSigningKey
+        expr: gossamer_finding{cause=~"signing-key-.*"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "A signing key of {{ $labels.instance }} ends soon, has ended or cannot be used"
+          description: "gossamer doctor names it."
       - alert: GossamerRegistryErrors
         expr: sum by (instance) (rate(gossamer_v2_requests_total{status=~"5.."}[5m])) / sum by (instance) (rate(gossamer_v2_requests_total[5m])) > 0.02
         for: 5m
@@ -51,11 +86,11 @@ groups:
           summary: "Events were dropped before their delivery, or are damaged"
           description: "Run gossamer events verify."
       - alert: GossamerBlobsLost
-        expr: increase(gossamer_registry_blobs_missing_total[1h]) > 0 or increase(gossamer_registry_blobs_quarantined_total[1h]) > 0
+        expr: max(gossamer_finding{cause="blobs-lost"}) == 1
         labels: { severity: critical }
         annotations:
           summary: "Blobs are missing or damaged"
-          description: "GET /api/v1/scrub lists them. Push them again, or restore them."
+          description: "gossamer repair names them, and copies them from a backup."
       - alert: GossamerCollectionStopped
         expr: gossamer_registry_collection_needs_force == 1
         for: 1h

@@ -69,7 +69,7 @@ job "gossamer" {
 
       check {
         type     = "http"
-        path     = "/readyz"
+        path     = "/readyz?reads"
         interval = "2s"
         timeout  = "5s"
       }

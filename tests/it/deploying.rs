@@ -18,6 +18,7 @@ mod programs;
 mod providers;
 mod routes;
 mod sso;
+mod troubles;
 mod unruly;
 
 use gossamer_tests::process::Process;

@@ -7,6 +7,7 @@ mod flatpak;
 mod guards;
 mod images;
 mod import;
+mod keys;
 mod lifecycle;
 mod manual;
 mod outgoing;

@@ -82,11 +82,7 @@ impl Site {
 
     /// Starts nginx with this content of its block `http`.
     pub fn nginx(&self, host: &str, http: &str) -> Process {
-        let spools = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-            .map(|kind| format!("{kind}_temp_path nginx-{kind};"))
-            .concat();
-        let main = "daemon off; master_process off; user root; pid nginx.pid; events {}";
-        self.write("nginx.conf", format!("{main} http {{ access_log off; {spools} {http} }}"));
+        self.write("nginx.conf", nginx_config(http));
         let nginx = self.start(host, "nginx.log", "exec nginx -e stderr -p . -c nginx.conf");
         self.until(host, "test -s nginx.pid");
         nginx
@@ -177,4 +173,13 @@ impl Drop for Site {
             eprintln!("kept for inspection: {}", self.directory.path().display());
         }
     }
+}
+
+/// For an nginx in the foreground that keeps its files in its prefix.
+pub fn nginx_config(http: &str) -> String {
+    let spools = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        .map(|kind| format!("{kind}_temp_path nginx-{kind};"))
+        .concat();
+    let main = "daemon off; master_process off; user root; pid nginx.pid; events {}";
+    format!("{main} http {{ access_log off; {spools} {http} }}")
 }

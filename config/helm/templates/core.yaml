@@ -83,7 +83,7 @@ spec:
           # A new version may take long to migrate a large catalog.
           startupProbe: { httpGet: { path: /livez, port: clients, scheme: {{ $scheme }} }, periodSeconds: 2, failureThreshold: 1800 }
           livenessProbe: { httpGet: { path: /livez, port: clients, scheme: {{ $scheme }} }, timeoutSeconds: 5 }
-          readinessProbe: { httpGet: { path: /readyz, port: clients, scheme: {{ $scheme }} }, periodSeconds: 2, timeoutSeconds: 5 }
+          readinessProbe: { httpGet: { path: "/readyz?reads", port: clients, scheme: {{ $scheme }} }, periodSeconds: 2, timeoutSeconds: 5 }
           # Until the service no longer sends clients here.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
           resources: {{ toJson $core.resources }}

@@ -9,6 +9,7 @@ mod content;
 mod functions;
 mod index;
 mod lifecycle;
+mod lost;
 mod origin;
 mod permits;
 mod proxy;

@@ -13,6 +13,7 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use gossamer_identity::Identity;
+use gossamer_wire::Finding;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
@@ -32,6 +33,9 @@ const CONNECTIONS_MAX: usize = 16;
 /// How long one request and its answer may take.
 const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 
+/// A scrape waits no longer for the findings. The next one then has them.
+const EXAMINE_MAX: Duration = Duration::from_secs(1);
+
 /// Pause before accepting again after a failure for lack of descriptors or memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -43,6 +47,9 @@ static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
 /// The listeners of this process. A sidecar holds its own across the runs of its plugin.
 static OPEN: Mutex<Vec<(SocketAddr, Weak<DropGuard>, Shared)>> = Mutex::new(Vec::new());
+
+/// Returns the findings of a node. May block.
+type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
 type Shared = Arc<Mutex<State>>;
 
@@ -57,6 +64,7 @@ pub struct Health {
 struct State {
     identity: Option<Identity>,
     checks: Arc<dyn Fn() -> Vec<Check> + Send + Sync>,
+    examine: Option<Examine>,
 }
 
 // === impl Health ===
@@ -66,7 +74,7 @@ impl Health {
     /// ready until [`report`](Self::report) says so.
     pub async fn open(address: Option<SocketAddr>) -> io::Result<Self> {
         let checks = Arc::new(|| vec![Check::failed("serving", "not yet")]);
-        let state = Arc::new(Mutex::new(State { identity: None, checks }));
+        let state = Arc::new(Mutex::new(State { identity: None, checks, examine: None }));
         let Some(address) = address else { return Ok(Self { state, _listener: None }) };
         if let Some(open) = Self::find(address) {
             return Ok(open);
@@ -91,7 +99,7 @@ impl Health {
         let router = Router::new()
             .route("/livez", get(|| async { "ok\n" }))
             .route("/readyz", get(async move |uri: Uri| asked.answer(&uri)))
-            .route("/metrics", get(async move || metrics(&metered)));
+            .route("/metrics", get(async move || metrics(&metered).await));
         let stop = CancellationToken::new();
         TaskTracker::new().spawn(serve(listener, router, stop.clone()));
         TaskTracker::new().spawn(count(stop.clone()));
@@ -132,9 +140,15 @@ impl Health {
         lock(&self.state).checks = Arc::new(checks);
     }
 
+    /// From now on `/metrics` shows these findings.
+    #[doc(hidden)]
+    pub fn report_findings(&self, examine: Examine) {
+        lock(&self.state).examine = Some(examine);
+    }
+
     /// The answer to `/readyz`.
     pub fn answer(&self, uri: &Uri) -> Response {
-        let State { identity, checks } = lock(&self.state).clone();
+        let State { identity, checks, .. } = lock(&self.state).clone();
         let mut checks = checks();
         checks.extend(identity.iter().flat_map(readiness::certificates));
         readiness::answer(&checks, uri)
@@ -189,7 +203,12 @@ async fn count(stop: CancellationToken) {
     }
 }
 
-fn metrics(state: &Shared) -> Response {
+async fn metrics(state: &Shared) -> Response {
+    let examine = lock(state).examine.clone();
+    if let Some(examine) = examine {
+        let update = tokio::task::spawn_blocking(move || crate::metric::set_findings(&examine()));
+        drop(timeout(EXAMINE_MAX, update).await);
+    }
     lock(state).identity.iter().for_each(renewing::meter); // some metrics change with time alone
     match RECORDER.get().and_then(Option::as_ref) {
         Some(handle) => {

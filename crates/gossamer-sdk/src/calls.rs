@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use gossamer_cluster::{Refusal, RefusalKind};
 use gossamer_identity::Peer;
+use gossamer_node::Health;
 use gossamer_node::member::Answers;
 use gossamer_wire::{Finding, Findings, Role, method};
 use tokio::sync::watch;
@@ -25,12 +26,12 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    /// From now on, cores get the findings of this plugin.
-    pub(crate) fn report_findings_of(&self, plugin: &Arc<dyn AnyHandlers>) {
+    /// From now on, cores and the metrics get the findings of this plugin.
+    pub(crate) fn report_findings_of(&self, plugin: &Arc<dyn AnyHandlers>, health: &Health) {
         // The plugin holds the cluster, which holds this: a strong reference would keep both for ever.
         let plugin = Arc::downgrade(plugin);
         let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();
-        self.examine.get_or_init(|| Arc::new(examine));
+        health.report_findings(Arc::clone(self.examine.get_or_init(|| Arc::new(examine))));
     }
 
     /// From now on, cores learn which of them do not deliver the plugin's subscription.

@@ -32,7 +32,7 @@ use clap_complete::Shell;
 
 pub(crate) use access_token::{AccessToken, AccessTokenCreate, AccessTokenExchange};
 pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which as WhichProcess};
-pub(crate) use backup::{Adopt, Backup, Restore, Verify};
+pub(crate) use backup::{Adopt, Backup, Repair, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters};
@@ -171,6 +171,8 @@ pub(crate) enum Command {
     Restore(Restore),
     /// Check the digest of everything in a backup or a registry; exits with 6 if something is damaged.
     Verify(Verify),
+    /// Name what the registry has lost, and bring it back from a backup or an upstream; exits with 6 if some stays lost.
+    Repair(Repair),
     /// Make a core accept a blob store or a catalog that it refuses because it is not its own.
     #[command(subcommand)]
     Adopt(Adopt),

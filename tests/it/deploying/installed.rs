@@ -65,6 +65,11 @@ fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_tha
         HOST,
         "test -f deb/usr/lib/systemd/system/gossamer-core.service -a -f tar/share/man/man1/gossamer-job.1.gz",
     );
+    for (unpacked, prefix) in [("deb/usr", "/usr"), ("tar", "/usr/local")] {
+        let programs =
+            site.run(HOST, &format!("grep -ho '^ExecStart=[^ ]*' {unpacked}/lib/systemd/system/* | uniq"));
+        assert_eq!(programs, format!("ExecStart={prefix}/bin/gossamer"));
+    }
     tour(&site, "deb/usr");
     tour(&site, "tar");
     for (kind, library) in [("plugin", "gossamer-sdk"), ("driver", "gossamer-drivers")] {

@@ -4,7 +4,9 @@
 //! promise on purpose, it goes into `DIFFERENCES`, and the suite then checks that it does depart.
 
 mod formats;
+mod lost;
 mod repository;
+mod restarts;
 mod roles;
 
 use futures::future::join_all;
@@ -94,6 +96,7 @@ async fn check(format: &Format) {
         a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
         a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
     }
+    lost::content_comes_back(own.beside("lost")).await;
     own_files_outlast_every_instance(&mut mesh, format).await;
 
     start_instance(&mut mesh, format, "second").await;

@@ -85,6 +85,7 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
 
     let reason = "the database has no primary";
     assert_reported(&mesh, reason).await;
+    assert_eq!(mesh.get("/readyz?reads").await.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_unavailable(post_blob(&mesh, b"new").await, reason).await;
     for path in [
         "/v2/_catalog",
@@ -105,6 +106,7 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
 
     standby.set("default_transaction_read_only", "on");
     assert_reported(&mesh, "the database refuses writes").await;
+    assert_eq!(mesh.get("/readyz?reads").await.status(), StatusCode::OK);
     assert_eq!(post_blob(&mesh, b"new").await.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_stored(&mesh, b"after").await;
     standby.set("default_transaction_read_only", "off");
@@ -171,4 +173,25 @@ fn each_sslmode_verifies_what_it_promises_and_client_certificates_log_in() {
         assert_eq!(has_started, refusal.is_none(), "{more}: {log}");
         assert!(log.contains(refusal.unwrap_or("\"through_pooler\":false")), "{more}: {log}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_password_needs_no_restart_and_a_backup_is_recorded() {
+    let Some(server) = server() else { return };
+    let s3 = S3::start();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "first\n").unwrap();
+    server.require_password("first");
+    let url = format!("postgresql://gossamer@127.0.0.1:{}/{DATABASE}?sslmode=disable", server.port());
+    let settings = shared(&url, &s3).replacen("url", &format!("password_file = {:?}, url", file.path()), 1);
+    let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
+    server.require_password("second");
+    assert_reported(&mesh, "the database denies access").await;
+    fs::write(&file, "second\r\n").unwrap();
+    assert_recovers(&mesh).await;
+    assert!(!mesh.api("/api/v1/doctor").await.to_string().contains("password_file"));
+
+    tool::run(mesh.command().args(["backup", "saved", "--config", "core.toml"]).current_dir(mesh.path("")));
+    let checks = async || mesh.get("/readyz?verbose").await.text().await.unwrap();
+    mesh.until("the core knows of it", async || checks().await.contains("backup ended 0 hours ago")).await;
 }

@@ -141,6 +141,17 @@ impl Postgres {
         self.query("postgres", "SELECT pg_reload_conf()");
     }
 
+    /// Admits clients on the network only with this password, and ends their connections.
+    pub fn require_password(&self, password: &str) {
+        let who = "local all all trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
+        fs::write(self.folder.join("data/pg_hba.conf"), who).unwrap();
+        self.ask("postgres", &format!("ALTER ROLE gossamer PASSWORD '{password}'; SELECT pg_reload_conf()"));
+        self.ask(
+            "postgres",
+            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE client_addr IS NOT NULL",
+        );
+    }
+
     /// Admits clients on the network only with a certificate of this authority (PEM).
     pub fn require_certificates(&self, authority: &str) {
         fs::write(self.folder.join("data/clients.crt"), authority).unwrap();

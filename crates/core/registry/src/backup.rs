@@ -27,6 +27,7 @@ mod error;
 mod lease;
 mod medium;
 mod prune;
+mod record;
 mod run;
 mod snapshot;
 mod target;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossamer_oci::{Manifest, RepositoryName};
@@ -171,16 +171,18 @@ impl SharedCatalog {
     /// The password, if it is not in the URL.
     pub(crate) fn password(&self) -> Result<Option<String>, Cause> {
         match &self.password_file {
-            Some(path) => {
-                let text = gossamer_disk::text::read(path)
-                    .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-                Ok(Some(text.trim_end().to_owned()))
-            }
+            Some(path) => read_password(path).map(Some),
             // Variable `GOSSAMER_POSTGRES_PASSWORD`: The password of the PostgreSQL database, if
             // `registry.postgres.password_file` is not set.
             None => Ok(std::env::var("GOSSAMER_POSTGRES_PASSWORD").ok()),
         }
     }
+}
+
+pub(crate) fn read_password(path: &Path) -> Result<String, Cause> {
+    let text = gossamer_disk::text::read(path)
+        .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    Ok(text.trim_end().to_owned())
 }
 
 /// Omits what may be secret.

@@ -26,6 +26,8 @@ pub mod files;
 mod index;
 mod listings;
 #[doc(hidden)]
+pub mod lost;
+#[doc(hidden)]
 pub mod management;
 mod manifests;
 mod model;

@@ -61,6 +61,11 @@ impl Registry {
         free.filter(|free| *free != u64::MAX)
     }
 
+    /// The size of all blobs, each counted once.
+    pub async fn stored_bytes(&self) -> Result<u64, Error> {
+        self.query(|catalog| catalog.blob_bytes()).await
+    }
+
     /// Enforces the quotas of these teams from now on.
     pub fn share_among(&self, teams: TeamShares) {
         self.inner.quotas.set_teams(teams);

@@ -58,6 +58,12 @@ impl Outage {
         self.reason
     }
 
+    /// Whether only writes fail.
+    #[doc(hidden)]
+    pub fn spares_reads(&self) -> bool {
+        matches!(self.reason, Reason::ReadOnly | Reason::Blocked | Reason::Full)
+    }
+
     /// What an operator should do.
     pub fn advice(&self) -> &'static str {
         match (self.service, self.reason) {

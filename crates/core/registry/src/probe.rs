@@ -21,6 +21,12 @@ impl Registry {
         probed.map_err(|_| Outage::database(Reason::Unresponsive, unanswered()))?
     }
 
+    /// The first error with which the database has reported corrupt data since the registry was opened.
+    #[doc(hidden)]
+    pub fn catalog_damage(&self) -> Option<String> {
+        self.inner.catalog.corruption()
+    }
+
     /// Checks that the bucket is this catalog's and can be written; `None` if blobs are files. Stores charge for writes, so a
     /// successful one is trusted for `write_holds`, unless a request has failed since.
     pub async fn probe_bucket(&self, write_holds: Duration) -> Option<Result<(), Error>> {

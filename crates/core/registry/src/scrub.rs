@@ -79,6 +79,19 @@ impl Registry {
         Err(Error::Damaged(digest))
     }
 
+    /// Hashes a blob, and records whether it is lost or back.
+    #[doc(hidden)]
+    pub async fn check_blob(&self, digest: Digest) -> Result<(), Error> {
+        self.check_store().await?;
+        if self.query(move |catalog| catalog.damaged(&digest)).await?.is_some() {
+            return self.recover(digest).await;
+        }
+        match self.scrub_blob(&digest).await {
+            Ok(_) | Err(Error::Damaged(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Moves a damaged object to quarantine. Returns `false` if the blob is stored in another object by now.
     async fn quarantine_object(
         &self,

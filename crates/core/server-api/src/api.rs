@@ -37,6 +37,7 @@ mod events;
 mod images;
 mod keep;
 mod last_sync;
+mod lost;
 mod mesh;
 mod openapi;
 mod policies;
@@ -57,6 +58,8 @@ pub use images::*;
 #[doc(hidden)]
 pub use keep::*;
 pub use last_sync::*;
+#[doc(hidden)]
+pub use lost::*;
 pub use mesh::*;
 pub use openapi::openapi;
 pub use policies::*;

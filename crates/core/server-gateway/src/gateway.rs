@@ -28,13 +28,12 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::IntoResponse as _;
 use futures::future::BoxFuture;
-use gossamer_oci::PluginName;
 use gossamer_policy::{Decision, Lookups, Policies, Selected, Trail};
 use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::warn;
 use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
-use gossamer_server_routing::directory::{Directory, Instance};
+use gossamer_server_routing::directory::{Directory, Instance, Route};
 use gossamer_server_routing::proxy::Pool;
 use gossamer_server_routing::trials::Trials;
 use http::header::{self, HeaderMap, HeaderValue};
@@ -81,7 +80,7 @@ pub enum BlobAnswers {
 
 /// A request that has been decided but not answered.
 struct Considered {
-    plugin: PluginName,
+    route: Route,
     decision: Decision,
     /// For a forwarded request: the instances to try, in order.
     instances: Vec<Instance>,
@@ -161,7 +160,7 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (head, Considered { plugin, decision, instances, body, upload, modified, trail }) =
+            let (head, Considered { route, decision, instances, body, upload, modified, trail }) =
                 self.consider(record, request).await?;
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
@@ -170,7 +169,14 @@ impl Gateway {
                     let is_inline = self.blobs == BlobAnswers::Inline
                         || self.is_mounted((&head.uri, &head.headers), "/v2/");
                     let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
-                    let response = blob::answer(&self.registry, answers, record, &head, blob).await?;
+                    let response = match blob::answer(&self.registry, answers, record, &head, blob).await {
+                        Ok(response) => response,
+                        Err(problem) => {
+                            let forwarded =
+                                Box::pin(self.forward_lost(record, &route, &trail.decision, head));
+                            return forwarded.await.unwrap_or(Err(problem));
+                        }
+                    };
                     if !record.is_dry_run() {
                         blob::count(&self.registry, &head, &trail, response.status());
                     }
@@ -185,7 +191,12 @@ impl Gateway {
                 },
                 Decision::Forward { key } => {
                     let request = Request::from_parts(head, body.into_inner());
-                    let destination = Destination { plugin: &plugin, key: key.as_deref(), instances };
+                    let destination = Destination {
+                        plugin: &route.plugin,
+                        key: key.as_deref(),
+                        instances,
+                        route: Some(&route),
+                    };
                     // Boxed, because the future of every download would otherwise have room for them.
                     match upload {
                         Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await,
@@ -277,7 +288,7 @@ impl Gateway {
             .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
             .filter(|storing| storing.suits(&snapshot, &instances));
         let modified = Modified::of(&self.registry, &head, &trail).await;
-        Ok((head, Considered { plugin: route.plugin, decision, instances, body, upload, modified, trail }))
+        Ok((head, Considered { route, decision, instances, body, upload, modified, trail }))
     }
 }
 

@@ -62,8 +62,11 @@ impl Scanner {
             let now = scan_inputs(&snapshot);
             if now != seen {
                 let scan = self.scan(&snapshot).await;
-                metrics::gauge!("gossamer_policy_overlaps").set(scan.len() as f64);
-                for overlap in &scan {
+                // Where the order of Accept decides, a client gets what it prefers. Bundled plugins have such paths.
+                let conflicts = scan.iter().filter(|overlap| !matches!(overlap, Overlap::Ambiguous { .. }));
+                let conflicts: Vec<_> = conflicts.collect();
+                metrics::gauge!("gossamer_policy_overlaps").set(conflicts.len() as f64);
+                for overlap in conflicts {
                     let example = overlap.witness();
                     warn!(target: LOG_TARGET, %example, "{overlap}; `gossamer policy list` shows the rules");
                 }

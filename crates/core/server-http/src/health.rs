@@ -1,7 +1,10 @@
-//! Whether this core is alive, and whether it should receive requests.
+//! The conditions of this core: whether it should receive requests, and what an operator has to mend.
 
 mod certificate;
+mod condition;
 mod configuration;
+mod identity;
+mod meter;
 mod routes;
 mod storage;
 #[cfg(test)]
@@ -14,24 +17,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use gossamer_identity::{Identity, Validity, renewal};
+use gossamer_identity::Identity;
 pub(crate) use gossamer_node::readiness::Check;
-use gossamer_node::readiness::in_time;
 use gossamer_registry::Registry;
-use gossamer_server_base::warn;
-use time::OffsetDateTime;
+use gossamer_wire::Finding;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
-use gossamer_node::Chain;
 use gossamer_server_delivery::fanout::retention::Log;
 use gossamer_server_delivery::fanout::{Fanout, State};
 use gossamer_server_issuer::issuer::Issuer;
 
 pub use certificate::{Expiry, ServedCertificate};
+pub(crate) use condition::Condition;
 pub(crate) use configuration::shared_settings;
 #[doc(hidden)]
 pub use configuration::{Configuration, own_findings};
+#[doc(hidden)]
+pub use meter::Meter;
 pub use routes::Routes;
 pub use storage::Storage;
 
@@ -61,6 +64,8 @@ pub struct Health {
     /// For `gossamer doctor`. Readiness does not depend on it.
     #[doc(hidden)]
     pub configuration: Arc<dyn Configuration>,
+    #[doc(hidden)]
+    pub meter: Meter,
 }
 
 /// Checks whether the disk of the core's data directory is writable. All clones share one probe at a time and its
@@ -77,48 +82,43 @@ pub struct Disk {
 impl Health {
     /// Returns every check, in the order in which an operator would look. The core is ready if all are ok.
     pub async fn checks(&self) -> Vec<Check> {
-        let own = self.identity.validity();
-        let now = OffsetDateTime::now_utc();
-        let identity = [gossamer_node::readiness::certificate(own, now), in_time(own, now)];
-        let lifetime = self.issuer.lifetimes().certificate;
-        let authorities = self.issuer.authorities();
-        let authorities = authorities.into_iter().map(|(name, held)| authority(name, held, lifetime, now));
+        self.conditions().await.into_iter().map(|condition| condition.check).collect()
+    }
+
+    /// What this core tells `gossamer doctor`.
+    #[doc(hidden)]
+    pub async fn findings(&self) -> Vec<Finding> {
+        let conditions = self.with_storage(self.storage.current(&self.registry).await).await;
+        conditions.into_iter().filter_map(|condition| condition.finding).collect()
+    }
+
+    pub(crate) async fn conditions(&self) -> Vec<Condition> {
+        self.with_storage(self.storage.recent(&self.registry).await).await
+    }
+
+    async fn with_storage(&self, storage: Vec<Condition>) -> Vec<Condition> {
         let disk = room(self.disk.check().await, &self.registry);
-        let (catalog, bucket) = self.storage.checks(&self.registry).await;
-        let blobs = if catalog.ok { Some(self.blobs().await) } else { None };
         let serving = if self.leaving.load(Ordering::Relaxed) {
             Check::failed("serving", "this core is stopping")
         } else {
             Check::ok("serving", "listeners are open")
         };
-        let identity = identity.into_iter().chain(authorities);
-        let events =
-            events(&self.log.borrow(), &self.fanout.state()).into_iter().chain(collection(&self.registry));
-        let storage = [Some(catalog), bucket, Some(disk), blobs].into_iter().flatten();
-        std::iter::once(serving)
-            .chain(self.routes.checks())
-            .chain(identity)
-            .chain(self.rotation())
-            .chain(self.certificate.iter().map(ServedCertificate::check))
-            .chain(storage)
-            .chain(events)
-            .collect()
+        let mut all = vec![Condition::transient(serving)];
+        all.extend(self.routes.checks().into_iter().map(Condition::transient));
+        all.extend(identity::conditions(&self.identity, &self.issuer));
+        all.extend(self.certificate.iter().map(ServedCertificate::condition));
+        all.extend(storage);
+        all.push(disk);
+        all.extend(events(&self.log.borrow(), &self.fanout.state()).into_iter().map(Condition::from));
+        all.extend(storage::collection(&self.registry));
+        all
     }
+}
 
-    fn rotation(&self) -> Option<Check> {
-        let detail = "this core has missed one; restart it with a token from `gossamer token create --core`";
-        self.issuer.is_left_behind().then(|| Check::failed("rotation", detail))
-    }
-
-    async fn blobs(&self) -> Check {
-        match self.registry.damaged_blobs().await.map(|damaged| damaged.len()) {
-            Ok(0) => Check::ok("blobs", "no damaged blobs are known"),
-            Ok(count) => {
-                Check::ok("blobs", format!("{count} are damaged; push those listed by /api/v1/scrub again"))
-            }
-            Err(error) => unanswered("blobs", &error),
-        }
-    }
+/// Those of [`Health::findings`] that need nothing else.
+pub(crate) async fn findings_of_parts(registry: &Registry, issuer: &Issuer) -> Vec<Finding> {
+    let storage = Storage::default().current(registry).await;
+    storage.into_iter().chain(identity::of_issuer(issuer)).filter_map(|condition| condition.finding).collect()
 }
 
 // === impl Disk ===
@@ -151,17 +151,20 @@ impl Disk {
 }
 
 /// Pushes are refused before the disk is too full for the probe.
-fn room(disk: Check, registry: &Registry) -> Check {
-    if !disk.ok || registry.has_room() {
-        return disk;
+fn room(disk: Check, registry: &Registry) -> Condition {
+    let check = if disk.ok && !registry.has_room() {
+        Check::failed("disk", "too full for pushes; delete something and run `gossamer gc`")
+    } else {
+        disk
+    };
+    if check.ok {
+        return check.into();
     }
-    Check::failed("disk", "too full for pushes; delete something and run `gossamer gc`")
-}
-
-/// Without the reasons, which may name repositories: anyone may read the checks.
-fn collection(registry: &Registry) -> Option<Check> {
-    let detail = "removes less than configured; `gossamer gc --dry-run` says why";
-    (!registry.collection_warnings().is_empty()).then(|| Check::ok("collection", detail))
+    let evidence = format!("the disk of the data directory: {}", check.detail);
+    let advice = "If it is full, free some space on it: `gossamer usage` shows the largest repositories. Downloads go on.";
+    // Fault `disk-unwritable`: The disk of a core's data directory is full or read-only. Uploads fail, and downloads
+    // go on.
+    Condition::with_finding(check, "disk-unwritable", evidence, advice).sparing_reads()
 }
 
 /// Describes the state of event delivery. None of it affects readiness; it is for operators.
@@ -205,49 +208,8 @@ fn events(log: &Log, state: &State) -> Vec<Check> {
     checks
 }
 
-/// Whether an authority outlives the certificates that it issues. Otherwise it limits their validity, and they expire
-/// with it.
-fn authority(
-    name: &'static str,
-    validity: Option<Validity>,
-    lifetime: Duration,
-    now: OffsetDateTime,
-) -> Check {
-    let Some(validity) = validity else { return Check::failed(name, "cannot be read") };
-    if now < validity.not_before {
-        return Check { name, ..gossamer_node::readiness::certificate(validity, now) };
-    }
-    let left = (validity.not_after - now).whole_seconds();
-    if left <= 0 {
-        return Check::failed(
-            name,
-            format!("expired {} s ago; renewal waits for the core that holds the root", -left),
-        );
-    }
-    if validity.not_after - now < lifetime {
-        return Check::failed(
-            name,
-            format!("expires in {left} s, before a certificate that is issued now would"),
-        );
-    }
-    match renewal::overdue(validity, now) {
-        Some(overdue) => {
-            let overdue = overdue.whole_days();
-            Check::ok(name, format!("expires in {left} s; should have been renewed {overdue} days ago"))
-        }
-        None => Check::ok(name, format!("expires in {left} s")),
-    }
-}
-
 fn probe(data: &Path) -> io::Result<()> {
     let path = data.join(PROBE_FILE);
     fs::write(&path, b"?")?;
     fs::remove_file(path)
-}
-
-/// The cause goes to the log only, because anyone may read the checks.
-fn unanswered(name: &'static str, error: &gossamer_registry::Error) -> Check {
-    warn!(check = name, error = %Chain(error), "This core is not ready");
-    let reason = error.outage().map_or_else(|| "does not respond".to_owned(), ToString::to_string);
-    Check::failed(name, format!("{reason}; the log has the cause"))
 }

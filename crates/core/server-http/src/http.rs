@@ -87,7 +87,7 @@ pub fn routers(
 
 /// Metrics and health, which need no credentials.
 pub fn monitoring(state: &AppState) -> Router {
-    let measures = Router::new().route("/metrics", get(handler::boxed(&state.admin.agents, metrics::show)));
+    let measures = Router::new().route("/metrics", get(handler::boxed(state, metrics::show_current)));
     measures.with_state(()).merge(health::router(state.health.clone()))
 }
 
@@ -101,12 +101,9 @@ fn for_cores(state: AppState, search: &Arc<Search>) -> Router {
 /// A router that an embedding program has put together has no `subsystems`, and so no calls about resources.
 fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsystems>) -> Router {
     let AppState { v2, gateway, admin, health } = state;
-    let certificate = Extension(health.certificate);
     let entrance = entrance(&v2, &gateway);
     let images = v2::repositories::images::router(v2.clone(), &gateway);
-    let mut api = admin::router(Arc::clone(&admin), search)
-        .route_layer(certificate)
-        .route_layer(Extension(health.configuration));
+    let mut api = admin::router(Arc::clone(&admin), search).route_layer(Extension(Arc::new(health)));
     if let Some(Subsystems { resources, caches, activity, .. }) = subsystems {
         let reports = admin::usage::Reports {
             gateway: Arc::clone(&gateway),

@@ -6,6 +6,8 @@ pub mod budget;
 mod error;
 pub mod headers;
 pub mod limits;
+#[doc(hidden)]
+pub mod misdirected;
 mod pool;
 mod replay;
 mod shared_breakers;

@@ -1,6 +1,7 @@
 //! How a core answers calls from other nodes.
 
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use axum::Router;
 use bytes::Bytes;
@@ -9,13 +10,16 @@ use gossamer_identity::Peer;
 use gossamer_oci::Digest;
 use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_resources::resources::Resources;
-use gossamer_wire::{CoreDescription, Findings, PullRequest, PullResponse, Role, method};
+use gossamer_wire::{CoreDescription, Finding, Findings, PullRequest, PullResponse, Role, method};
 
 use crate::directory::{Directory, Hint};
 use crate::fanout::Fanout;
-use crate::health::{Configuration, own_findings};
+use crate::health::{Configuration, Health, own_findings};
 use crate::http::admin::other_cores;
 use crate::issuer::Issuer;
+
+/// Less than another core waits for the findings of this one.
+const PROBE_MAX: Duration = Duration::from_millis(2_500);
 
 /// Issues certificates to the nodes that may have them, and tells other cores how this one routes.
 pub(crate) struct CoreCalls {
@@ -29,6 +33,7 @@ pub(crate) struct CoreCalls {
     pub(crate) admin_token: Option<Digest>,
     /// Set once the core serves.
     pub(crate) admin: Arc<OnceLock<Weak<Router>>>,
+    pub(crate) health: Arc<OnceLock<Weak<Health>>>,
     pub(crate) caches: Arc<OnceLock<LiveCaches>>,
     pub(crate) configuration: Arc<dyn Configuration>,
     pub(crate) resources: Arc<Resources>,
@@ -38,11 +43,21 @@ impl CoreCalls {
     /// What this core tells the `doctor` of another.
     async fn findings(&self, peer: &Peer) -> Result<Findings, Refusal> {
         told(peer, &self.admin)?;
-        let mut findings = own_findings(Arc::clone(&self.configuration)).await;
+        let (mut findings, of_health) =
+            tokio::join!(own_findings(Arc::clone(&self.configuration)), self.of_health());
+        findings.extend(of_health);
         if let Some(caches) = self.caches.get().and_then(LiveCaches::current) {
             findings.extend(caches.findings().await);
         }
         Ok(Findings::new(findings))
+    }
+
+    async fn of_health(&self) -> Vec<Finding> {
+        let Some(health) = self.health.get().and_then(Weak::upgrade) else { return Vec::new() };
+        tokio::time::timeout(PROBE_MAX, health.findings()).await.unwrap_or_else(|_| {
+            let evidence = "its database, its bucket or its disk has not answered in time".to_owned();
+            vec![Finding::new("member-unchecked", vec![evidence], "Ask that core itself, with `--address`.")]
+        })
     }
 }
 

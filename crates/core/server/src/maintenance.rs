@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use gossamer_registry::{CollectionOptions, Error, Registry};
-use gossamer_server_http::http::admin::gc::{COLLECTION, COLLECTION_MAX};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -85,11 +84,11 @@ const SCRUB_PAUSE: Duration = Duration::from_secs(10 * 60);
 
 /// Collects every `pause` until `closing` is cancelled, counted across restarts. Of the cores that share a registry,
 /// one collects.
-pub(crate) async fn collect(registry: Registry, pause: Duration, closing: CancellationToken) {
+pub(crate) async fn collect(registry: Registry, core: String, pause: Duration, closing: CancellationToken) {
     let ask = pause.min(COLLECTION_PAUSE);
     let mut wait = ask;
     while closing.run_until_cancelled(sleep(wait)).await.is_some() {
-        wait = match take_turn(&registry, pause, &closing).await {
+        wait = match take_turn(&registry, &core, pause, &closing).await {
             Ok(true) => pause,
             Ok(false) => ask,
             Err(error) => {
@@ -101,23 +100,17 @@ pub(crate) async fn collect(registry: Registry, pause: Duration, closing: Cancel
 }
 
 /// Collects if that is due, and returns whether it did. After an interrupted collection, another one is due at once.
-async fn take_turn(registry: &Registry, pause: Duration, closing: &CancellationToken) -> Result<bool, Error> {
+async fn take_turn(
+    registry: &Registry,
+    core: &str,
+    pause: Duration,
+    closing: &CancellationToken,
+) -> Result<bool, Error> {
     if !registry.lease(COLLECTED, pause).await? {
         return Ok(false);
     }
-    let collected = match registry.lease(COLLECTION, COLLECTION_MAX).await {
-        Ok(true) => {
-            let collected = closing
-                .run_until_cancelled(registry.collect_with(CollectionOptions::default()))
-                .await
-                .transpose();
-            registry.end_lease(COLLECTION).await?;
-            collected
-        }
-        // An operator's collection is running.
-        Ok(false) => Ok(None),
-        Err(error) => Err(error),
-    };
+    let collecting = registry.collect_in_turn(core, CollectionOptions::default());
+    let collected = closing.run_until_cancelled(collecting).await.unwrap_or(Ok(None));
     let Ok(Some(_)) = collected else {
         registry.end_lease(COLLECTED).await?;
         return collected.map(|_| false);

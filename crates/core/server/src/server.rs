@@ -6,6 +6,7 @@ mod keep_rules;
 mod local;
 mod membership;
 mod mistakes;
+mod pace;
 mod port;
 mod reload;
 mod secret_keys;
@@ -22,7 +23,8 @@ use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_registry::Registry;
-use tokio::time::timeout;
+use gossamer_wire::Role;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
@@ -45,10 +47,11 @@ pub struct Server {
     accepting: CancellationToken,
     connections: TaskTracker,
     background: Background,
-    grace: Duration,
+    pace: pace::Pace,
     reloader: reload::Reloader,
     /// What other cores call, for as long as this one runs.
     _admin: Arc<axum::Router>,
+    _health: Arc<crate::health::Health>,
 }
 
 /// The addresses of a core.
@@ -98,14 +101,20 @@ impl Server {
 
     /// Stops the core. The steps depend on this order.
     pub async fn stop(self) {
-        let Self { presence, cluster, registry, leaving, accepting, connections, background, grace, .. } =
+        let Self { presence, cluster, registry, leaving, accepting, connections, background, pace, .. } =
             self;
-        info!("Stopping");
-        leaving.store(true, Ordering::Relaxed); // 1. peers and load balancers stop sending requests
-        presence.change(|record| record.leaving = true);
+        let has_successor = pace.shares_catalog && has_other_core(&cluster);
+        let drain = pace.drain(has_successor);
+        info!(?drain, "Stopping");
+        leaving.store(true, Ordering::Relaxed); // 1. load balancers stop sending requests
+        // Plugins avoid a core that is leaving. The last one tells them only once they have finished its requests.
+        if has_successor {
+            presence.change(|record| record.leaving = true);
+        }
+        sleep(drain).await;
         accepting.cancel(); // 2. no new connections; open ones finish their requests
         connections.close();
-        if timeout(grace, connections.wait()).await.is_err() {
+        if timeout(pace.grace.saturating_sub(drain), connections.wait()).await.is_err() {
             // 3. the deadline
             warn!("Grace period over, dropping connections");
         }
@@ -115,6 +124,11 @@ impl Server {
         gossamer_node::traces::flush().await;
         info!("Stopped");
     }
+}
+
+fn has_other_core(cluster: &Cluster) -> bool {
+    let view = cluster.view();
+    view.having(&Role::Core).any(|core| core.node != view.me() && !core.is_leaving())
 }
 
 // === impl Background ===

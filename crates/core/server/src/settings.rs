@@ -136,6 +136,13 @@ pub struct Settings {
     /// this time except the last five seconds, and always at least half of it.
     #[serde(default = "default_grace_ms")]
     pub(crate) grace_ms: u64,
+    /// How long a stopping core fails `/readyz` and still takes new requests, so that a load balancer notices in time.
+    /// This is part of `grace_ms`. Without this key, it is 7 seconds if another core on PostgreSQL can take over, and
+    /// otherwise 0. Example: `10000`.
+    pub(crate) drain_ms: Option<u64>,
+    /// `gossamer doctor` warns if the last backup is older than this, or if there is none; 0 for never. Without this
+    /// key, it warns after 50 hours, and only once there has been a backup. Example: `691200`.
+    pub(crate) backup_overdue_seconds: Option<u64>,
     /// What is not a key of the file.
     #[serde(skip)]
     pub(crate) program: Program,
@@ -311,6 +318,8 @@ impl Settings {
             webhooks: Vec::new(),
             nats: Vec::new(),
             grace_ms: default_grace_ms(),
+            drain_ms: None,
+            backup_overdue_seconds: None,
             program: Program::default(),
         }
     }

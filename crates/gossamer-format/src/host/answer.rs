@@ -29,6 +29,7 @@ pub(super) struct Rendered {
 }
 
 /// Content in the registry.
+#[derive(Clone)]
 pub(super) struct Blob<'a> {
     /// Cores judge what is read with a user's rights.
     pub(super) registry: &'a RegistryClient,
@@ -100,7 +101,12 @@ impl Blob<'_> {
             registry.relay(request.body(Body::empty()).map_err(Error::internal)?).await?.into_parts();
         match stored.status.as_u16() {
             200 | 206 | 304 | 416 => {}
-            404 => return Err(Error::new(503, "the file has just been deleted; try again")),
+            404 => {
+                return Err(Error::new(
+                    503,
+                    "the file has just been deleted, or its content is lost; try again",
+                ));
+            }
             _ => {
                 let message = axum::body::to_bytes(body, REFUSAL_BYTES_MAX).await.unwrap_or_default();
                 let message = String::from_utf8_lossy(&message).into_owned();

@@ -79,8 +79,9 @@ impl Shared {
         let mut lock = None;
         for attempt in 0..ATTEMPTS_MAX {
             let rows = self.rows(part, package, &upload.prefix).await?;
-            // The instance that had the request first has committed it, and its client has heard nothing.
-            if is_retry && changes::is_published(&upload.files, &rows.all) {
+            let is_repair = attempt == 0 && self.store_again(part, &upload.files, &rows, body).await?;
+            // In a retry, the instance that had the request first has committed it, and its client has heard nothing.
+            if (is_retry || is_repair) && changes::is_published(&upload.files, &rows.all) {
                 return Ok(());
             }
             let (revision, planned) = (rows.revision, Arc::clone(upload));

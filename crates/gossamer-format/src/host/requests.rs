@@ -168,7 +168,19 @@ impl Shared {
             file.published.or(Some(time))
         };
         let content_type = download.content_type.clone();
-        Blob { registry: &self.context.registry, part, digest, content_type, modified }.answer(head).await
+        let blob = Blob { registry: &self.context.registry, part, digest, content_type, modified };
+        let answer = blob.clone().answer(head).await;
+        if answer.as_ref().is_err_and(|error| error.status() >= 500)
+            && blob.part != *repository.content()
+            && self.is_lost(&blob.part, &digest).await
+            && let Some(remote) = self.remote(repository, self.leased_settings(repository).await?).await?
+        {
+            let fetched = tokio::time::timeout(WAIT, remote.fetch_again(download, digest).boxed()).await;
+            let Ok(fetched) = fetched else { return wait_again(request) };
+            fetched?;
+            return blob.answer(head).await;
+        }
+        answer
     }
 
     async fn find(

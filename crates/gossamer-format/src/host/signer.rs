@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use gossamer_openpgp::{SigningKeys, sign, sign_cleartext};
+use gossamer_openpgp::{SecretKeys, SigningKeys};
 use gossamer_sdk::{Chain, Finding};
+use time::OffsetDateTime;
 
 use super::functions::blocking;
+use super::store::hashed;
 use crate::{Document, Error, Result};
 
 /// More than `doctor` shows.
@@ -17,6 +19,13 @@ pub(super) struct Signer {
     keys: Option<SigningKeys>,
     /// By repository: why its tree cannot be served, or none if it is served without a signature.
     notes: Mutex<BTreeMap<String, Option<String>>>,
+}
+
+/// What signs one repository now.
+pub(super) struct Key {
+    /// Changes with the file, and when one of its keys ends.
+    pub(super) hash: String,
+    keys: Option<SecretKeys>,
 }
 
 impl Signer {
@@ -31,18 +40,22 @@ impl Signer {
     }
 
     /// It is read each time, so that replacing it needs no restart.
-    pub(super) async fn key(&self, repository: &str) -> Result<Option<String>> {
+    pub(super) async fn key(&self, repository: &str) -> Result<Option<Key>> {
         let (Some(keys), repository) = (self.keys.clone(), repository.to_owned()) else { return Ok(None) };
-        let key =
-            blocking(move || keys.read(&repository).map_err(|error| Error::internal(Chain(&error)))).await?;
-        Ok(key.map(|(_, text)| text))
+        blocking(move || {
+            let file = keys.read(&repository).map_err(|error| Error::internal(Chain(&error)))?;
+            Ok(file.map(|(_, text)| Key::parse(&text)))
+        })
+        .await
     }
 
     pub(super) async fn public_key(&self, repository: &str) -> Result<Document> {
         let none =
             || Error::new(404, format!("the repository has no key: give the plugin {}", self.variable));
         let key = self.key(repository).await?.ok_or_else(none)?;
-        blocking(move || Ok(Document::text(sign(&key, b"").map_err(unusable)?.public_key))).await
+        let signed =
+            blocking(move || key.usable()?.sign(b"", OffsetDateTime::now_utc()).map_err(unusable)).await?;
+        Ok(Document::text(signed.public_key))
     }
 
     /// Records whether a tree lacks a signature that its format asks for, or why there is no tree.
@@ -55,6 +68,7 @@ impl Signer {
     }
 
     pub(super) fn findings(&self) -> Vec<Finding> {
+        let of_keys = self.keys.as_ref().map(|keys| keys.findings(Finding::new)).unwrap_or_default();
         let notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
         let failing = notes.iter().filter_map(|(name, note)| Some(format!("{name}: {}", note.as_ref()?)));
         let unsigned = notes.iter().filter(|(_, note)| note.is_none()).map(|(name, _)| name.clone());
@@ -66,24 +80,37 @@ impl Signer {
         // has no key for the repository.
         let all = [("index-failing", failing.collect::<Vec<_>>()), ("index-unsigned", unsigned.collect())];
         let found = all.into_iter().filter(|(_, evidence)| !evidence.is_empty());
-        found.map(|(cause, evidence)| Finding::new(cause, evidence, &advice)).collect()
+        found.map(|(cause, evidence)| Finding::new(cause, evidence, &advice)).chain(of_keys).collect()
     }
 }
 
-/// The signatures that a document asks for. Blocks.
-pub(super) fn signatures(key: &str, document: &Document) -> Result<Vec<Document>> {
-    let mut made = Vec::new();
-    if let Some(name) = document.signed.clone() {
-        let text = std::str::from_utf8(&document.content).map_err(Error::internal)?;
-        made.push(Document { name, ..Document::text(sign_cleartext(key, text).map_err(unusable)?) });
+impl Key {
+    /// The signatures that a document asks for. Blocks.
+    pub(super) fn signatures(&self, document: &Document, dated: OffsetDateTime) -> Result<Vec<Document>> {
+        let mut made = Vec::new();
+        if let Some(name) = document.signed.clone() {
+            let text = std::str::from_utf8(&document.content).map_err(Error::internal)?;
+            let signed = self.usable()?.sign_cleartext(text, dated).map_err(unusable)?;
+            made.push(Document { name, ..Document::text(signed) });
+        }
+        if let Some(name) = document.signature.clone() {
+            let signed = self.usable()?.sign(&document.content, dated).map_err(unusable)?;
+            made.push(Document { name, ..Document::text(signed.signature) });
+        }
+        Ok(made)
     }
-    if let Some(name) = document.signature.clone() {
-        made.push(Document {
-            name,
-            ..Document::text(sign(key, &document.content).map_err(unusable)?.signature)
-        });
+
+    fn parse(text: &str) -> Self {
+        let keys = SecretKeys::parse(text, OffsetDateTime::now_utc()).ok();
+        // Otherwise the hash is that of 0.2.0, whose instances may serve the same repository.
+        let rotated = keys.as_ref().filter(|keys| keys.has_rotated());
+        let signers = rotated.map(|keys| keys.fingerprints().concat()).unwrap_or_default();
+        Self { hash: hashed(&format!("{text}{signers}")), keys }
     }
-    Ok(made)
+
+    fn usable(&self) -> Result<&SecretKeys> {
+        self.keys.as_ref().ok_or(()).map_err(unusable)
+    }
 }
 
 /// The library's message may quote the key.

@@ -49,6 +49,8 @@ struct State {
     edition: Option<(Edition, OffsetDateTime)>,
     /// If the registry has refused them, as it does beyond a quota.
     unstored: Option<BTreeMap<String, Document>>,
+    /// When this instance has rendered it.
+    rendered: Option<OffsetDateTime>,
 }
 
 impl Shared {
@@ -59,11 +61,29 @@ impl Shared {
         tree: &Tree,
         head: &Parts,
     ) -> Result<Option<Response>> {
+        let answer = self.tree_document(repository, tree, head).await;
+        if answer.as_ref().is_err_and(|error| error.status() >= 500)
+            && let part = part(repository, PART)?
+            && let Ok(Some(row)) = self.row(&part, &tree.document.name).await
+            && self.is_lost(&part, &row.digest).await
+        {
+            self.current(repository, tree, row.file.published).await?;
+            return self.tree_document(repository, tree, head).await;
+        }
+        answer
+    }
+
+    async fn tree_document(
+        &self,
+        repository: &Repository,
+        tree: &Tree,
+        head: &Parts,
+    ) -> Result<Option<Response>> {
         let (part, name) = (part(repository, PART)?, &tree.document.name);
         // A document that is named by its hash needs no check. Any other may have been pushed through `/v2`.
         let mut row = self.row(&part, name).await?.filter(|row| name.contains(&row.digest.hex()));
         if row.is_none() {
-            let state = self.current(repository, tree).await?;
+            let state = self.current(repository, tree, None).await?;
             if state.edition.is_none() {
                 return Ok(None);
             }
@@ -81,18 +101,23 @@ impl Shared {
             .map(Some)
     }
 
-    /// One check serves all requests that came before it began.
-    async fn current(&self, repository: &Repository, tree: &Tree) -> Result<Arc<State>> {
+    /// One check serves all requests that came before it began. `lost` is the time of an edition that lacks a blob.
+    async fn current(
+        &self,
+        repository: &Repository,
+        tree: &Tree,
+        lost: Option<OffsetDateTime>,
+    ) -> Result<Arc<State>> {
         let (arrived, key) = (Instant::now(), format!("tree {repository} {}", tree.prefix));
         let _lock = self.permits.acquire(key.clone(), 1).await;
         let known = self.cache.get::<Checked>(&key);
-        if let Some(known) = known.as_ref().filter(|known| known.began > arrived) {
+        if let Some(known) = known.as_ref().filter(|known| known.began > arrived && lost.is_none()) {
             return Ok(Arc::clone(&known.state));
         }
         let served = known.as_ref().map(|known| &known.state);
         for _ in 0..ATTEMPTS_MAX {
             let began = Instant::now();
-            let updated = self.update(repository, tree, served).await;
+            let updated = self.update(repository, tree, served, lost).await;
             let Some(state) =
                 updated.inspect_err(|error| self.signer.note(repository.as_str(), Err(error)))?
             else {
@@ -114,6 +139,7 @@ impl Shared {
         repository: &Repository,
         tree: &Tree,
         served: Option<&Arc<State>>,
+        lost: Option<OffsetDateTime>,
     ) -> Result<Option<Arc<State>>> {
         let (part, package) = (part(repository, PART)?, hashed(&tree.prefix));
         // In this order, an edition never replaces one of newer files.
@@ -128,17 +154,18 @@ impl Shared {
             hashed(&format!("{} {} {options:?} {}", rows.fingerprint, tree.view, self.description.version));
         let last =
             stored.files().filter_map(|file| Some((file.facts.parse::<Edition>().ok()?, file.published?)));
-        let last = Arc::new(State { edition: last.max_by_key(|(_, time)| *time), unstored: None });
+        let last = Arc::new(State { edition: last.max_by_key(|(_, time)| *time), ..State::default() });
         let time_of = |state: &Arc<State>| state.edition.as_ref().map(|(_, time)| *time);
         let retried = Some(OffsetDateTime::now_utc() - UNSTORED_FOR);
-        let unstored = served.filter(|state| state.unstored.is_some());
-        let last = unstored.filter(|state| time_of(state) > time_of(&last).max(retried)).unwrap_or(&last);
+        let unstored = served.filter(|state| state.unstored.is_some() && state.rendered > retried);
+        let last = unstored.filter(|state| time_of(state) > time_of(&last)).unwrap_or(&last);
         let key = self.signer.key(repository.path()).await?;
-        let key_hash = key.as_deref().map(hashed);
+        let key_hash = key.as_ref().map(|key| key.hash.clone());
         let served = served.and_then(time_of);
         if let Some((edition, time)) = &last.edition {
             // After a restore, clients may have a later edition, and would ignore this one.
-            let is_current = *time >= served.unwrap_or(self.started) && edition.key == key_hash;
+            let is_current =
+                *time >= served.unwrap_or(self.started) && edition.key == key_hash && lost != Some(*time);
             if edition.content == content && (is_current || key.is_none() && edition.key.is_some()) {
                 return Ok(Some(Arc::clone(last)));
             }
@@ -150,10 +177,11 @@ impl Shared {
             }
         }
 
-        let time = time_after(time_of(last).max(served)).await;
+        let changed = rows.all.iter().map(|row| row.time).fold(self.started, OffsetDateTime::max);
+        let time = time_after(time_of(last).max(served), changed).await;
         let (view, name) = (tree.view.clone(), repository.path().to_owned());
         let index = Index { view, repository: name, options, time: Some(time), ..Index::default() };
-        let documents = self.call(move |format| render(format, index, &rows, key.as_deref())).await?;
+        let documents = self.call(move |format| render(format, index, &rows, key.as_ref())).await?;
         let wants_signature = documents.values().any(|one| one.signed.is_some() || one.signature.is_some());
         let edition = (Edition { content, key: key_hash, wants_signature, ..Edition::default() }, time);
         let unstored = match self.store_tree((&part, &package), &edition, &documents, &stored).await {
@@ -164,7 +192,11 @@ impl Shared {
                 Some(documents)
             }
         };
-        Ok(Some(Arc::new(State { edition: Some(edition), unstored })))
+        Ok(Some(Arc::new(State {
+            edition: Some(edition),
+            unstored,
+            rendered: Some(OffsetDateTime::now_utc()),
+        })))
     }
 
     async fn store_tree(
@@ -175,14 +207,17 @@ impl Shared {
         stored: &Rows,
     ) -> Result<bool> {
         let mut commit = self.commit(PART)?;
-        let mut present: BTreeSet<_> = stored.all.iter().map(|row| row.digest).collect();
+        let known: BTreeSet<_> = stored.all.iter().map(|row| row.digest).collect();
+        let mut present = BTreeSet::new();
         for (name, document) in documents {
             let facts =
                 Facts::new(&Edition { content_type: document.content_type.clone(), ..edition.clone() })?;
             let kind = if *name == document.name { Kind::Mutable } else { Kind::Immutable };
             let file = File { facts, kind, published: Some(*time), ..File::new(name, package, "") };
             let put = row::put(&row::of_content(file, &document.content))?;
-            if present.insert(put.digest) {
+            if present.insert(put.digest)
+                && (!known.contains(&put.digest) || self.is_lost(part, &put.digest).await)
+            {
                 self.as_plugin.push_blob(part, document.content.clone().into()).await?;
             }
             commit.changes.push(put.into());
@@ -208,7 +243,7 @@ fn render(
     format: &dyn Format,
     mut index: Index,
     rows: &Rows,
-    key: Option<&str>,
+    key: Option<&signer::Key>,
 ) -> Result<BTreeMap<String, Document>> {
     index.files = rows.files().cloned().collect();
     index.deleted = rows.all.iter().filter(|row| row.is_deleted).map(|row| row.file.clone()).collect();
@@ -216,9 +251,10 @@ fn render(
     let live: BTreeSet<_> = rows.files().map(|file| &file.name).collect();
     index.deleted.retain(|file| !live.contains(&file.name));
     functions::sort(format, &mut index.files)?;
+    let dated = index.time.unwrap_or_else(OffsetDateTime::now_utc);
     let mut documents = BTreeMap::new();
     for document in format.render(&index)? {
-        let signatures = key.map(|key| signer::signatures(key, &document)).transpose()?;
+        let signatures = key.map(|key| key.signatures(&document, dated)).transpose()?;
         documents.extend(document.by_hash.clone().map(|name| (name, document.clone())));
         documents
             .extend(signatures.into_iter().flatten().chain([document]).map(|one| (one.name.clone(), one)));
@@ -226,10 +262,14 @@ fn render(
     Ok(documents)
 }
 
-/// Clients compare whole seconds, ignore an index that is not newer than theirs, and refuse one from the future.
-async fn time_after(last: Option<OffsetDateTime>) -> OffsetDateTime {
+/// Clients compare whole seconds, ignore an index that is not newer than theirs, and refuse one from the future. So
+/// an edition is dated by the change of its files, if that is what outdates the last one: a client's clock may be behind.
+async fn time_after(last: Option<OffsetDateTime>, changed: OffsetDateTime) -> OffsetDateTime {
     let now = OffsetDateTime::now_utc();
-    let time = last.map_or(now, |last| now.max(last.saturating_add(Duration::SECOND))).truncate_to_second();
+    let changed =
+        if last.is_none_or(|last| changed - last >= Duration::SECOND) { changed.min(now) } else { now };
+    let time =
+        last.map_or(changed, |last| changed.max(last.saturating_add(Duration::SECOND))).truncate_to_second();
     tokio::time::sleep((time - now).clamp(Duration::ZERO, Duration::SECOND).unsigned_abs()).await;
     time
 }

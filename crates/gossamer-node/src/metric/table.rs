@@ -3,7 +3,31 @@
 use super::{Metric, counter, gauge, histogram};
 
 pub const METRICS: &[Metric] = &[
+    // Health
+    gauge(
+        "gossamer_ready",
+        &["requests"],
+        "1 if the core is ready for `all` requests or for `reads`, as `/readyz` says.",
+    ),
+    gauge(
+        "gossamer_finding",
+        &["cause"],
+        "1 while `gossamer doctor` has this finding about the core's storage or certificates, or gets it from the \
+         plugin.",
+    ),
+    gauge("gossamer_build_info", &["version"], "Always 1. The label has the version of the core."),
+    gauge("gossamer_backup_ended_seconds", &[], "When the last whole backup ended, in seconds since 1970."),
     // The registry
+    gauge(
+        "gossamer_registry_free_bytes",
+        &[],
+        "The free space on the disk that has the blobs. A bucket has no such figure.",
+    ),
+    gauge(
+        "gossamer_registry_stored_bytes",
+        &[],
+        "The size of all blobs, each counted once. It may be five minutes old.",
+    ),
     counter(
         "gossamer_v2_requests_total",
         &["method", "object", "status"],
@@ -161,7 +185,8 @@ pub const METRICS: &[Metric] = &[
     gauge(
         "gossamer_policy_overlaps",
         &[],
-        "Plugins that were found to conflict with each other. `GET /api/v1/policies` lists them.",
+        "Pairs of plugins that claim one media type, or of which one answers with the other's repository. \
+         `GET /api/v1/policies` lists them.",
     ),
     counter(
         "gossamer_rollout_ended_total",

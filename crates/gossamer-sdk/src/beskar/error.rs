@@ -8,6 +8,9 @@ use tracing::error;
 use super::Answer;
 use crate::{ClientError, DatabaseError, WaitError};
 
+/// Ends the text of [`ApiError::not_owner`]. The enum is released, and cannot gain a variant.
+const NOT_OWNER: &str = " is changing, and this instance is not it";
+
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
@@ -47,6 +50,12 @@ impl ApiError {
         Self::Internal(error.into())
     }
 
+    /// For a request that only the owner of `name` can answer. A core sends it again, so that must be harmless.
+    #[doc(hidden)]
+    pub fn not_owner(name: impl std::fmt::Display) -> Self {
+        Self::Busy(format!("the owner of {name}{NOT_OWNER}"))
+    }
+
     /// The HTTP status and the error code.
     fn code(&self) -> (StatusCode, &'static str) {
         match self {
@@ -60,6 +69,10 @@ impl ApiError {
             Self::ResourceExhausted(ClientError::Refused { status: StatusCode::FORBIDDEN, .. }) => {
                 (StatusCode::FORBIDDEN, "PermissionDenied")
             }
+            Self::ResourceExhausted(ClientError::Refused {
+                status: StatusCode::INSUFFICIENT_STORAGE,
+                ..
+            }) => (StatusCode::INSUFFICIENT_STORAGE, "ResourceExhausted"),
             Self::ResourceExhausted(_) => (StatusCode::TOO_MANY_REQUESTS, "ResourceExhausted"),
             Self::Unavailable(_) | Self::Busy(_) => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
             Self::DeadlineExceeded => (StatusCode::GATEWAY_TIMEOUT, "DeadlineExceeded"),
@@ -71,19 +84,20 @@ impl ApiError {
 fn exhausted(error: &ClientError) -> String {
     match error.status() {
         StatusCode::FORBIDDEN => error.reason(),
-        _ => format!("the registry is out of space: {error}"),
+        _ => format!("the registry is out of space: {}", error.reason()),
     }
 }
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (status, code) = self.code();
-        if status.is_server_error() {
+        let is_misdirected = matches!(&self, Self::Busy(reason) if reason.ends_with(NOT_OWNER));
+        if status.is_server_error() && !is_misdirected {
             error!(error = &self as &dyn std::error::Error, code, "A request failed");
         }
         let body = json!({ "error": { "code": code, "message": self.to_string() } });
         let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
-        (status, retry, Answer(body)).into_response()
+        (status, retry, is_misdirected.then_some([("gossamer-not-owner", "1")]), Answer(body)).into_response()
     }
 }
 

@@ -283,7 +283,7 @@ impl AnyScheduler {
             }
             Ok(())
         };
-        let elsewhere = |_| Err(ApiError::Busy(format!("the owner of {repository} is changing")));
+        let elsewhere = |_| Err(ApiError::not_owner(repository));
         tokio::time::timeout(OWNED_WITHIN, waiting).await.unwrap_or_else(elsewhere)
     }
 

@@ -1,4 +1,4 @@
-//! The arguments of `gossamer backup`, `restore`, `verify` and `adopt`.
+//! The arguments of `gossamer backup`, `restore`, `verify`, `repair` and `adopt`.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -76,6 +76,22 @@ pub(crate) struct Verify {
     /// Verify the registry of the core with this configuration file instead of a backup.
     #[arg(long, conflicts_with_all = ["directory", "snapshot"])]
     pub config: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Repair {
+    /// Directory or bucket (s3://, gs://, az://) of the backups to copy from. Every snapshot counts.
+    #[arg(long, value_name = "PLACE")]
+    pub from: Option<PathBuf>,
+    /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
+    #[arg(long, value_name = "FILE", requires = "from")]
+    pub options_file: Option<PathBuf>,
+    /// First hash all blobs of the core with this configuration file. Default: go by what the cores have noticed.
+    #[arg(long)]
+    pub config: Option<PathBuf>,
+    /// Only name what the cores know to be lost.
+    #[arg(long, conflicts_with_all = ["config", "from"])]
+    pub dry_run: bool,
 }
 
 #[derive(Debug, Subcommand)]

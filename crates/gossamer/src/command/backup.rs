@@ -2,6 +2,7 @@
 
 mod formats;
 mod order;
+pub(super) mod repair;
 mod repository;
 
 use std::num::NonZeroUsize;
@@ -18,7 +19,8 @@ use crate::cli::{Backup, Output, Restore, Verify};
 use crate::exit::{Class, Failure};
 use crate::{logging, print};
 
-const PUSH_AGAIN: &str = "Push them again. `gossamer verify --config FILE` names their repositories.";
+const PUSH_AGAIN: &str =
+    "Run `gossamer repair --config FILE --from BACKUP`, and push again what it cannot bring back.";
 
 const NO_ROOT_KEY: &str =
     "Warning: the root key is not included, and without it no core can join or be renewed.";
@@ -173,7 +175,7 @@ pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()
         Some(number) => {
             (format!("snapshot {number}"), "Remove their files from the backup's `blobs`, and back up again.")
         }
-        None => ("the registry".to_owned(), "Push them again."),
+        None => ("the registry".to_owned(), PUSH_AGAIN),
     };
     if output == Output::Json {
         print::json(&report)?;

@@ -5,12 +5,13 @@ mod renew;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
 use gossamer_identity::{Grant, GrantPattern, write_self_signed};
-use gossamer_node::{Address, PrivatePaths};
+use gossamer_node::{Address, Network, PrivatePaths};
 use gossamer_server::{Config, ConfigFile, Settings};
 use serde_json::json;
 
@@ -39,6 +40,26 @@ struct Setup<'a> {
     plugins: &'a [&'a Bundled],
 }
 
+/// At which address other nodes reach the core.
+enum Reach {
+    Local,
+    /// That of the default route, which the core follows.
+    Routed,
+    /// The first host, since this machine has no default route.
+    Named(Address),
+}
+
+impl Reach {
+    async fn of(hosts: &[String], port: u16) -> Self {
+        let Some(host) = hosts.first() else { return Self::Local };
+        let network = Network { is_core: true, ..Network::default() };
+        if network.locate(Duration::ZERO).await.is_ok() {
+            return Self::Routed;
+        }
+        Address::with_default_port(host, port + 2).map_or(Self::Routed, Self::Named)
+    }
+}
+
 pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     let Init { directory, mesh, user, password, hosts, port, plugins, systemd, renew } = options;
     let urls = hosts.iter().map(|host| url(host, port)).collect::<Result<Vec<_>, _>>()?;
@@ -57,7 +78,7 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
         groups: vec![user::parse("admins")?],
         hash: user::hash(password)?,
     };
-    let core = core(&layout, &mesh, &administrator, port, !hosts.is_empty());
+    let core = core(&layout, &mesh, &administrator, port, &Reach::of(&hosts, port).await);
     let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     // Nothing is written before all that was typed has been accepted.
     let setup = Setup { core, config, administrator, hosts: &hosts, plugins: &plugins };
@@ -155,7 +176,12 @@ fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
     directory.join(format!("{}.json", plugin.name))
 }
 
-fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, is_public: bool) -> String {
+fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -> String {
+    let is_public = !matches!(reach, Reach::Local);
+    let advertise = match reach {
+        Reach::Named(address) => format!("advertise = \"{address}\"\n"),
+        Reach::Local | Reach::Routed => String::new(),
+    };
     let [data, accounts, certificate, key] =
         [layout.core_data(), layout.accounts(), layout.certificate(), layout.key()]
             .map(|path| toml::Value::from(path.display().to_string()));
@@ -172,7 +198,9 @@ fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, is_public: bool)
     format!(
         "# A core. docs/reference/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
-         [cluster]\nlisten = {for_gossip}\n{tls}\n\
+         [cluster]\nlisten = {for_gossip}\n{advertise}{tls}\n\
+         [retention]\n# Limits of the event log. An event stays until every plugin and webhook has it.\n\
+         events = 1_000_000\nbytes = 1_073_741_824\n\n\
          [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
          # If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
          accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\nupdate_includes_configure = false\n\

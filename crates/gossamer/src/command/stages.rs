@@ -37,6 +37,7 @@ fn begin(stage: &str) -> ProgressBar {
         "prune" => "Removing blobs",
         "tags" => "Comparing tags",
         "restore" => "Restoring",
+        "repair" => "Repairing blobs",
         "verify" => "Hashing blobs",
         _ => "Comparing rows",
     };

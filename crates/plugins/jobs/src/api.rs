@@ -78,9 +78,7 @@ async fn loaded(jobs: &Jobs, name: &str) -> Result<Arc<Project>, ApiError> {
             let problem = project.and_then(|project| {
                 project.view.borrow().problem.clone().or(project.trouble.borrow().clone())
             });
-            return Err(ApiError::Busy(
-                problem.unwrap_or_else(|| format!("the owner of {name} is changing")),
-            ));
+            return Err(problem.map_or_else(|| ApiError::not_owner(&name), ApiError::Busy));
         }
         sleep(Duration::from_millis(20)).await;
     }
@@ -240,7 +238,7 @@ async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiE
     let gone = || ApiError::Busy(format!("the owner of {name} is changing"));
     project.commands.try_send(Command { order, answer }).map_err(|error| match error {
         TrySendError::Full(_) => ApiError::Busy(format!("too many commands for {name} are waiting")),
-        TrySendError::Closed(_) => gone(),
+        TrySendError::Closed(_) => ApiError::not_owner(name),
     })?;
     let is_stuck = async {
         loop {

@@ -125,9 +125,11 @@ impl Signer {
             return Ok(self.without_key(repository));
         };
         let own = Trusted(Keyring::parse(&signed.public_key).into_iter().collect());
-        let has_signed_present = present
-            .signatures()
-            .any(|(path, signature, content)| path == SIGNATURE && own.verify(content, signature).is_ok());
+        let has_signed_present = present.signatures().any(|(path, signature, content)| {
+            let detached = Dictionary::read(signature).unwrap_or_default();
+            let all: Vec<_> = packets(&detached).into_iter().flat_map(gossamer_openpgp::signature).collect();
+            path == SIGNATURE && signed.has_issuers_of(&all) && own.verify(content, signature).is_ok()
+        });
         Ok(Key::Configured { has_signed_present })
     }
 
@@ -140,7 +142,7 @@ impl Signer {
     pub(crate) async fn signature(&self, repository: &Repository, summary: Bytes) -> Result<Bytes, String> {
         let signed = self.sign(repository, summary).await?.ok_or("the signing key has been removed")?;
         let mut detached = Dictionary::default();
-        detached.set(OPENPGP, "aay", &write_array([signed.packet().map_err(|error| error.to_string())?], 1));
+        detached.set(OPENPGP, "aay", &write_array(signed.packets().map_err(|error| error.to_string())?, 1));
         Ok(detached.write().into())
     }
 

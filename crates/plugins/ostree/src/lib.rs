@@ -5,6 +5,7 @@ mod delta;
 mod download;
 mod format;
 mod hosted;
+mod key_change;
 mod keys;
 mod mirror;
 mod notices;

@@ -13,6 +13,7 @@ use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy,
 use crate::api;
 use crate::format::Format;
 use crate::hosted::Copies;
+use crate::key_change::Owned;
 use crate::keys::Signer;
 use crate::publish::Publisher;
 use crate::pull::Pulls;
@@ -26,6 +27,7 @@ pub struct Ostree {
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) scheduler: Arc<Scheduler<Pulls>>,
     lifecycle: Arc<Lifecycle<Copies>>,
+    owned: Owned,
 }
 
 impl Ostree {
@@ -42,7 +44,9 @@ impl Ostree {
             Scheduler::start(&context, Pulls::new(files.clone(), Arc::clone(&publisher), client)).await?;
         let lifecycle =
             Lifecycle::start(&context, Copies { files: files.clone(), publisher: Arc::clone(&publisher) });
-        Ok(Self { files, publisher, scheduler, lifecycle })
+        let owned = Owned::default();
+        context.spawn(owned.clone().follow_keys(files.clone(), Arc::clone(&publisher)));
+        Ok(Self { files, publisher, scheduler, lifecycle, owned })
     }
 }
 
@@ -74,16 +78,18 @@ impl Plugin for Ostree {
             .notices
             .findings()
             .into_iter()
+            .chain(self.publisher.signer.keys.iter().flat_map(|keys| keys.findings(Finding::new)))
             .chain(of_upstreams)
             .chain(self.scheduler.findings())
             .collect()
     }
 
     async fn on_start(&self, key: &str) {
-        if let Ok(repository) = key.parse()
-            && let Err(error) = self.publisher.take_over(&Store::new(&self.files, &repository)).await
-        {
-            tracing::warn!(%repository, %error, "Cannot check whether Flatpak's index is current");
+        if let Ok(repository) = key.parse() {
+            if let Err(error) = self.publisher.take_over(&Store::new(&self.files, &repository)).await {
+                tracing::warn!(%repository, %error, "Cannot check whether Flatpak's index is current");
+            }
+            self.owned.insert(repository);
         }
         self.scheduler.on_start(key).await;
     }
@@ -92,6 +98,7 @@ impl Plugin for Ostree {
         // Only the next owner would learn that it is mended.
         if let Ok(repository) = key.parse() {
             self.publisher.notices.forget(&repository);
+            self.owned.remove(&repository);
         }
         self.scheduler.on_stop(key).await;
     }

@@ -46,7 +46,7 @@ pub(crate) struct Update {
 
 #[derive(Debug)]
 pub(crate) struct Publisher {
-    signer: Signer,
+    pub(crate) signer: Signer,
     pub(crate) notices: Notices,
     /// For each repository that is being changed.
     locks: Mutex<BTreeMap<Repository, Arc<tokio::sync::Mutex<()>>>>,

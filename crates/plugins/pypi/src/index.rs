@@ -97,6 +97,16 @@ impl Index {
         self.list(place, is_there).await
     }
 
+    /// Stores the project's page in both of its forms, of which the registry may have lost either.
+    pub(crate) async fn store_again(&self, place: &Place) -> Result<(), IndexError> {
+        match self.read::<ProjectPage>(place.registry()).await? {
+            Some((_, Some(page))) => {
+                self.layer(place.registry(), HTML_TYPE, page.html().into()).await.map(drop)
+            }
+            Some((_, None)) | None => self.refresh(place, &Changed::Everything).await,
+        }
+    }
+
     /// Releases the name of a project that has no files left. Returns whether it was taken.
     ///
     /// Until then its page stays, without files, so that a local name does not suddenly lead to another project.

@@ -38,24 +38,46 @@ impl Pypi {
         let place = Place::new(repository, name.project.clone())?;
         let Spooled { file, size, digest, hashes: _ } = spooled;
         let content = Blob { digest, size };
-        // A file that exists already need not be inspected again.
-        if !self.has(&place, &name, &content).await? {
+        let present = self.find(&place, &name, &content).await?;
+        let storing = async {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
-            let file = self.store(&place, Upload { name, content, file, inspected }).await?;
-            self.publish(&place, &file).await?;
-            info!(%place, file = %file.name, size, "Uploaded");
+            self.store(&place, Upload { name, content, file, inspected }).await
+        };
+        // A file that exists is stored again, since the registry notices a loss only when it reads.
+        match (storing.await, present) {
+            (Ok(file), None) => {
+                self.publish(&place, &file).await?;
+                info!(%place, file = %file.name, size, "Uploaded");
+            }
+            (Ok(_), Some(_)) => {
+                if let Err(error) = self.index.store_again(&place).await {
+                    warn!(%place, error = %Chain(&error), "Cannot store the project's page again");
+                }
+            }
+            // The upload changes nothing, so it must not fail for a full disk or a quota.
+            (Err(_), Some(present)) if self.is_whole(&place, &present).await? => {}
+            (Err(error), _) => return Err(error),
         }
         Ok(())
     }
 
-    /// Whether this very file exists. A different one with the same name is an error, in the words that twine looks
+    async fn is_whole(&self, place: &Place, file: &File) -> Result<bool, ApiError> {
+        for blob in [Some(&file.content), file.metadata.as_ref()].into_iter().flatten() {
+            if self.context.registry.blob_size(place.registry(), &blob.digest).await?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// This very file, if it exists. A different one with the same name is an error, in the words that twine looks
     /// for.
-    async fn has(&self, place: &Place, name: &FileName, content: &Blob) -> Result<bool, ApiError> {
-        let Some(tag) = name.tag() else { return Ok(false) };
+    async fn find(&self, place: &Place, name: &FileName, content: &Blob) -> Result<Option<File>, ApiError> {
+        let Some(tag) = name.tag() else { return Ok(None) };
         let found = self.context.registry.manifest(place.registry(), &Reference::Tag(tag)).await?;
         match found.and_then(|(_, manifest)| File::read(&manifest).ok()) {
-            None => Ok(false),
-            Some(present) if present.content == *content => Ok(true),
+            None => Ok(None),
+            Some(present) if present.content == *content => Ok(Some(present)),
             Some(present) => Err(ApiError::Invalid(format!(
                 "File already exists ({:?}, with {}); published files are never replaced",
                 name.as_str(),
@@ -92,7 +114,7 @@ impl Pypi {
             Ok(_) => {}
             // Another writer was first, or the answer to our own first attempt was lost.
             Err(error @ ClientError::Conflict { .. }) => {
-                return if self.has(place, &file.name, &file.content).await? {
+                return if self.find(place, &file.name, &file.content).await?.is_some() {
                     Ok(())
                 } else {
                     Err(error.into())

@@ -11,6 +11,7 @@ mod extra;
 mod facts;
 mod hosted;
 mod intake;
+mod key_change;
 mod media_types;
 mod metadata;
 mod mirror;

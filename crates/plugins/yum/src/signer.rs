@@ -29,7 +29,7 @@ const ADVICE: &str = "Give every instance the key in GOSSAMER_YUM_SIGNING_KEY. U
 /// Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Signer {
-    keys: Option<SigningKeys>,
+    pub(crate) keys: Option<SigningKeys>,
     /// The repositories that may lose their signatures, separated by commas.
     unsigned: Arc<str>,
     /// Why the last attempt to sign failed. Bounded by the number of repositories.
@@ -100,12 +100,15 @@ impl Signer {
         self.failures().remove(repository);
     }
 
-    pub(crate) fn findings(&self) -> Option<Finding> {
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let mut findings = self.keys.as_ref().map(|keys| keys.findings(Finding::new)).unwrap_or_default();
         let evidence: Vec<_> =
             self.failures().iter().map(|(repository, reason)| format!("{repository}: {reason}")).collect();
         // Fault `signing-key-missing`: The yum plugin has no usable key for a signed repository. It keeps the signed
         // metadata, and refuses changes to that repository.
-        (!evidence.is_empty()).then(|| Finding::new("signing-key-missing", evidence, ADVICE))
+        findings
+            .extend((!evidence.is_empty()).then(|| Finding::new("signing-key-missing", evidence, ADVICE)));
+        findings
     }
 
     /// Tries the key of each known repository once, so that `doctor` need not wait for a push, and then those that failed.

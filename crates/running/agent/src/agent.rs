@@ -34,6 +34,7 @@ use crate::mesh::{self, Mesh, RequestHandler};
 use crate::notify::NotifySocket;
 use crate::places;
 use crate::report::Report;
+use crate::reserve::{self, Reserve};
 use crate::restarts::now;
 use crate::run::{Run, RunContext, RunHandle};
 use crate::supervision::{End, EndKind, Home, Input, Output, RunId, SeatName, Step, StopMode, Supervisor};
@@ -196,6 +197,8 @@ impl Agent {
             |source| StartError::Directory { path, source }
         };
         let lock = take(&data)?;
+        let processes = config.processes.iter().map(|process| usize::from(process.instances.get())).sum();
+        Reserve::of(&data, processes).make_room();
         ["runs", "notify", "logs", "mesh"]
             .iter()
             .try_for_each(|part| places::private(&data.join(part)))
@@ -373,6 +376,7 @@ impl Owner {
         self.upgrades.served = saved.served;
         self.adopt(loaded);
         let mut looks = interval(logs::LOOK_EVERY);
+        let mut refills = interval(reserve::REFILL_EVERY);
         let is_detached = loop {
             let deadline = self.supervisor.deadline().map(Into::into);
             tokio::select! { // the arms only say what happened
@@ -384,6 +388,7 @@ impl Owner {
                 Some(input) = self.news.recv() => self.step(input),
                 () = until(deadline) => self.step(Input::Time),
                 _ = looks.tick() => self.bound_logs(),
+                _ = refills.tick() => self.refill_reserve(),
                 Some(answer) = self.asking.join_next() => {
                     self.upgrades.rollouts = answer.ok().flatten().or(self.upgrades.rollouts.take());
                 }
@@ -635,6 +640,11 @@ impl Owner {
 
     fn log(&self, seat: &SeatName) -> PathBuf {
         logs::choice::path(&self.data.join("logs"), seat)
+    }
+
+    fn refill_reserve(&self) {
+        let reserve = Reserve::of(&self.data, self.seats.wanted.len());
+        self.tasks.spawn_blocking(move || reserve.refill());
     }
 
     fn bound_logs(&self) {

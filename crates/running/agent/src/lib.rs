@@ -18,6 +18,7 @@ mod notify;
 mod places;
 mod program;
 mod report;
+mod reserve;
 mod restarts;
 mod run;
 mod serve;

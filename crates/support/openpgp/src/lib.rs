@@ -1,22 +1,20 @@
 #![doc = include_str!("../README.md")]
 
+mod secret_keys;
 mod signing_keys;
 
 use std::io::{self, Read};
 
-use pgp::composed::{
-    ArmorOptions, CleartextSignedMessage, Deserializable as _, DetachedSignature, SignedPublicKey,
-    SignedSecretKey,
-};
+use pgp::composed::{Deserializable as _, DetachedSignature, SignedPublicKey};
 use pgp::crypto::hash::HashAlgorithm;
-use pgp::packet::{
-    Packet, PacketParser, SignatureConfig, SignatureType, SignatureVersion, Subpacket, SubpacketData,
-};
+use pgp::packet::{Packet, PacketParser, SignatureType, SignatureVersion};
 use pgp::ser::Serialize as _;
-use pgp::types::{KeyDetails, KeyVersion, Password, SigningKey, Timestamp};
+use pgp::types::KeyDetails;
 use time::OffsetDateTime;
 
 pub use pgp::packet::Signature;
+#[doc(hidden)]
+pub use secret_keys::SecretKeys;
 pub use signing_keys::{SigningKeyError, SigningKeys};
 
 /// How an armoured public key begins. A file may contain several.
@@ -63,9 +61,25 @@ pub struct Signed {
 // === impl Signed ===
 
 impl Signed {
-    /// The signature without its armour.
+    /// The first signature without its armour.
     pub fn packet(&self) -> Result<Vec<u8>, pgp::errors::Error> {
         DetachedSignature::from_string(&self.signature)?.0.to_bytes()
+    }
+
+    /// Each signature without its armour.
+    #[doc(hidden)]
+    pub fn packets(&self) -> Result<Vec<Vec<u8>>, pgp::errors::Error> {
+        DetachedSignature::from_string_many(&self.signature)?
+            .0
+            .map(|signature| signature?.to_bytes())
+            .collect()
+    }
+
+    /// Whether the same keys have made `others`.
+    #[doc(hidden)]
+    pub fn has_issuers_of(&self, others: &[Signature]) -> bool {
+        let own = signatures(self.signature.as_bytes());
+        own.iter().map(Signature::issuer_key_id).eq(others.iter().map(Signature::issuer_key_id))
     }
 }
 
@@ -181,49 +195,22 @@ pub fn describe(signature: &Signature) -> String {
     parts.collect::<Vec<_>>().join(", ")
 }
 
-/// Signs a document with an armoured secret key that has no passphrase.
+/// Signs a document with each valid one of these armoured secret keys, which have no passphrase.
 pub fn sign(armoured_key: &str, document: &[u8]) -> Result<Signed, pgp::errors::Error> {
-    let (key, _) = SignedSecretKey::from_string(armoured_key)?;
-    let signature = sign_as(&key, SignatureType::Binary, document)?;
-    let signature = DetachedSignature::new(signature).to_armored_string(ArmorOptions::default())?;
-    Ok(Signed { signature, public_key: key.to_public_key().to_armored_string(ArmorOptions::default())? })
+    let now = OffsetDateTime::now_utc();
+    SecretKeys::parse(armoured_key, now)?.sign(document, now)
 }
 
 /// The text with a cleartext signature around it, which covers neither blanks at the ends of lines nor the last line break.
 #[doc(hidden)]
 pub fn sign_cleartext(armoured_key: &str, text: &str) -> Result<String, pgp::errors::Error> {
-    let (key, _) = SignedSecretKey::from_string(armoured_key)?;
-    let lines: Vec<_> = text.lines().map(|line| line.trim_end_matches([' ', '\t'])).collect();
-    let signer = |text: &str| Ok(vec![sign_as(&key, SignatureType::Text, text.as_bytes())?]);
-    CleartextSignedMessage::new_many(&lines.join("\n"), signer)?.to_armored_string(ArmorOptions::default())
+    let now = OffsetDateTime::now_utc();
+    SecretKeys::parse(armoured_key, now)?.sign_cleartext(text, now)
 }
 
-fn sign_as(
-    key: &SignedSecretKey,
-    kind: SignatureType,
-    document: &[u8],
-) -> Result<Signature, pgp::errors::Error> {
-    let may_sign = |signatures: &[Signature]| signatures.iter().any(|signature| signature.key_flags().sign());
-    match key.secret_subkeys.iter().find(|subkey| may_sign(&subkey.signatures)) {
-        Some(subkey) => sign_by(&subkey.key, kind, document),
-        None => sign_by(&key.primary_key, kind, document),
-    }
-}
-
-/// Creates a version 4 signature, which every rpm and dnf supports.
-fn sign_by(
-    key: &impl SigningKey,
-    kind: SignatureType,
-    document: &[u8],
-) -> Result<Signature, pgp::errors::Error> {
-    if key.version() != KeyVersion::V4 {
-        return Err(io::Error::other("clients support only signatures of version 4 keys").into());
-    }
-    let mut config = SignatureConfig::v4(kind, key.algorithm(), key.hash_alg());
-    config.hashed_subpackets = vec![
-        Subpacket::regular(SubpacketData::SignatureCreationTime(Timestamp::now()))?,
-        Subpacket::regular(SubpacketData::IssuerFingerprint(key.fingerprint()))?,
-        Subpacket::regular(SubpacketData::IssuerKeyId(key.legacy_key_id()))?,
-    ];
-    config.sign(key, &Password::empty(), document)
+/// Those of an armoured block that can be read.
+#[doc(hidden)]
+pub fn signatures(armoured: &[u8]) -> Vec<Signature> {
+    let Ok((all, _)) = DetachedSignature::from_armor_many(armoured) else { return Vec::new() };
+    all.map_while(Result::ok).map(|detached| detached.signature).collect()
 }

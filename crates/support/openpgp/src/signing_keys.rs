@@ -1,9 +1,21 @@
 //! Finds the secret key of a repository.
 
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::{Signed, sign};
+use time::{Duration, OffsetDateTime};
+
+use crate::{SecretKeys, Signed, sign};
+
+/// Clients need time to get a new public key.
+const NOTICE: Duration = Duration::days(30);
+
+/// How deep a directory of keys is searched. Its links may form a circle.
+const DEPTH_MAX: usize = 8;
+
+const RENEW: &str = "Extend the key or add a new one to the file, and give clients the new public key.";
 
 /// One armoured secret key for all repositories, or a directory with one per repository, such as `epel/9.asc`.
 #[derive(Clone, Debug)]
@@ -49,6 +61,73 @@ impl SigningKeys {
             .map_err(|source| SigningKeyError::Read { path: path.clone(), source })?;
         Ok(Some((path, text)))
     }
+
+    /// Changes when a file does, and when a key ends. Blocks.
+    #[doc(hidden)]
+    pub fn revision(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for (path, text, keys) in self.usable(OffsetDateTime::now_utc()) {
+            (path, text, keys.fingerprints()).hash(&mut hasher);
+        }
+        hasher.finish()
+    }
+
+    /// What `gossamer doctor` says of the keys, each made by `finding` of a cause, evidence and advice. A file that
+    /// cannot sign at all is left to the plugin, which knows what that prevents. Blocks.
+    #[doc(hidden)]
+    pub fn findings<T>(&self, finding: impl Fn(&str, Vec<String>, &str) -> T) -> Vec<T> {
+        let now = OffsetDateTime::now_utc();
+        let mut found = BTreeMap::<_, Vec<_>>::new();
+        for (path, _, keys) in self.usable(now) {
+            let mut add =
+                |kind, text| found.entry(kind).or_default().push(format!("{}: {text}", path.display()));
+            match keys.end().filter(|end| *end - now < NOTICE) {
+                // Fault `signing-key-expired`: All keys in a file of signing keys have expired or were revoked. The
+                // plugin still signs, but most clients refuse the signature.
+                Some(end) if end <= now => {
+                    add(("signing-key-expired", RENEW), format!("ended on {}", end.date()))
+                }
+                // Warning `signing-key-expiring`: The last key in a file of signing keys expires within 30 days.
+                Some(end) => add(("signing-key-expiring", RENEW), format!("expires on {}", end.date())),
+                None => {}
+            }
+            for reason in keys.left_out {
+                // Warning `signing-key-unused`: One of several keys in a file cannot sign, usually because it has a
+                // passphrase. The others sign.
+                add(
+                    ("signing-key-unused", "Export that key again without a passphrase, or remove it."),
+                    reason,
+                );
+            }
+        }
+        found.into_iter().map(|((cause, advice), evidence)| finding(cause, evidence, advice)).collect()
+    }
+
+    /// Each file that can sign, with its text.
+    fn usable(&self, now: OffsetDateTime) -> impl Iterator<Item = (PathBuf, String, SecretKeys)> {
+        let paths = if self.0.is_dir() { files_below(&self.0, DEPTH_MAX) } else { vec![self.0.clone()] };
+        paths.into_iter().filter_map(move |path| {
+            let text = gossamer_disk::text::read(&path).ok()?;
+            let keys = SecretKeys::parse(&text, now).ok()?;
+            Some((path, text, keys))
+        })
+    }
+}
+
+/// Hidden names are left out: a mounted secret has a second copy of each file below them.
+fn files_below(directory: &Path, depth: usize) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    let entries = directory.read_dir().into_iter().flatten().flatten();
+    for entry in entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b".")) {
+        let path = entry.path();
+        if path.is_dir() && depth > 0 {
+            files.extend(files_below(&path, depth - 1));
+        } else if path.extension().is_some_and(|ending| ending == "asc") {
+            files.push(path);
+        }
+    }
+    files.sort();
+    files
 }
 
 /// Whether there is certainly no such file. A key that cannot be reached, such as one behind a broken link or in a

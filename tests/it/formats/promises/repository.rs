@@ -131,13 +131,13 @@ impl<'a> Repository<'a> {
 
     /// Replaces the settings with these, an upstream, and no time for which the upstream's indexes are cached.
     pub(super) async fn follow(self, upstream: Self, mut settings: Value) -> Answer {
-        let url = format!("{}/{}/{}", self.mesh.base(), upstream.full_name(), self.format.root);
+        let url = format!("{}/{}/{}", upstream.mesh.base(), upstream.full_name(), self.format.root);
         settings["upstream"] = json!(url);
         settings["refresh_seconds"] = json!(0);
         self.call(Method::PUT, "/settings", json!({ "settings": settings })).await
     }
 
-    fn request(self, method: Method, path: &str) -> RequestBuilder {
+    pub(super) fn request(self, method: Method, path: &str) -> RequestBuilder {
         self.mesh.request(method, &format!("/{}/{path}", self.full_name()))
     }
 }
@@ -145,7 +145,7 @@ impl<'a> Repository<'a> {
 // === impl Answer ===
 
 impl Answer {
-    async fn to(request: RequestBuilder) -> Self {
+    pub(super) async fn to(request: RequestBuilder) -> Self {
         let response = request.send().await.unwrap();
         Self { status: response.status(), body: response.bytes().await.unwrap().into() }
     }

@@ -2,7 +2,7 @@
 
 use gossamer_oci::{Descriptor, Digest, RepositoryName};
 
-use super::{BackupError, Snapshot};
+use super::{BackupError, Snapshot, Target};
 use crate::catalog::sql::{self, params};
 use crate::catalog::{ManifestRow, StoredBlob};
 use crate::{Blob, BlobStream, Error, StoredManifest};
@@ -72,8 +72,18 @@ impl Snapshot {
         &self,
         Descriptor { digest, size, .. }: &Descriptor,
     ) -> Result<BlobStream, BackupError> {
-        let store = &self.directory.target.store;
-        let stored = store.locate(digest, &StoredBlob { size: *size, location: None });
-        Ok(Blob::of((&store.files, store.objects.as_ref()), digest, stored)?.read(0..*size).await?)
+        Ok(self.directory.target.read_blob(digest, *size).await?.ok_or(Error::Damaged(*digest))?)
+    }
+}
+
+impl Target {
+    /// The content of a blob of any snapshot, which the receiver has to hash. `None` if it is missing or cut short.
+    pub async fn read_blob(&self, digest: &Digest, size: u64) -> Result<Option<BlobStream>, Error> {
+        let store = &self.store;
+        let stored = store.locate(digest, &StoredBlob { size, location: None });
+        match Blob::of((&store.files, store.objects.as_ref()), digest, stored)?.read(0..size).await {
+            Err(Error::Damaged(_)) => Ok(None),
+            read => read.map(Some),
+        }
     }
 }

@@ -10,6 +10,7 @@ use tracing::warn;
 use super::catalog_copy::{attachments, registry_id};
 use super::{Attachments, BackupError, BackupReport, CatalogCopy, Directory, PruneReport, Target, failing};
 use crate::catalog::rows;
+use crate::outage::describe;
 use crate::relocation::content::ByteProgress;
 use crate::store::Store;
 use crate::{Config, ProgressCallback};
@@ -72,6 +73,14 @@ impl Target {
             }
             (taken, _) => taken?,
         };
+        if report.damaged.is_empty()
+            && let Err(error) = super::record::write(config)
+        {
+            warn!(
+                error = describe(&error),
+                "The backup is whole, but cannot tell the cores so; `gossamer doctor` misses it"
+            );
+        }
         if let Some(keep) = keep.filter(|_| report.damaged.is_empty()) {
             let number = report.snapshot.number;
             let pruned = backups.prune(keep, on_progress);

@@ -63,6 +63,10 @@ impl Files {
         self.root.join(location(digest))
     }
 
+    pub(crate) fn last_backup(&self) -> PathBuf {
+        self.root.join("last-backup")
+    }
+
     pub(crate) fn reserve(&self) -> Reserve {
         Reserve::of(&self.root)
     }

@@ -12,7 +12,6 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use gossamer_oci::Digest;
 use object_store::path::Path;
-use object_store::signer::Signer;
 use object_store::{ObjectStore, ObjectStoreExt};
 use time::OffsetDateTime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -22,6 +21,7 @@ use super::files::ListedObject;
 use crate::Error;
 use crate::model::UploadId;
 
+mod client;
 mod copy;
 mod failure;
 mod open;
@@ -58,8 +58,7 @@ const REMOVALS: usize = 16;
 /// A bucket, or the part of it below a prefix. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Objects {
-    store: Arc<dyn ObjectStore>,
-    signer: Option<Arc<dyn Signer>>,
+    client: Arc<client::ClientSource>,
     prefix: Path,
     /// How long redirect URLs are valid; `None` if clients are not redirected.
     redirect: Option<Duration>,
@@ -71,6 +70,10 @@ pub(crate) struct Objects {
 // === impl Objects ===
 
 impl Objects {
+    fn store(&self) -> Arc<dyn ObjectStore> {
+        self.client.current().store
+    }
+
     /// The object in which an upload stores a blob: nothing else writes there.
     pub(crate) fn location(digest: &Digest, upload: &UploadId) -> String {
         let hex = digest.hex();
@@ -122,7 +125,7 @@ impl Objects {
     }
 
     async fn remove_one(&self, location: String) -> Result<(), Error> {
-        match self.store.delete(&self.path(&location)).await {
+        match self.store().delete(&self.path(&location)).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(failed(error)),
         }
@@ -136,7 +139,7 @@ impl Objects {
     /// All objects in a folder, at any depth and in no particular order.
     pub(crate) fn list_below(&self, folder: &str) -> BoxStream<'static, Result<ListedObject, Error>> {
         let prefix = self.prefix.clone();
-        self.store
+        self.store()
             .list(Some(&self.path(folder)))
             .map_err(failed)
             .try_filter_map(move |object| {
@@ -158,7 +161,9 @@ impl Objects {
 
     /// The URL from which a client can fetch the object directly; `None` unless redirects are configured.
     pub(crate) async fn signed_url(&self, location: &str) -> Result<Option<String>, Error> {
-        let (Some(signer), Some(ttl)) = (&self.signer, self.redirect) else { return Ok(None) };
+        let (Some(signer), Some(ttl)) = (self.client.current().signer, self.redirect) else {
+            return Ok(None);
+        };
         let url = signer.signed_url(http::Method::GET, &self.path(location), ttl).await.map_err(failed)?;
         Ok(Some(url.into()))
     }

@@ -9,6 +9,7 @@ use time::OffsetDateTime;
 
 use super::{Stamp, StoredBlob};
 use crate::Error;
+use crate::lost::Use;
 use crate::retention::{CollectionPolicy, Inventory, Removal, Rules};
 
 /// The reads. They block, like those of [`super::Catalog`].
@@ -53,6 +54,20 @@ pub(crate) trait CollectionCatalog {
 
     /// At most `limit` damaged or missing blobs after `after`.
     fn damaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error>;
+
+    /// The damaged or missing blobs that a repository has.
+    fn count_lost_blobs(&self) -> Result<u64, Error>;
+
+    /// At most `limit` places where a blob is needed.
+    fn uses(&self, digest: &Digest, limit: usize) -> Result<Vec<Use>, Error>;
+
+    /// The size of all undamaged blobs.
+    fn blob_bytes(&self) -> Result<u64, Error>;
+
+    fn lease_end(&self, name: &str) -> Result<Option<OffsetDateTime>, Error>;
+
+    /// The first error with which the database has reported corrupt data.
+    fn corruption(&self) -> Option<String>;
 }
 
 /// How much a registry has, or a collection may remove.

@@ -75,6 +75,7 @@ impl Postgres {
         if let Some(password) = catalog.password()? {
             settings.driver.password(password);
         }
+        settings.password_file.clone_from(&catalog.password_file);
         match (&mut settings.tls, &catalog.ca) {
             (Some(tls), Some(ca)) if tls.roots.as_ref().is_some_and(|roots| roots != ca) => {
                 return Err("`ca` and sslrootcert name different files; keep one of them".into());

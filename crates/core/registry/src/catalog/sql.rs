@@ -360,4 +360,16 @@ impl Error {
             }
         }
     }
+
+    pub(crate) fn is_corruption(&self) -> bool {
+        use rusqlite::ErrorCode::{DatabaseCorrupt, NotADatabase};
+        use tokio_postgres::error::SqlState;
+        match self {
+            Self::Sqlite(error) => matches!(error.sqlite_error_code(), Some(DatabaseCorrupt | NotADatabase)),
+            Self::Postgres(error) => {
+                matches!(error.code(), Some(&SqlState::DATA_CORRUPTED | &SqlState::INDEX_CORRUPTED))
+            }
+            Self::Outage(_) | Self::NoRow | Self::Invalid(_) => false,
+        }
+    }
 }

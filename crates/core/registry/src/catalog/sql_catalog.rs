@@ -127,11 +127,12 @@ impl Catalog for SqlCatalog {
     fn apply(&self, change: Change) -> BoxFuture<'static, Result<Applied, Error>> {
         let messages = self.messages.clone();
         let requester = Requester::current();
+        let corruption = self.readers.corruption.clone();
         async move {
             let (answer, answered) = oneshot::channel();
             let message = Message::Apply(Box::new(Job { change, requester, answer }));
             messages.send(message).await.map_err(|_| Error::Closed)?;
-            answered.await.map_err(|_| Error::Closed)?
+            answered.await.map_err(|_| Error::Closed)?.inspect_err(|error| corruption.note(error))
         }
         .boxed()
     }

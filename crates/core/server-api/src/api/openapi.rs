@@ -170,6 +170,9 @@ const OPERATIONS: &[Operation] = &[
     plain::<Restored>("post gc/undo/{name} 200", "Restores what the last clean-up of one repository removed"),
     plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
     plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),
+    with::<LostQuery, LostBlobs>("get scrub/lost 200", "The next lost blobs, with what needs them"),
+    plain::<LostBlobs>("post scrub/blobs/{digest} 200", "Hashes a blob, and lists it if it is lost"),
+    plain::<LostBlobs>("put scrub/blobs/{digest} 200", "Stores the body as the content of a lost blob"),
 ];
 
 /// The document that cores serve at `/api/v1/openapi.json`.

@@ -1,22 +1,27 @@
 //! Forwards a request to the first plugin instance that can take it.
 
+use std::time::Duration;
+
 use axum::body::Body;
 use gossamer_node::Chain;
 use gossamer_oci::PluginName;
-use gossamer_policy::Mount;
+use gossamer_policy::{Decision, Mount};
 use gossamer_server_access::access::{Delegation, Principal, Purpose};
 use gossamer_server_base::headers::{
     ADMISSION, BASE_URL, DELEGATION, REFUSAL, STORED, X_ACCEL_BUFFERING, escape, unescape, value,
 };
 use gossamer_server_routing::decisions::{Replica, Verdict};
-use gossamer_server_routing::directory::Instance;
+use gossamer_server_routing::directory::{Instance, Route};
 use gossamer_server_routing::proxy::headers::{
     ClientSide, REFUSED_CALL, RETRY, USER, add_forwarded, ensure_traceparent, lists, strip_client_only,
     strip_keeping_trailers,
 };
+use gossamer_server_routing::proxy::misdirected::Misdirected;
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
+use http::request::Parts;
 use http::uri::{Authority, Scheme};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
+use tokio::time::{Instant, sleep};
 
 use super::Gateway;
 use super::access::{self, DeferredRefusal, is_management};
@@ -29,6 +34,11 @@ use crate::admission::{self, Admission};
 use crate::listeners::Secured;
 use crate::responses::problem::Problem;
 
+/// For how long a request is sent again while its repository changes hands. An instance waits some seconds more, and
+/// clients give up after 30.
+const HANDOVER_MAX: Duration = Duration::from_secs(20);
+const HANDOVER_PAUSE: Duration = Duration::from_millis(100);
+
 /// Where a policy has sent a request.
 pub(super) struct Destination<'a> {
     pub(super) plugin: &'a PluginName,
@@ -36,6 +46,8 @@ pub(super) struct Destination<'a> {
     pub(super) key: Option<&'a str>,
     /// In the order in which they are tried.
     pub(super) instances: Vec<Instance>,
+    /// By which they are ranked again if the owner changes. Without one, the request does not wait for that.
+    pub(super) route: Option<&'a Route>,
 }
 
 impl Gateway {
@@ -47,7 +59,7 @@ impl Gateway {
         destination: Destination<'_>,
         request: Request<Body>,
     ) -> Result<Response<Body>, Problem> {
-        let Destination { plugin, key, instances } = destination;
+        let Destination { plugin, key, .. } = destination;
         if lists(request.headers(), &header::UPGRADE, "websocket") {
             let detail = "WebSocket does not pass the gateway; a plugin can stream its answer instead";
             return Err(Problem::new(StatusCode::NOT_IMPLEMENTED, detail));
@@ -70,16 +82,58 @@ impl Gateway {
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
         request.headers_mut().extend(is_judged.then_some((ADMISSION, HeaderValue::from_static("1"))));
-        let first = instances.first().filter(|_| record.is_counted());
+        let first = destination.instances.first().filter(|_| record.is_counted());
         let mut waiting =
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
-        let mut answered = send(&self.proxy, record, plugin, instances, request).await;
+        let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
         let status = answered.as_ref().ok().map(Response::status);
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
         let reported = reported.map(|reason| self.reported(record, &principal, unescape(&reason)));
         answered.iter_mut().for_each(|response| self.show_reason(record, response));
         deferred.and_then(|deferred| deferred.refusal(status)).or(reported).map_or(answered, Err)
+    }
+
+    async fn send_to_owner(
+        &self,
+        record: &mut RecordBuilder,
+        destination: Destination<'_>,
+        mut request: Request<Body>,
+    ) -> Result<Response<Body>, Problem> {
+        let Destination { plugin, key, mut instances, route } = destination;
+        let began = Instant::now();
+        loop {
+            let response = send(&self.proxy, record, plugin, instances, request).await?;
+            let again = Misdirected::take(&response).filter(|_| began.elapsed() < HANDOVER_MAX);
+            let (Some(again), Some(route)) = (again, route) else { return Ok(response) };
+            drop(response);
+            sleep(HANDOVER_PAUSE).await;
+            instances = replicas::ranked(&self.directory.snapshot(), route, key, record.id());
+            request = *again;
+        }
+    }
+
+    /// Has the plugin answer for a file of its upstream whose content the registry has lost, so that it fetches the file
+    /// again. None for any other file.
+    pub(super) async fn forward_lost(
+        &self,
+        record: &mut RecordBuilder,
+        route: &Route,
+        decision: &Decision,
+        head: Parts,
+    ) -> Option<Result<Response<Body>, Problem>> {
+        let Decision::Blob { repository, digest, .. } = decision else { return None };
+        let snapshot = self.directory.snapshot();
+        let part = snapshot.part(repository).filter(|part| part.is_fetched())?;
+        let is_own = repository.plugin().as_ref() == Some(&route.plugin);
+        if !is_own || record.is_dry_run() || !matches!(head.method, Method::GET | Method::HEAD) {
+            return None;
+        }
+        self.registry.lost_blob(*digest).await.ok()??;
+        let key = Some(part.repository.as_str());
+        let instances = replicas::ranked(&snapshot, route, key, record.id());
+        let destination = Destination { plugin: &route.plugin, key, instances, route: None };
+        Some(self.forward(record, destination, Request::from_parts(head, Body::empty())).await)
     }
 
     /// What the registry has refused the plugin's user. After a 401, npm would blame the password for an admission policy.
@@ -125,7 +179,7 @@ async fn send(
     let answered = attempts(proxy, &candidates, &mut replicas, request, &pass).await;
     record.asked(replicas);
     match answered {
-        Ok(response) => Ok(for_client(response)),
+        Ok(response) => Ok(response),
         Err(Some(error)) => {
             if !matches!(error, SendError::CutShort { .. }) {
                 record.failed(Chain(&error).to_string());

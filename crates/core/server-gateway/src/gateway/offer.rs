@@ -99,7 +99,7 @@ impl Gateway {
             let Wanted { plugin, key, instances, mut record, is_known } =
                 self.wanted(head, |record| record).await.ok()?;
             let request = Request::from_parts(head.clone(), Body::empty());
-            let destination = Destination { plugin: &plugin, key: key.as_deref(), instances };
+            let destination = Destination { plugin: &plugin, key: key.as_deref(), instances, route: None };
             let answering = self.forward(&mut record, destination, request);
             let answered =
                 if is_known { timeout(KNOWN_TAG_MAX, answering).await.ok() } else { Some(answering.await) };

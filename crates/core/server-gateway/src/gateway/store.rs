@@ -103,10 +103,6 @@ impl Gateway {
                 let refusal = deferred.and_then(|deferred| deferred.refusal(Some(problem.status())));
                 let problem = refusal.unwrap_or_else(|| problem.for_plugin());
                 record.not_stored(&problem);
-                if problem.status() == StatusCode::INSUFFICIENT_STORAGE && upload.commit.is_none() {
-                    // What the SDK answers for a full disk, and what its plugins' clients expect.
-                    return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, problem.detail()).for_plugin());
-                }
                 return Err(problem);
             }
         };

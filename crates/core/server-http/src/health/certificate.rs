@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::Condition;
 use gossamer_identity::Validity;
 use gossamer_node::readiness::Check;
 use gossamer_server_base::{error, warn};
@@ -50,11 +51,17 @@ impl ServedCertificate {
         expiry(&self.tls.validities(), OffsetDateTime::now_utc())
     }
 
-    pub(super) fn check(&self) -> Check {
+    pub(super) fn condition(&self) -> Condition {
+        // Fault `tls-expired`: The core's certificate for clients is not valid at this time, so clients refuse it.
+        // Warning `tls-expiring`: The certificate for clients, or a certificate in its chain, expires within 21 days.
         match self.expiry() {
-            Some(Expiry { is_refused: true, text }) => Check::failed("tls", text),
-            Some(Expiry { is_refused: false, text }) => Check::ok("tls", text),
-            None => Check::ok("tls", format!("valid for more than {} days", NOTICE.whole_days())),
+            Some(Expiry { is_refused: true, text }) => {
+                Condition::with_finding(Check::failed("tls", &text), "tls-expired", text, Self::ADVICE)
+            }
+            Some(Expiry { is_refused: false, text }) => {
+                Condition::with_finding(Check::ok("tls", &text), "tls-expiring", text, Self::ADVICE)
+            }
+            None => Check::ok("tls", format!("valid for more than {} days", NOTICE.whole_days())).into(),
         }
     }
 

@@ -1,9 +1,10 @@
 //! Tests of readiness.
 
-use time::Duration as Span;
+use gossamer_identity::Validity;
+use gossamer_node::readiness::{ends, in_time};
+use time::{Duration as Span, OffsetDateTime};
 
-use gossamer_node::readiness::ends;
-
+use super::identity::authority;
 use super::*;
 
 #[test]
@@ -62,4 +63,31 @@ fn the_probe_leaves_no_file_on_a_writable_disk() {
     probe(directory.path()).unwrap();
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
     assert!(probe(&directory.path().join("missing")).is_err());
+}
+
+#[test]
+fn a_check_that_fails_is_a_finding_too() {
+    let failed = Condition::from(Check::failed("renewal", "overdue"));
+    assert!(!failed.allows_reads());
+    assert_eq!(failed.finding.unwrap().evidence(), ["renewal: overdue"]);
+    assert_eq!(Condition::from(Check::ok("renewal", "in time")).finding, None);
+}
+
+#[test]
+fn a_backup_is_overdue_only_where_one_is_expected() {
+    for (age_days, limit_days, is_overdue) in [
+        (None, None, false),
+        (None, Some(8), true),
+        (None, Some(0), false),
+        (Some(2), None, false),
+        (Some(3), None, true),
+        (Some(3), Some(8), false),
+        (Some(9), Some(8), true),
+        (Some(9), Some(0), false),
+    ] {
+        let limit = limit_days.map(|days| Span::days(days).unsigned_abs());
+        let condition = storage::backup(age_days.map(Span::days), limit);
+        assert!(condition.check.ok);
+        assert_eq!(condition.finding.is_some(), is_overdue, "{age_days:?} {limit_days:?}");
+    }
 }

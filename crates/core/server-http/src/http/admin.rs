@@ -24,6 +24,7 @@ mod record;
 mod repositories;
 pub(super) mod resources;
 mod routes;
+mod scrub;
 mod search;
 mod session;
 mod sso;
@@ -90,6 +91,7 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .merge(events::router(&admin))
         .merge(repositories::router(&admin))
         .merge(gc::router(&admin))
+        .merge(scrub::router(&admin))
         .layer(from_fn_with_state(Arc::clone(&admin), administer))
         .route("/api/v1/version", get(boxed(&admin, version)))
         .route("/api/v1/openapi.json", get(boxed(&admin, openapi)))

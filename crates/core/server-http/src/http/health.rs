@@ -23,6 +23,13 @@ async fn live() -> &'static str {
     "ok\n"
 }
 
+/// With `?reads`, the checks that fail only for writes are left out.
 async fn ready(State(health): State<Health>, uri: Uri) -> Response {
-    readiness::answer(&health.checks().await, &uri)
+    let mut conditions = health.conditions().await;
+    let mut keys = uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split('=').next());
+    if keys.any(|key| key == "reads") {
+        conditions.retain(|condition| condition.check.ok || !condition.allows_reads());
+    }
+    let checks: Vec<_> = conditions.into_iter().map(|condition| condition.check).collect();
+    readiness::answer(&checks, &uri)
 }

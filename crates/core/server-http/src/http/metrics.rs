@@ -65,3 +65,9 @@ pub async fn show(State(agents): State<Agents>) -> Response {
         None => Problem::new(StatusCode::NOT_FOUND, "this process does not record metrics").into_response(),
     }
 }
+
+/// Like [`show`], with the core's health as it is now.
+pub(super) async fn show_current(State(state): State<super::AppState>) -> Response {
+    state.health.update_metrics().await;
+    show(State(state.admin.agents.clone())).await
+}

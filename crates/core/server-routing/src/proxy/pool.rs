@@ -31,6 +31,7 @@ use super::body::{Permits, ResponseBody};
 use super::breakers::InstanceHealth;
 use super::error::{ConnectError, Failed, Reached, SendError};
 use super::limits::{Gates, Pass, Rejected};
+use super::misdirected::Misdirected;
 use super::replay::Replay;
 use super::shared_breakers::SharedBreakers;
 use crate::instance::Instance;
@@ -304,7 +305,8 @@ impl Pool {
             let frames = replay.frames();
             tokio::select! {
                 answer = &mut answer => return match answer {
-                    Ok(response) => {
+                    Ok(mut response) => {
+                        Misdirected::attach(&mut response, || again(head));
                         replay.settle();
                         let link = link.clone();
                         Ok(response.map(|body| Body::new(ResponseBody::new(body, idle, link, permits))))

@@ -95,7 +95,7 @@ impl Replay {
 
     /// Called when an answer has begun: the body is no longer kept.
     pub(super) fn settle(&self) {
-        if let Some(mut source) = self.source() {
+        if let Some(mut source) = self.source().filter(|source| !matches!(source.taken, Taken::Withdrawn)) {
             source.taken = Taken::Lost;
         }
     }

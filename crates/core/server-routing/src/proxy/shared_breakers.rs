@@ -90,6 +90,9 @@ impl SharedBreakers {
 impl RequestGuard {
     pub(super) fn end(mut self, tried: Result<&Response<Body>, &Failed>) {
         let (outcome, name) = match tried {
+            Ok(response) if response.extensions().get::<super::misdirected::Misdirected>().is_some() => {
+                (Outcome::Answered, "answered")
+            }
             Ok(response) if response.status().is_server_error() => (Outcome::Erred, "5xx"),
             Ok(_) => (Outcome::Answered, "answered"),
             Err(failed) => outcome(&failed.error),

@@ -5,7 +5,7 @@ use super::*;
 /// Whether a core that starts with this directory collects.
 async fn collects(directory: &tempfile::TempDir, pause: Duration) -> bool {
     let registry = gossamer_registry::Config::new(directory.path()).open().await.unwrap();
-    let collected = take_turn(&registry, pause, &CancellationToken::new()).await.unwrap();
+    let collected = take_turn(&registry, "core", pause, &CancellationToken::new()).await.unwrap();
     registry.close().await;
     collected
 }
@@ -26,7 +26,7 @@ async fn an_interrupted_collection_is_due_again_at_once() {
     let closing = CancellationToken::new();
     let day = Duration::from_secs(24 * 60 * 60);
     closing.cancel();
-    assert!(!take_turn(&registry, day, &closing).await.unwrap());
+    assert!(!take_turn(&registry, "core", day, &closing).await.unwrap());
     registry.close().await;
     drop(registry);
     assert!(collects(&directory, day).await);

@@ -176,7 +176,7 @@ impl Sections {
         let mut sections: BTreeMap<_, _> =
             written.map(|(key, written)| (key.clone(), section(Some(*written)))).collect();
         for (key, path) in settings.files_in_use() {
-            let file = NamedFile { key, content: content(&path), path };
+            let file = NamedFile { key, content: content(&settings, key, &path), path };
             sections.entry(section_of(key)).or_insert_with(|| section(None)).files.push(file);
         }
         Self(sections)
@@ -277,7 +277,7 @@ impl NamedFile {
     /// `remedy` is what makes a core adopt the file's section.
     fn difference(&self, settings: &Settings, remedy: Remedy) -> Option<Difference> {
         let Self { key, path, content: adopted } = self;
-        let now = content(path);
+        let now = content(settings, key, path);
         if now == *adopted {
             return None;
         }
@@ -291,8 +291,15 @@ impl NamedFile {
     }
 }
 
-fn content(path: &Path) -> Result<Digest, String> {
-    text(path).map(|text| Digest::sha256(text.as_bytes()))
+/// A digest of what a file says. The bucket's credentials are left out, because the registry follows them.
+fn content(settings: &Settings, key: &str, path: &Path) -> Result<Digest, String> {
+    let text = match &settings.registry.objects {
+        Some(objects) if key == "registry.objects.options_file" && path.is_file() => {
+            objects.fixed_options().map_err(|error| error.to_string())?
+        }
+        Some(_) | None => text(path)?,
+    };
+    Ok(Digest::sha256(text.as_bytes()))
 }
 
 /// The text of a file, or of a directory of policies. A pipe counts as empty, since reading it would block or take

@@ -53,6 +53,7 @@ pub(super) struct LocalState {
     pub(super) fanout: Arc<OnceLock<Fanout>>,
     /// Set once the core serves.
     pub(super) admin: Arc<OnceLock<Weak<Router>>>,
+    pub(super) health: Arc<OnceLock<Weak<crate::health::Health>>>,
     pub(super) caches: Arc<OnceLock<LiveCaches>>,
     /// Active once the core has joined the cluster.
     pub(super) examiner_slot: ExaminerSlot,
@@ -117,6 +118,7 @@ impl LocalState {
             directory,
             fanout: Arc::default(),
             admin: Arc::default(),
+            health: Arc::default(),
             caches: Arc::default(),
             examiner_slot: ExaminerSlot::default(),
         })

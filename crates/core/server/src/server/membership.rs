@@ -49,6 +49,7 @@ pub(super) async fn join(
         examiner_slot: local.examiner_slot.clone(),
         admin_token: local.access.administrators().told(),
         admin: Arc::clone(&local.admin),
+        health: Arc::clone(&local.health),
         caches: Arc::clone(&local.caches),
         configuration: local.in_force.clone(),
         resources: Arc::clone(&local.resources),

@@ -62,6 +62,11 @@ impl Setup {
                 ));
             }
         }
+        if self.settings.drain_ms.is_some_and(|drain| drain > self.settings.grace_ms / 2) {
+            doubts.push(
+                "drain_ms is part of grace_ms, and leaves requests little time; raise grace_ms".to_owned(),
+            );
+        }
         if let Some(file) = &self.settings.join_file
             && self.root.is_none()
             && matches!(entering::token(None, Some(file)), Ok(None))

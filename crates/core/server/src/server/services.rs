@@ -15,7 +15,7 @@ use super::{Background, StartError};
 use crate::agents::Agents;
 use crate::directory::{self, Directory, Rules, Seal};
 use crate::gateway::Gateway;
-use crate::health::{Disk, Health, Routes, ServedCertificate, Storage};
+use crate::health::{Disk, Health, Meter, Routes, ServedCertificate, Storage};
 use crate::http::AppState;
 use crate::http::admin::{Admin, events::Events};
 use crate::http::v2::V2;
@@ -98,7 +98,7 @@ impl Services {
             identity: local.identity.clone(),
             issuer: local.issuer.clone(),
             registry: local.registry.clone(),
-            storage: Storage::default(),
+            storage: Storage::new(local.settings.backup_overdue_seconds.map(Duration::from_secs)),
             disk: Disk::new(local.layout.root()),
             leaving: Arc::clone(&self.leaving),
             log: self.delivery.log.clone(),
@@ -106,6 +106,7 @@ impl Services {
             routes: Routes::new(self.cluster.clone(), self.routing.directory.clone(), awaited, has_seeds),
             certificate,
             configuration: local.in_force.clone(),
+            meter: Meter::default(),
         }
     }
 }

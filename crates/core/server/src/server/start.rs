@@ -15,6 +15,7 @@ use tracing::{info, warn};
 
 use super::in_force::InForce;
 use super::local::LocalState;
+use super::pace::Pace;
 use super::reload::Reloader;
 use super::services::Services;
 use super::{Addresses, Background, Server, Setup, StartError, keep, membership, secret_keys};
@@ -103,6 +104,8 @@ async fn serve(
     serve_metrics(metrics, &state, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
+    let health = Arc::new(state.health);
+    drop(local.health.set(Arc::downgrade(&health))); // set only here
     let accepting = CancellationToken::new();
     let connections = TaskTracker::new();
     let mesh_kind = ListenerKind::Mesh(local.identity.clone());
@@ -113,8 +116,10 @@ async fn serve(
     clients.close();
     connections.spawn(mesh.serve(mesh_kind, for_nodes, connections.clone(), answered.clone()));
     let closing = background.closing();
+    let own = presence.clone();
     connections.spawn(async move {
         closing.run_until_cancelled(clients.wait()).await;
+        own.change(|record| record.leaving = true);
         answered.cancel();
     });
 
@@ -132,9 +137,10 @@ async fn serve(
         accepting,
         connections,
         background,
-        grace: local.settings.grace(),
+        pace: Pace::of(&local.settings),
         reloader: Reloader::new(local, listen.http),
         _admin: admin,
+        _health: health,
     })
 }
 
@@ -199,7 +205,8 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     maintenance::warn_of_rules(registry);
     if settings.collect_seconds > 0 {
         let pause = Duration::from_secs(settings.collect_seconds);
-        tasks.spawn(maintenance::collect(registry.clone(), pause, background.closing()));
+        let core = local.identity.node().to_string();
+        tasks.spawn(maintenance::collect(registry.clone(), core, pause, background.closing()));
     }
     if settings.scrub_seconds > 0 {
         let age = Duration::from_secs(settings.scrub_seconds);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use gossamer_egress::SendError;
 use gossamer_sdk::files::calls::Expected;
-use gossamer_sdk::{RepositoryName, escape};
+use gossamer_sdk::{Digest, RepositoryName, escape};
 use reqwest::Method;
 use time::OffsetDateTime;
 use tracing::info;
@@ -39,6 +39,30 @@ impl Remote {
         }
         self.require_age(&row.file, OffsetDateTime::now_utc())?;
         Ok((part(&self.0.repository, FETCHED)?, row))
+    }
+
+    /// Stores the content of a fetched file that the registry has lost. The upstream must still have the same bytes.
+    pub(in crate::host) async fn fetch_again(&self, download: &Download, digest: Digest) -> Result<()> {
+        let flights = &self.0.host.proxy.files;
+        let what = format!("lost {digest}");
+        let mut flight = self.join(flights, &what, |this| {
+            let download = download.clone();
+            async move { this.pull_again(&download, digest).await.map(|()| ((), Duration::ZERO)) }.boxed()
+        })?;
+        let result = flight.result().await.unwrap_or_else(|| Err(slow()));
+        flights.forget(&self.flight_key(&what));
+        result
+    }
+
+    async fn pull_again(&self, download: &Download, digest: Digest) -> Result<()> {
+        let Inner { host, repository, .. } = &*self.0;
+        let _permit = host.permits.acquire(format!("files {repository}"), FETCHES_AT_ONCE).await;
+        let is_listed = matches!(download.source, Source::Listing);
+        let listed = if is_listed { self.listed(&download.name).await? } else { None };
+        let mut file = self.locate(download, listed).await?;
+        file.checksums.insert("sha256".to_owned(), digest.hex());
+        let (file, body, _) = self.download(file).await?;
+        content::push(&host.as_plugin, &part(repository, FETCHED)?, &file, &Arc::new(body)).await
     }
 
     async fn kept(&self, name: &str) -> Result<Option<Row>> {

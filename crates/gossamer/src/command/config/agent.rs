@@ -31,7 +31,11 @@ pub(super) fn check(file: &Path) -> Verdict {
     let mut warnings = missing_for(&drivers);
     warnings.extend(check_membership(&config)?);
     for (name, workload) in &desired.workloads {
-        let found = check_workload(workload, &drivers).with_context(|| format!("process {name:?}"))?;
+        let process =
+            config.processes.iter().find(|process| process.name == *name && process.installed.is_none());
+        let manifest = process.map(|process| process.manifest.as_path());
+        let found =
+            check_workload(workload, manifest, &drivers).with_context(|| format!("process {name:?}"))?;
         warnings.extend(found.iter().map(|warning| format!("process {name:?}: {warning}")));
     }
     Ok(warnings)
@@ -42,8 +46,7 @@ pub(super) fn check_drivers(file: &Path) -> Verdict {
 }
 
 pub(super) fn check_manifest(file: &Path) -> Verdict {
-    let checked = manifest::read_whole(file)??;
-    let mut warnings: Vec<_> = checked.warnings.iter().map(ToString::to_string).collect();
+    let mut warnings = warnings_of(file)?;
     let manifest = Program::read(file)?.manifest;
     warnings.extend(missing_program(&manifest, manifest.driver_name()));
     Ok(warnings)
@@ -92,7 +95,7 @@ fn check_membership(config: &Config) -> Verdict {
     Ok(vec![text])
 }
 
-fn check_workload(workload: &Workload, drivers: &gossamer_drivers::Config) -> Verdict {
+fn check_workload(workload: &Workload, file: Option<&Path>, drivers: &gossamer_drivers::Config) -> Verdict {
     let driver = if workload.sidecar.is_some() { workload.manifest.driver_name() } else { &workload.driver };
     // A plugin of Nomad tells its name only when it runs.
     ensure!(
@@ -111,10 +114,16 @@ fn check_workload(workload: &Workload, drivers: &gossamer_drivers::Config) -> Ve
     for pattern in workload.claim.iter().flat_map(|claim| &claim.media_types) {
         pattern.parse::<GrantPattern>().with_context(|| format!("media_types: {pattern:?}"))?;
     }
-    match workload.sidecar.as_ref().filter(|manifest| manifest.exists()) {
-        Some(manifest) => check_manifest(manifest),
-        None => Ok(Vec::from_iter(missing_program(&workload.manifest, driver))),
+    if let Some(file) = workload.sidecar.as_ref().filter(|file| file.exists()) {
+        return check_manifest(file);
     }
+    let mut warnings = file.map(warnings_of).transpose()?.unwrap_or_default();
+    warnings.extend(missing_program(&workload.manifest, driver));
+    Ok(warnings)
+}
+
+fn warnings_of(file: &Path) -> Verdict {
+    Ok(manifest::read_whole(file)??.warnings.iter().map(ToString::to_string).collect())
 }
 
 fn missing_for(drivers: &gossamer_drivers::Config) -> Vec<String> {

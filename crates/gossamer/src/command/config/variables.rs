@@ -53,6 +53,9 @@ fn check() -> Verdict {
                 .push(format!("{variable} is no setting of Gossamer, unless your own format has that name"));
         } else if let Some(keys) = path(&variable) {
             check_signing_keys(&keys).context(variable)?;
+            let warning =
+                |_: &str, evidence: Vec<String>, advice: &str| format!("{}. {advice}", evidence.join("; "));
+            warnings.extend(gossamer_openpgp::SigningKeys::new(keys).findings(warning));
         }
     }
     let guard = Guard::from_env().context("GOSSAMER_EGRESS_ALLOW")?;

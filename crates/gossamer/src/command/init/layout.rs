@@ -14,6 +14,7 @@ const SETTINGS: &str = "/etc/gossamer";
 const CORE_DATA: &str = "/var/lib/gossamer";
 const AGENT_DATA: &str = "/var/lib/gossamer-agent";
 const PROGRAM: &str = "/usr/bin/gossamer";
+const PROGRAM_OF_TARBALL: &str = "/usr/local/bin/gossamer";
 
 /// Where systemd keeps the core's data, even if the link to it was removed.
 const CORE_DATA_PRIVATE: &str = "/var/lib/private/gossamer";
@@ -75,7 +76,8 @@ impl Layout {
     }
 
     pub(super) fn program(&self) -> io::Result<PathBuf> {
-        if self.is_for_units { Ok(PROGRAM.into()) } else { std::env::current_exe() }
+        let this = std::env::current_exe()?;
+        Ok(if self.is_for_units && this != Path::new(PROGRAM_OF_TARBALL) { PROGRAM.into() } else { this })
     }
 
     pub(super) fn certificate(&self) -> PathBuf {

@@ -14,7 +14,7 @@ const COPY_BYTES_MAX: u64 = 5 << 30;
 impl Objects {
     /// Copies within the store if possible, and otherwise through this core.
     pub(crate) async fn copy(&self, from: &str, to: &str) -> Result<(), Error> {
-        let size = self.store.head(&self.path(from)).await.map_err(failed)?.size;
+        let size = self.store().head(&self.path(from)).await.map_err(failed)?.size;
         if self.copy_in_store(from, to, size).await? {
             return Ok(());
         }
@@ -32,7 +32,7 @@ impl Objects {
             return Ok(false);
         }
         let copied = async {
-            self.store.copy(&self.path(from), &self.path(to)).await?;
+            self.store().copy(&self.path(from), &self.path(to)).await?;
             // S3 reports late errors with 200, and a store that ignores the source writes an empty object.
             self.check_size(to, size).await
         };
@@ -48,7 +48,7 @@ impl Objects {
     }
 
     pub(super) async fn check_size(&self, location: &str, expected: u64) -> object_store::Result<()> {
-        let actual = self.store.head(&self.path(location)).await?.size;
+        let actual = self.store().head(&self.path(location)).await?.size;
         if actual == expected { Ok(()) } else { Err(generic(WrongSize { actual, expected })) }
     }
 }

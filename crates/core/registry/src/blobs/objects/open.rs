@@ -15,6 +15,8 @@ use tokio::sync::Semaphore;
 use tracing::warn;
 use url::Url;
 
+use super::client::{Client, ClientSource};
+use super::probe::LastWrite;
 use super::transport::{Connector, IDLE};
 use super::{BUFFERS_MAX, Objects};
 use crate::Cause;
@@ -50,26 +52,36 @@ const COMMON_OPTIONS: [&str; 12] = [
 const URL_FORMS: &str = "the URL of objects must be s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or \
     abfss://container@account.dfs.core.windows.net/prefix; the address of an S3-compatible server is the option `endpoint`";
 
-type Options = BTreeMap<String, String>;
+pub(super) type Options = BTreeMap<String, String>;
 
 impl Objects {
     /// Reads credentials from the environment; `options` take precedence. Sends no request.
     pub(crate) fn open(config: &ObjectsConfig) -> Result<Self, Cause> {
-        let (url, options, last_write) = (&config.url, config.all_options()?, Arc::default());
-        let (scheme, prefix) = locate(url)?;
-        let connector = Connector(Arc::clone(&last_write));
-        let (store, signer) = if scheme == ObjectStoreScheme::AmazonS3 {
-            both(s3(url, options, connector)?)
-        } else if scheme == ObjectStoreScheme::GoogleCloudStorage {
-            both(google(url, options, connector)?)
-        } else if scheme == ObjectStoreScheme::MicrosoftAzure {
-            both(azure(url, options, connector)?)
-        } else {
-            return Err(URL_FORMS.into());
-        };
+        let (_, prefix) = locate(&config.url)?;
+        if config.url.query().is_some() || config.url.fragment().is_some() {
+            warn!(
+                "What follows the path in the URL of objects has no effect; settings belong into `options`"
+            );
+        }
+        let last_write = Arc::default();
+        let client = Arc::new(ClientSource::open(config, &last_write)?);
         let redirect = config.redirect_seconds.map(Duration::from_secs);
         let buffers = Arc::new(Semaphore::new(BUFFERS_MAX));
-        Ok(Self { store, signer: Some(signer), prefix, redirect, buffers, last_write })
+        Ok(Self { client, prefix, redirect, buffers, last_write })
+    }
+}
+
+pub(super) fn connect(url: &Url, options: Options, last_write: &Arc<LastWrite>) -> Result<Client, Cause> {
+    let (scheme, _) = locate(url)?;
+    let connector = Connector(Arc::clone(last_write));
+    if scheme == ObjectStoreScheme::AmazonS3 {
+        s3(url, options, connector).map(client)
+    } else if scheme == ObjectStoreScheme::GoogleCloudStorage {
+        google(url, options, connector).map(client)
+    } else if scheme == ObjectStoreScheme::MicrosoftAzure {
+        azure(url, options, connector).map(client)
+    } else {
+        Err(URL_FORMS.into())
     }
 }
 
@@ -80,9 +92,6 @@ fn locate(url: &Url) -> Result<(ObjectStoreScheme, Path), Cause> {
     }
     if url.port().is_some() {
         return Err(URL_FORMS.into());
-    }
-    if url.query().is_some() || url.fragment().is_some() {
-        warn!("What follows the path in the URL of objects has no effect; settings belong into `options`");
     }
     let path = Path::from_url_path(url.path())?;
     let (scheme, below_bucket) = ObjectStoreScheme::parse(url).map_err(|_| URL_FORMS)?;
@@ -160,9 +169,9 @@ fn check_endpoint(endpoint: Option<String>, allow_http: Option<String>) -> Resul
     }
 }
 
-fn both<T: ObjectStore + Signer>(store: T) -> (Arc<dyn ObjectStore>, Arc<dyn Signer>) {
+fn client<T: ObjectStore + Signer>(store: T) -> Client {
     let store = Arc::new(store);
-    (Arc::clone(&store) as _, store)
+    Client { store: Arc::clone(&store) as _, signer: Some(store) }
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ impl Objects {
     pub(crate) async fn copies(&self, digest: &Digest, size: u64) -> Result<Vec<String>, Error> {
         let folder = files::location(digest);
         let listed: Vec<_> =
-            self.store.list(Some(&self.path(&folder))).try_collect().await.map_err(failed)?;
+            self.store().list(Some(&self.path(&folder))).try_collect().await.map_err(failed)?;
         let whole = listed.iter().filter(|object| object.size == size);
         Ok(whole.filter_map(|object| Some(format!("{folder}/{}", object.location.filename()?))).collect())
     }

@@ -34,7 +34,7 @@ impl Objects {
         if self.last_write.lock().is_some_and(|at| at.elapsed() < write_holds) {
             return Ok(());
         }
-        match self.store.put(&self.path(PROBE), PutPayload::from_static(b"?")).await {
+        match self.store().put(&self.path(PROBE), PutPayload::from_static(b"?")).await {
             Ok(_) => {}
             Err(error) if matches!(reason(&error), Reason::Denied | Reason::Failing) => {
                 return Err(Outage::bucket(Reason::ReadOnly, describe(&error)).into());

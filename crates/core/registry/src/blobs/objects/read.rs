@@ -56,12 +56,12 @@ impl Objects {
 
     /// Like `get_opts`, but checks a 404 before it reports `NotFound`.
     pub(super) async fn get(&self, path: &Path, options: GetOptions) -> object_store::Result<GetResult> {
-        match self.store.get_opts(path, options.clone()).await {
+        match self.store().get_opts(path, options.clone()).await {
             // A proxy without a backend answers 404 too, but to listings as well. If the store has returned in between,
             // the second request finds the object.
             Err(object_store::Error::NotFound { .. }) => {
-                self.store.list(Some(path)).try_next().await.map_err(generic)?;
-                self.store.get_opts(path, options).await
+                self.store().list(Some(path)).try_next().await.map_err(generic)?;
+                self.store().get_opts(path, options).await
             }
             found => found,
         }
@@ -76,7 +76,7 @@ impl Objects {
     ) -> object_store::Error {
         if let Some(expected) = end
             && reason(&error) == Reason::Failing
-            && let Ok(found) = self.store.head(path).await
+            && let Ok(found) = self.store().head(path).await
             && found.size < expected
         {
             return generic(WrongSize { actual: found.size, expected });

@@ -109,7 +109,7 @@ impl ObjectSink {
             Some(parts) => parts,
             None => {
                 let path = self.objects.path(&self.location);
-                let parts = self.objects.store.put_multipart(&path).await.map_err(failed)?;
+                let parts = self.objects.store().put_multipart(&path).await.map_err(failed)?;
                 self.parts.insert(parts)
             }
         };
@@ -160,7 +160,7 @@ impl ObjectSink {
         let Some(parts) = &mut self.parts else {
             // The name is unique to this attempt, so no conditional write is needed, which not every store has.
             let path = self.objects.path(&self.location);
-            return self.objects.store.put(&path, rest).await.map(drop).map_err(failed);
+            return self.objects.store().put(&path, rest).await.map(drop).map_err(failed);
         };
         if rest.content_length() > 0 {
             parts.put_part(rest).await.map_err(failed)?;

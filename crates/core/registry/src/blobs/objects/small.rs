@@ -38,11 +38,11 @@ impl Objects {
         let (path, content) = (self.path(location), PutPayload::from(content));
         if !replace {
             // Some stores have no conditional writes, and each says so in its own way.
-            let created = self.store.put_opts(&path, content.clone(), PutMode::Create.into()).await;
+            let created = self.store().put_opts(&path, content.clone(), PutMode::Create.into()).await;
             if created.is_ok() || self.size(location).await?.is_some() {
                 return Ok(());
             }
         }
-        self.store.put(&path, content).await.map(drop).map_err(failed)
+        self.store().put(&path, content).await.map(drop).map_err(failed)
     }
 }

@@ -10,6 +10,7 @@ use object_store::path::Path;
 use tokio::sync::Semaphore;
 
 use super::Objects;
+use super::client::{Client, ClientSource};
 use crate::blobs::sink::{Refusal, Room};
 
 #[tokio::test]
@@ -17,8 +18,7 @@ async fn large_uploads_wait_for_a_buffer_and_small_ones_need_none() {
     let buffers = Arc::new(Semaphore::new(1));
     let store = Arc::new(InMemory::new());
     let objects = Objects {
-        store,
-        signer: None,
+        client: Arc::new(ClientSource::Fixed(Client { store, signer: None })),
         prefix: Path::default(),
         redirect: None,
         buffers,

@@ -17,6 +17,7 @@ use tracing::debug;
 use super::failure::of_login;
 use super::settings::{Server, Settings};
 use super::{pooler, tls};
+use crate::config::read_password;
 use crate::outage::{Outage, Reason};
 
 /// How long a dropped session may take to log out. The driver would wait for a frozen backend for ever.
@@ -43,6 +44,10 @@ impl Session {
         notify: Option<OnNotification>,
     ) -> Result<Self, Outage> {
         let mut config = settings.driver.clone();
+        // If the file is gone, the password from the start may still be right. `doctor` names the file.
+        if let Some(Ok(password)) = settings.password_file.as_deref().map(read_password) {
+            config.password(password);
+        }
         config.host(&server.host).port(server.port);
         if let Some(address) = server.address {
             config.hostaddr(address);

@@ -45,6 +45,8 @@ pub(crate) struct Settings {
     pub(super) connect_max: Duration,
     /// Everything but the server and TLS.
     pub(super) driver: Config,
+    /// Read for each connection, so that the password can be replaced.
+    pub(super) password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +84,7 @@ impl Settings {
         let (servers, tls) = (servers(&mut parameters)?, tls(&mut parameters)?);
         let driver = driver(parameters)?;
         let connect_max = driver.get_connect_timeout().copied().unwrap_or(CONNECT_MAX);
-        Ok(Self { servers, tls, connect_max, driver })
+        Ok(Self { servers, tls, connect_max, driver, password_file: None })
     }
 
     /// Identifies the database, without secrets.

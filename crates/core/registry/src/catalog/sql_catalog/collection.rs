@@ -11,6 +11,7 @@ use crate::Error;
 use crate::catalog::column::{limit, parsed, time, unsigned};
 use crate::catalog::sql::{self, Parameters, Row, params};
 use crate::catalog::{Amounts, CollectionCatalog, Expiry, OrphanRow, StoredBlob};
+use crate::lost::Use;
 use crate::retention::{Inventory, Rules};
 
 // === impl SqlCatalog ===
@@ -96,6 +97,40 @@ impl CollectionCatalog for SqlCatalog {
         let sql =
             "SELECT digest FROM blobs WHERE damaged IS NOT NULL AND digest > ?1 ORDER BY digest LIMIT ?2";
         self.select(sql, params![after, limit(entries)], |row| parsed(row, "digest"))
+    }
+
+    fn count_lost_blobs(&self) -> Result<u64, Error> {
+        let sql = "SELECT count(*) FROM blobs b WHERE b.damaged IS NOT NULL AND EXISTS (
+            SELECT 1 FROM blob_links l JOIN repositories r ON r.id = l.repository WHERE l.digest = b.digest AND r.name <> '')";
+        self.readers.with(|connection| connection.integer(sql)).map(i64::unsigned_abs)
+    }
+
+    fn uses(&self, digest: &Digest, entries: usize) -> Result<Vec<Use>, Error> {
+        let sql = "SELECT r.name AS repository, coalesce(t.name, u.name) AS tag, f.name AS file
+            FROM blob_links l JOIN repositories r ON r.id = l.repository
+            LEFT JOIN manifest_references m ON m.repository = l.repository AND m.target = l.digest
+            LEFT JOIN tags t ON t.repository = m.repository AND t.digest = m.manifest
+            LEFT JOIN files f ON f.repository = t.repository AND f.tag = t.name AND f.digest = l.digest
+            LEFT JOIN manifest_references i ON i.repository = m.repository AND i.target = m.manifest
+            LEFT JOIN tags u ON u.repository = i.repository AND u.digest = i.manifest
+            WHERE l.digest = ?1 AND r.name <> '' LIMIT ?2";
+        self.select(sql, params![digest.to_string(), limit(entries)], |row| {
+            let file =
+                row.get::<Option<Vec<u8>>>("file")?.map(|name| String::from_utf8_lossy(&name).into_owned());
+            Ok(Use { repository: parsed(row, "repository")?, tag: row.get("tag")?, file })
+        })
+    }
+
+    fn blob_bytes(&self) -> Result<u64, Error> {
+        self.readers.with(crate::catalog::rows::blob_bytes)
+    }
+
+    fn lease_end(&self, name: &str) -> Result<Option<OffsetDateTime>, Error> {
+        Ok(self.select("SELECT until FROM leases WHERE name = ?1", [name], |row| time(row, "until"))?.pop())
+    }
+
+    fn corruption(&self) -> Option<String> {
+        self.readers.corruption.first()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::catalog::fault::Fault;
+use crate::catalog::fault::{Corruption, Fault};
 use crate::catalog::sql::{Connection, Database};
 use crate::outage::Reason;
 use crate::{Error, Outage, blocking};
@@ -23,7 +23,9 @@ const STALLED_AFTER: Duration = Duration::from_secs(1);
 const STALLED_WAITING_MAX: usize = 128;
 
 /// Several connections, each lent to one reader at a time.
+#[derive(Default)]
 pub(super) struct Readers {
+    pub(super) corruption: Corruption,
     state: Mutex<State>,
     returned: Condvar,
 }
@@ -48,7 +50,7 @@ struct ConnectionGuard<'a> {
 impl Readers {
     pub(super) fn open(connect: impl Fn() -> Result<Box<dyn Database>, Error>) -> Result<Self, Error> {
         let idle = (0..READERS).map(|_| connect()).collect::<Result<_, _>>()?;
-        Ok(Self { state: Mutex::new(State { idle, ..State::default() }), returned: Condvar::new() })
+        Ok(Self { state: Mutex::new(State { idle, ..State::default() }), ..Self::default() })
     }
 
     /// Runs `read` on the next free connection.
@@ -58,7 +60,9 @@ impl Readers {
     ) -> Result<T, Error> {
         let guard = self.borrow()?;
         let Some(connection) = &guard.connection else { return Err(Error::Closed) };
-        read(&**connection).map_err(|error| error.into().into())
+        read(&**connection)
+            .map_err(|error| error.into().into())
+            .inspect_err(|error| self.corruption.note(error))
     }
 
     fn borrow(&self) -> Result<ConnectionGuard<'_>, Error> {
@@ -119,7 +123,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_stalled_database_stops_no_other_task_and_most_readers_are_refused() {
         // Without connections, every reader waits as if all were lent and none came back.
-        let readers = Arc::new(Readers { state: Mutex::default(), returned: Condvar::new() });
+        let readers = Arc::new(Readers::default());
         let mut reads = JoinSet::new();
         for _ in 0..600 {
             let readers = Arc::clone(&readers);

@@ -28,6 +28,7 @@ pub(super) fn check_of(key: &str) -> Option<Check> {
             |settings, _| outcome(settings.join.workloads().open())
         }
         "nats.ca_file" | "nats.certificate_file" | "nats.credentials_file" | "nats.key_file" => sinks,
+        "registry.postgres.password_file" => |_, path| super::text(path).map(drop),
         "tls.certificate" | "tls.client_authorities" | "tls.key" => {
             |settings, _| outcome(settings.tls.open())
         }

@@ -1,4 +1,4 @@
-//! The warnings: what the members report about themselves.
+//! What the members report about themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use gossamer_wire::{Finding, Findings, NodeId, Role, method};
 use tokio::time::timeout;
 
 use super::finding_of;
-use crate::health::{Configuration, own_findings};
+use crate::health::{Health, findings_of_parts, own_findings};
+use crate::http::admin::Admin;
 
 /// A member may have to read a file or two.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
@@ -27,10 +28,11 @@ struct Reporters {
 }
 
 pub(super) async fn warnings(
-    cluster: &Cluster,
+    admin: &Admin,
     caches: Option<&Caches>,
-    configuration: Option<Arc<dyn Configuration>>,
+    health: Option<&Health>,
 ) -> Vec<api::Finding> {
+    let cluster = &admin.cluster;
     let view = cluster.view();
     let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
     let members: Vec<_> = members.filter(|(node, _)| *node != cluster.node()).collect();
@@ -38,14 +40,33 @@ pub(super) async fn warnings(
         let findings = ask(cluster, node, &role).await;
         (node, role, findings)
     });
-    let mut reports = join_all(reports).await;
+    let (mut reports, own) = tokio::join!(join_all(reports), of_this_core(admin, health));
+    reports.push((cluster.node(), Role::Core, own));
     if let Some(caches) = caches {
         reports.push((cluster.node(), Role::Core, caches.findings().await));
     }
-    if let Some(configuration) = configuration {
-        reports.push((cluster.node(), Role::Core, own_findings(configuration).await));
-    }
     merge(reports)
+}
+
+/// A router that an embedding program has put together has no `health`.
+async fn of_this_core(admin: &Admin, health: Option<&Health>) -> Vec<Finding> {
+    let Some(health) = health else { return findings_of_parts(&admin.gateway.registry, &admin.issuer).await };
+    let (of_health, of_files) =
+        tokio::join!(health.findings(), own_findings(Arc::clone(&health.configuration)));
+    [of_health, of_files].concat()
+}
+
+/// Whether what a member reports about itself is more than a warning, because requests fail meanwhile.
+pub(super) fn is_fault(reported: &api::Finding) -> bool {
+    let faults: [&[&str]; 6] = [
+        &["catalog-unavailable", "catalog-damaged", "bucket-unavailable", "disk-unwritable", "blobs-lost"],
+        &["core-unready", "tls-expired", "authority-expiring", "rotation-missed"],
+        &["file-unusable", "tls-unusable", "reload-failed", "reload-needed", "restart-needed"],
+        &["log-unwritable", "audit-dropped"],
+        &["signing-key-missing", "signing-key-expired", "signed-summary-outdated", "index-failing"],
+        &["program-silent", "upstream-failing"],
+    ];
+    faults.iter().any(|causes| causes.contains(&reported.cause.as_str()))
 }
 
 async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {

@@ -75,18 +75,6 @@ pub(super) fn dead_routes(admin: &Admin) -> Vec<api::Finding> {
     warnings
 }
 
-/// Whether what a plugin reports about itself is more than a warning, because requests fail meanwhile.
-pub(super) fn is_fault(reported: &api::Finding) -> bool {
-    let of_configuration =
-        ["file-unusable", "tls-unusable", "reload-failed", "reload-needed", "restart-needed"];
-    let of_log = ["log-unwritable", "audit-dropped"];
-    ["signing-key-missing", "signed-summary-outdated", "program-silent", "upstream-failing", "index-failing"]
-        .iter()
-        .chain(&of_configuration)
-        .chain(&of_log)
-        .any(|cause| reported.cause == *cause)
-}
-
 fn stuck((instance, report): &(Instance, InboxReport)) -> Option<api::Finding> {
     let oldest = report.stuck.first()?;
     let events = report.stuck.iter().map(|StuckEvent { repository, sequence, attempts, seconds, reason }| {

@@ -1,0 +1,60 @@
+//! The blobs that are damaged or missing, and what needs them.
+
+use gossamer_oci::{Digest, RepositoryName};
+
+use crate::{Error, Registry};
+
+const PAGE: usize = 100;
+
+/// Uses named for each blob. A base layer may be in thousands of images.
+const USES_MAX: usize = 20;
+
+/// A blob that a repository has and the store does not.
+#[derive(Clone, Debug)]
+pub struct LostBlob {
+    pub digest: Digest,
+    pub size: u64,
+    /// Some of them, and never none.
+    pub uses: Vec<Use>,
+}
+
+/// A place where a blob is needed.
+#[derive(Clone, Debug)]
+pub struct Use {
+    pub repository: RepositoryName,
+    /// That of a manifest with the blob, or of an index with that manifest.
+    pub tag: Option<String>,
+    pub file: Option<String>,
+}
+
+#[doc(hidden)]
+impl Registry {
+    /// Those that a repository has. Collection removes the others.
+    pub async fn count_lost_blobs(&self) -> Result<u64, Error> {
+        self.query(|catalog| catalog.count_lost_blobs()).await
+    }
+
+    /// The next ones in the order of their digests; empty at the end.
+    pub async fn lost_blobs(&self, mut after: String) -> Result<Vec<LostBlob>, Error> {
+        let mut lost = Vec::new();
+        while lost.is_empty() {
+            let digests = self.query(move |catalog| catalog.damaged_blobs(&after, PAGE)).await?;
+            let Some(last) = digests.last() else { break };
+            after = last.to_string();
+            for digest in digests {
+                lost.extend(self.lost_blob(digest).await?);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// None if the blob is not known to be lost.
+    pub async fn lost_blob(&self, digest: Digest) -> Result<Option<LostBlob>, Error> {
+        self.query(move |catalog| {
+            let Some(stored) = catalog.damaged(&digest)? else { return Ok(None) };
+            let uses = catalog.uses(&digest, USES_MAX)?;
+            Ok((!uses.is_empty()).then_some(LostBlob { digest, size: stored.size, uses }))
+        })
+        .await
+    }
+}

@@ -1,0 +1,25 @@
+//! Blobs that are damaged or missing.
+
+requests! {
+    struct LostQuery {
+        /// The last digest of the previous page.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
+    }
+}
+
+answers! {
+    struct LostBlobs {
+        /// In the order of their digests. Empty after the last page.
+        lost: Vec<LostBlob>,
+    }
+
+    struct LostBlob {
+        digest: String,
+        size: u64,
+        /// Up to 20 of the images and files that need it, for people.
+        names: Vec<String>,
+        /// Their OCI repositories.
+        repositories: Vec<String>,
+    }
+}

@@ -1,0 +1,150 @@
+//! `gossamer repair`: names the blobs that a running registry has lost, and brings them back.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use gossamer_server::Settings;
+use gossamer_server::api::{LostBlob, LostBlobs};
+use gossamer_server::backup::{Progress, ProgressCallback, Target};
+use reqwest::header::CONTENT_LENGTH;
+use reqwest::{Body, Method};
+use serde::Serialize;
+use tokio::runtime::Handle;
+
+use super::with_progress;
+use crate::api::Api;
+use crate::cli::{Output, Repair};
+use crate::exit::{Class, Failure};
+use crate::print;
+
+#[derive(Default, Serialize)]
+struct Report {
+    repaired: Vec<LostBlob>,
+    lost: Vec<LostBlob>,
+    failures: Vec<String>,
+}
+
+pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -> anyhow::Result<()> {
+    let Repair { from, options_file, config, dry_run } = options;
+    let advice = match from {
+        Some(_) => "Try another backup, or upload them again.",
+        None => "Name a backup with --from PLACE, or upload them again.",
+    };
+    let report = with_progress(move |show| {
+        let backup = from.map(|place| open(&place, options_file.as_deref())).transpose()?;
+        let runtime = Handle::current();
+        let mut report = Report::default();
+        if let Some(config) = config {
+            for damaged in Settings::read(&config)?.verify(&show)?.damaged {
+                let checked = runtime.block_on(is_lost(&api, &damaged.digest.to_string()));
+                let place = damaged.repositories.join(", ");
+                report
+                    .failures
+                    .extend(checked.err().map(|error| format!("{} in {place}: {error:#}", damaged.digest)));
+            }
+        }
+        report.lost = runtime.block_on(all_lost(&api))?;
+        if !dry_run {
+            runtime.block_on(repair_all(&api, backup.as_ref(), &mut report, &show));
+        }
+        Ok(report)
+    });
+    let report = report.await.context("nothing was repaired")?;
+    match output {
+        Output::Json => print::json(&report)?,
+        Output::Text => report.print(),
+    }
+    let is_whole = report.lost.is_empty() && report.failures.is_empty();
+    anyhow::ensure!(is_whole, Failure::new(Class::Ailing, "some content is still lost").advise(advice));
+    Ok(())
+}
+
+fn open(place: &Path, options_file: Option<&Path>) -> anyhow::Result<Target> {
+    let backup = Target::parse(place, options_file)?;
+    anyhow::ensure!(!backup.snapshots()?.is_empty(), "--from names a place without backups");
+    Ok(backup)
+}
+
+async fn all_lost(api: &Api) -> anyhow::Result<Vec<LostBlob>> {
+    let mut all = Vec::<LostBlob>::new();
+    loop {
+        let query = all.last().map(|last| format!("?after={}", last.digest)).unwrap_or_default();
+        let page = api.read::<LostBlobs>(&format!("/api/v1/scrub/lost{query}")).await?.typed.lost;
+        if page.is_empty() {
+            return Ok(all);
+        }
+        all.extend(page);
+    }
+}
+
+async fn repair_all(api: &Api, backup: Option<&Target>, report: &mut Report, show: &ProgressCallback) {
+    let all = std::mem::take(&mut report.lost);
+    let total = all.len() as u64;
+    for (done, blob) in (1..).zip(all) {
+        match repair(api, backup, &blob).await {
+            Ok(true) => report.repaired.push(blob),
+            Ok(false) => report.lost.push(blob),
+            Err(error) => {
+                report.failures.push(format!("{}: {error:#}", blob.digest));
+                report.lost.push(blob);
+            }
+        }
+        show(Progress { stage: "repair", done, total });
+    }
+}
+
+/// Returns whether the blob is back. Only the core's word counts for that.
+async fn repair(api: &Api, backup: Option<&Target>, blob: &LostBlob) -> anyhow::Result<bool> {
+    let copied = match backup {
+        Some(backup) => copy(api, backup, blob).await,
+        None => Ok(false),
+    };
+    if matches!(copied, Ok(true)) {
+        return copied;
+    }
+    for repository in &blob.repositories {
+        if pull(api, repository, blob).await.is_ok() {
+            break;
+        }
+    }
+    if is_lost(api, &blob.digest).await? { copied } else { Ok(true) }
+}
+
+/// Returns false if the backup lacks the blob.
+async fn copy(api: &Api, backup: &Target, blob: &LostBlob) -> anyhow::Result<bool> {
+    let Some(content) = backup.read_blob(&blob.digest.parse()?, blob.size).await? else { return Ok(false) };
+    let request = api.request(Method::PUT, &path(&blob.digest)).header(CONTENT_LENGTH, blob.size);
+    api.send(request.body(Body::wrap_stream(content))).await.context("cannot copy it from the backup")?;
+    Ok(true)
+}
+
+/// A cache of images fetches what is pulled from it.
+async fn pull(api: &Api, repository: &str, blob: &LostBlob) -> anyhow::Result<()> {
+    let mut answer =
+        api.send(api.request(Method::GET, &format!("/v2/{repository}/blobs/{}", blob.digest))).await?;
+    while answer.chunk().await?.is_some() {}
+    Ok(())
+}
+
+/// Has the core hash the blob.
+async fn is_lost(api: &Api, digest: &str) -> anyhow::Result<bool> {
+    let answer = api.call::<LostBlobs>(api.request(Method::POST, &path(digest))).await?;
+    Ok(!answer.typed.lost.is_empty())
+}
+
+fn path(digest: &str) -> String {
+    format!("/api/v1/scrub/blobs/{digest}")
+}
+
+impl Report {
+    fn print(&self) {
+        for (state, blobs) in [("repaired", &self.repaired), ("lost", &self.lost)] {
+            for blob in blobs {
+                println!("{state}: {}", blob.digest);
+                blob.names.iter().for_each(|name| println!("  {}", name.escape_debug()));
+            }
+        }
+        self.failures.iter().for_each(|failure| println!("failed: {failure}"));
+        println!("Blobs repaired: {}. Known to be lost: {}.", self.repaired.len(), self.lost.len());
+    }
+}

@@ -1,0 +1,118 @@
+//! An orderly restart costs no error.
+
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use gossamer_test_stores::{Postgres, S3};
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::process::Process;
+use gossamer_tests::{ports, site, tool, wait};
+use reqwest::{Client, StatusCode};
+use rustix::process::Signal;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::task::JoinSet;
+
+use super::formats::{APT, CARGO, Format, GO, MAVEN, NPM, PYPI, Upload, YUM};
+use super::repository::Answer;
+use crate::formats::manual::blocks;
+use crate::{PROGRAMS, stores};
+
+const FORMATS: [&Format; 7] = [&APT, &CARGO, &GO, &MAVEN, &NPM, &PYPI, &YUM];
+
+/// Leaves the processors some time for the restarts.
+const PAUSE: Duration = Duration::from_millis(500);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_request_fails_while_each_process_is_restarted_in_turn() {
+    let (Some(postgres), Some(_)) = (Postgres::shared(), tool::find("nginx")) else { return };
+    let s3 = S3::start();
+    let mut mesh = TestMesh::start_with(PROGRAMS, &stores::shared(&postgres.database(), &s3)).await;
+    mesh.start_further_core("second").await;
+    let instances = FORMATS
+        .iter()
+        .flat_map(|format| [1, 2].map(|number| (format.name, format!("{}-{number}", format.name))));
+    for (plugin, instance) in instances.clone() {
+        mesh.start_plugin(plugin, &instance).await;
+    }
+    let second = mesh.further_core("second").base();
+    let (_nginx, url) = balancer(&mesh, &second);
+    let is_over = Arc::new(AtomicBool::new(false));
+    let mut clients = JoinSet::new();
+    for format in FORMATS {
+        clients.spawn(publish_and_download(mesh.client().clone(), url.clone(), format, Arc::clone(&is_over)));
+    }
+
+    mesh.core().signal(Signal::TERM);
+    mesh.eventually("/readyz?reads", StatusCode::SERVICE_UNAVAILABLE).await;
+    assert_eq!(mesh.get("/v2/").await.status(), StatusCode::OK);
+    assert!(mesh.core().wait().success());
+    mesh.start_core();
+    mesh.eventually("/readyz", StatusCode::OK).await;
+    assert!(mesh.further_core("second").process.stop().success());
+    mesh.start_further_core("second").await;
+    for (plugin, instance) in instances {
+        assert!(mesh.process(&instance).stop().success());
+        mesh.restart_plugin(plugin, &instance).await;
+    }
+    is_over.store(true, Ordering::Relaxed);
+    assert!(clients.join_all().await.into_iter().all(|versions| versions > 1));
+}
+
+/// The manual's nginx without TLS, and its URL.
+fn balancer(mesh: &TestMesh, second: &str) -> (Process, String) {
+    let address = format!("127.0.0.1:{}", ports::reserve());
+    let http = blocks("operating/reverse-proxy", "nginx")
+        .replace("127.0.0.1:5000 ", &format!("{} ", mesh.registry()))
+        .replace("127.0.0.1:5010 ", &format!("{} ", second.trim_start_matches("http://")))
+        .replace("443 ssl", &address)
+        .replace("ssl_certificate", "#");
+    std::fs::write(mesh.path("nginx.conf"), site::nginx_config(&http)).unwrap();
+    let mut command = Command::new(tool::find("nginx").unwrap());
+    command.args(["-e", "stderr", "-p", ".", "-c", "nginx.conf"]).current_dir(mesh.path(""));
+    let nginx = Process::start(&mut command, &mesh.path("nginx.log"));
+    wait::blocking("nginx listens", || mesh.path("nginx.pid").exists());
+    (nginx, format!("http://{address}"))
+}
+
+/// Returns the number of versions.
+async fn publish_and_download(client: Client, url: String, format: &Format, is_over: Arc<AtomicBool>) -> u32 {
+    let at = |path: &str| format!("{url}/artifacts/{}/team/{path}", format.name);
+    let mut versions = 0;
+    while !is_over.load(Ordering::Relaxed) {
+        versions += 1;
+        let version = format!("{}1.{versions}.0", format.version_prefix);
+        let content = (format.content)(&version, "");
+        let Upload { method, path, content_type, body } = (format.upload)(&version, content.clone());
+        Answer::to(client.request(method, at(&path)).header("content-type", content_type).body(body))
+            .await
+            .ok();
+        Answer::to(client.get(at(format.index))).await.ok();
+        assert!(Answer::to(client.get(at(&(format.file)(&version)))).await.ok() == content);
+        tokio::time::sleep(PAUSE).await;
+    }
+    versions
+}
+
+/// The plugin publishes an RPM in the background, for which it needs the core that is stopping.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_core_lets_a_plugin_finish_an_upload() {
+    let mut mesh = crate::core().await.plugin("yum").await;
+    let Upload { path, body, .. } = (YUM.upload)("1.0", (YUM.content)("1.0", ""));
+    let address = mesh.registry().to_owned();
+    let (answer, mut request) = tokio::net::TcpStream::connect(&address).await.unwrap().into_split();
+    let mut lines = BufReader::new(answer).lines();
+    let headers = format!("Host: {address}\r\nExpect: 100-continue\r\nContent-Length: {}", body.len());
+    request
+        .write_all(format!("PUT /artifacts/yum/team/{path} HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes())
+        .await
+        .unwrap();
+    assert_eq!(lines.next_line().await.unwrap().unwrap(), "HTTP/1.1 100 Continue");
+    mesh.core().signal(Signal::TERM);
+    wait::blocking("the port is shut", || std::net::TcpStream::connect(&address).is_err());
+    request.write_all(&body).await.unwrap();
+    assert_eq!(lines.next_line().await.unwrap().unwrap(), "");
+    assert_eq!(lines.next_line().await.unwrap().unwrap(), "HTTP/1.1 201 Created");
+    assert!(mesh.core().wait().success());
+}
