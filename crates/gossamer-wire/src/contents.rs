@@ -11,6 +11,11 @@ use crate::proto::mesh::v1 as proto;
 /// Where plugins ask cores for the contents of a repository, whose name follows this path.
 pub const CONTENTS_PATH: &str = "/gossamer/v1/contents/";
 
+/// Followed by a repository: the next of its blobs that are lost, after the digest in `after`. The answer is a JSON
+/// array, with a pair of a digest and a file's name or null for each blob. It is empty at the end.
+#[doc(hidden)]
+pub const LOST_PATH: &str = "/gossamer/v1/lost/";
+
 /// Tags in one page.
 pub const TAGGED_MAX: usize = 1_000;
 /// Bytes of manifests in a page with more than one of them. A single manifest of any size makes a page.

@@ -171,3 +171,25 @@ fn a_yum_mirror_follows_a_change_during_its_sync_and_asks_before_it_loses_packag
     world.sh(&format!("gossamer yum settings os --max-delete-percent 100; {sync}"));
     assert_eq!(status("b-1.0-1.noarch.rpm"), "404");
 }
+
+#[test]
+fn a_sync_brings_back_what_the_store_has_lost() {
+    let Some(world) = World::new(&["createrepo_c", "ostree", "gpg"]) else { return };
+    world.signed_ostree();
+    world.rpm("www/rpms", "a", "1.0");
+    world.sh(
+        "createrepo_c www/rpms; mkdir www/files; echo mirrored >www/files/a; touch -d yesterday www/files/a",
+    );
+    let world = world.with_web().with_core("", &["mirror", "yum", "ostree"]);
+    world.sh(&format!(
+        "gossamer mirror set os {UPSTREAM}/files/; gossamer yum mirror os {UPSTREAM}/rpms
+        gossamer ostree mirror os {UPSTREAM}/ostree --key upstream.asc"
+    ));
+    let sync = "for plugin in mirror yum ostree; do gossamer $plugin sync os; done";
+    let repair = "GOSSAMER_TOKEN_FILE=admin.token gossamer repair --config core.toml";
+    world.sh(sync);
+    world.sh("for hash in $(find www -type f -size +0 -exec sha256sum {} + | cut -c-64); do rm -f core/registry/blobs/*/*/$hash; done");
+    world.refuses_with_all(repair, &["mirror/os a", "yum/os a-1.0-1.noarch.rpm", "ostree/os objects/"]);
+    world.sh(sync);
+    world.sh(repair);
+}

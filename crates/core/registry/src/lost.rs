@@ -48,6 +48,15 @@ impl Registry {
         Ok(lost)
     }
 
+    /// The next ones of a repository, each with the name of one of its files; empty at the end.
+    pub async fn lost_files(
+        &self,
+        repository: RepositoryName,
+        after: String,
+    ) -> Result<Vec<(Digest, Option<String>)>, Error> {
+        self.query(move |catalog| catalog.lost_files(&repository, &after, PAGE)).await
+    }
+
     /// None if the blob is not known to be lost.
     pub async fn lost_blob(&self, digest: Digest) -> Result<Option<LostBlob>, Error> {
         self.query(move |catalog| {

@@ -6,7 +6,7 @@ use axum::body::Body;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
-use gossamer_wire::contents::{self, CONTENTS_PATH};
+use gossamer_wire::contents::{self, CONTENTS_PATH, LOST_PATH};
 use http::Request;
 
 use super::{ClientError, Deleted, RegistryClient, event, found, read, with_fence};
@@ -48,6 +48,22 @@ impl RegistryClient {
         after: Option<&Tag>,
     ) -> Result<Vec<TagEntry>, ClientError> {
         Ok(self.originals(repository, after).await?.into_iter().map(|(entry, _)| entry).collect())
+    }
+
+    /// Some of the blobs after `after` that a repository has lost, each with the name of one of its files. Empty at the
+    /// end, and at a core before 0.3.0.
+    #[doc(hidden)]
+    pub async fn lost(
+        &self,
+        repository: &RepositoryName,
+        after: Option<&Digest>,
+    ) -> Result<Vec<(Digest, Option<String>)>, ClientError> {
+        let place = after.map(|digest| format!("?after={digest}")).unwrap_or_default();
+        let path = format!("{LOST_PATH}{repository}{place}");
+        let ask = || Request::get(&path).body(Body::empty());
+        let Some(answer) = found(self.ask(&ask).await?).await? else { return Ok(Vec::new()) };
+        let page = read(answer, contents::ENCODED_BYTES_MAX).await?;
+        serde_json::from_slice(&page).map_err(|_| ClientError::Nonsense("not a page of lost blobs"))
     }
 
     /// Like [`contents`](Self::contents), with each manifest as it was pushed.

@@ -20,8 +20,8 @@ pub use self::publication::Publication;
 use super::pack::{Stored, unpack};
 use super::{Batch, Inventory, Progress};
 use crate::{
-    ClientError, Context, Digest, Image, Manifest, PluginError, Precondition, RegistryClient, RepositoryName,
-    Tag, TagEntry,
+    ClientError, Context, Descriptor, Digest, Image, Manifest, PluginError, Precondition, RegistryClient,
+    RepositoryName, Tag, TagEntry,
 };
 
 /// The next state of one part of a repository.
@@ -45,6 +45,8 @@ pub struct Staging {
 struct Before {
     published: Inventory<Stored>,
     staged: Inventory<Stored>,
+    /// The digests of the blobs that it has lost. None if there are none.
+    lost: Option<Inventory<()>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -97,7 +99,7 @@ impl Staging {
     }
 
     /// Declares a tag part of the next state. Returns true if it has to be [`put`](Self::put), because neither the
-    /// published manifest nor the staged one `is_current`.
+    /// published manifest nor the staged one `is_current` and has its content.
     pub async fn wants(
         &self,
         tag: &Tag,
@@ -112,9 +114,13 @@ impl Staging {
         tag: &Tag,
         is_current: impl Fn(&Manifest) -> bool + Send,
     ) -> Result<Option<Manifest>, PluginError> {
-        let Before { published, staged } = self.before().await?;
+        let Before { published, staged, lost } = self.before().await?;
         // Nothing else here waits, and callers ask for millions of tags in a row.
         tokio::task::consume_budget().await;
+        let is_whole = |layer: &Descriptor| {
+            lost.iter().all(|lost| matches!(lost.get(layer.digest.to_string()), Ok(None)))
+        };
+        let is_current = |manifest: &Manifest| is_current(manifest) && manifest.layers().iter().all(is_whole);
         let state = match published.get(tag.as_str())?.map(|stored| stored.entry()).transpose()? {
             Some(entry) if is_current(&entry.manifest) => {
                 self.keep(tag)?;
@@ -146,7 +152,7 @@ impl Staging {
 
     /// Whether no earlier sync has published or staged anything.
     pub async fn is_first(&self) -> Result<bool, PluginError> {
-        let Before { published, staged } = self.before().await?;
+        let Before { published, staged, .. } = self.before().await?;
         Ok(published.count()? + staged.count()? == 0)
     }
 
@@ -205,10 +211,23 @@ impl Staging {
                 Ok(Before {
                     published: self.read(&self.target).await?,
                     staged: self.read(&self.staged).await?,
+                    lost: self.read_lost().await?,
                 })
             })
         };
         self.before.get_or_try_init(read).await
+    }
+
+    async fn read_lost(&self) -> Result<Option<Inventory<()>>, PluginError> {
+        let lost = Inventory::new(&self.context)?;
+        for part in [&self.target, &self.staged] {
+            let mut page = self.registry.lost(part, None).await?;
+            while let Some((last, _)) = page.last() {
+                page.iter().try_for_each(|(digest, _)| lost.insert(digest.to_string(), &()))?;
+                page = self.registry.lost(part, Some(last)).await?;
+            }
+        }
+        Ok((lost.count()? > 0).then_some(lost))
     }
 
     fn read<'a>(&'a self, part: &'a RepositoryName) -> BoxFuture<'a, Result<Inventory<Stored>, PluginError>> {

@@ -92,6 +92,26 @@ impl<'a> Download<'a> {
         Ok(self.outcome.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
+    /// Downloads the files again whose content the registry has lost. No walk would come by most of them.
+    pub(crate) async fn lost_files(&self) -> Result<(), PluginError> {
+        let registry = &self.store.context().registry;
+        let part = self.store.repository.content();
+        let download = |(digest, path): (Digest, Option<String>)| async move {
+            let (Some(path), Some(checksum)) = (path, Id::parse(&digest.hex())) else { return Ok(()) };
+            let spooled = self.spool(&path, move |file| checksum.is_of_stream(file)).await;
+            if let Some(content) = self.optional(&path, spooled)? {
+                registry.push_stream(part, content).await?;
+            }
+            Ok(())
+        };
+        let mut page = registry.lost(part, None).await?;
+        while let Some(last) = page.last().map(|(digest, _)| *digest) {
+            each(page, download).await?;
+            page = registry.lost(part, Some(&last)).await?;
+        }
+        Ok(())
+    }
+
     /// Verifies the commits of the refs and `depth` generations of their parents.
     async fn history(&self, refs: &Refs, depth: u64) -> Result<History, PluginError> {
         let mut history = History::new();

@@ -131,6 +131,8 @@ impl Pull<'_> {
 
     async fn download_state(&self, summaries: Summaries) -> Result<(Update, Unreadable), PluginError> {
         let store = Store::new(&self.pulls.files, self.repository);
+        let download = Download::new(&self.upstream, &store, self.progress)?;
+        Box::pin(download.lost_files()).await?;
         let names = self.request.refs.as_deref().unwrap_or_default();
         let refs = self.upstream.refs(&summaries, names).await?;
         let present = Summaries::read(&store).await?;
@@ -164,8 +166,7 @@ impl Pull<'_> {
         }
         let mut update = Update { origin, refs, synced, dropped, warnings, summaries, ..Update::default() };
         self.pulls.publisher.check(&store, &update).await?;
-        let mut outcome =
-            Download::new(&self.upstream, &store, self.progress)?.run(&update, self.request).await?;
+        let mut outcome = download.run(&update, self.request).await?;
         if update.summaries.index_fault.is_some() {
             outcome
                 .skipped

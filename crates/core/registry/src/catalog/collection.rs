@@ -58,6 +58,14 @@ pub(crate) trait CollectionCatalog {
     /// The damaged or missing blobs that a repository has.
     fn count_lost_blobs(&self) -> Result<u64, Error>;
 
+    /// At most `limit` damaged or missing blobs of a repository after `after`, each with the name of one of its files.
+    fn lost_files(
+        &self,
+        repository: &RepositoryName,
+        after: &str,
+        limit: usize,
+    ) -> Result<Vec<(Digest, Option<String>)>, Error>;
+
     /// At most `limit` places where a blob is needed.
     fn uses(&self, digest: &Digest, limit: usize) -> Result<Vec<Use>, Error>;
 

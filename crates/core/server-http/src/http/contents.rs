@@ -1,5 +1,5 @@
 //! `/gossamer/v1/contents/{repository}`, for plugins: lists a complete repository in pages, and deletes it.
-//! Beside it are the calls that tell a clean-up about a repository.
+//! Beside it are the calls that tell a clean-up or a sync about a repository.
 
 use axum::extract::{Extension, Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -13,7 +13,7 @@ use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_base::error;
 use gossamer_server_base::headers::GOSSAMER_FENCE;
 use gossamer_server_base::headers::{REFUSAL, escape};
-use gossamer_wire::contents::{self, CONTENTS_PATH, MANIFESTS_BYTES_MAX, TAGGED_MAX, Tagged};
+use gossamer_wire::contents::{self, CONTENTS_PATH, LOST_PATH, MANIFESTS_BYTES_MAX, TAGGED_MAX, Tagged};
 use http::StatusCode;
 use http::request::Parts;
 use serde::Deserialize;
@@ -39,6 +39,7 @@ pub(super) fn router(v2: &V2) -> Router {
         .route(&path, get(boxed(v2, page)).delete(boxed(v2, remove)))
         .route(&format!("{AGES_PATH}{{*repository}}"), get(boxed(v2, ages)))
         .route(&format!("{STATUS_PATH}{{*repository}}"), get(boxed(v2, clean_up_status)))
+        .route(&format!("{LOST_PATH}{{*repository}}"), get(boxed(v2, lost)))
         .with_state(())
 }
 
@@ -79,6 +80,17 @@ async fn ages(
 ) -> Result<Response, StatusCode> {
     let part = allowed(&access, principal.as_deref(), &repository, Action::Pull).await?;
     let page = registry.ages(part.clone(), after.unwrap_or_default()).await;
+    Ok(page.map_or_else(|error| failed(&part, &error), |page| Json(page).into_response()))
+}
+
+async fn lost(
+    State(V2 { registry, access, .. }): State<V2>,
+    principal: Option<Extension<Principal>>,
+    Path(repository): Path<String>,
+    Query(Place { after, .. }): Query<Place>,
+) -> Result<Response, StatusCode> {
+    let part = allowed(&access, principal.as_deref(), &repository, Action::Pull).await?;
+    let page = registry.lost_files(part.clone(), after.unwrap_or_default()).await;
     Ok(page.map_or_else(|error| failed(&part, &error), |page| Json(page).into_response()))
 }
 

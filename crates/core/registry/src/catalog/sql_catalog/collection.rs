@@ -105,6 +105,24 @@ impl CollectionCatalog for SqlCatalog {
         self.readers.with(|connection| connection.integer(sql)).map(i64::unsigned_abs)
     }
 
+    fn lost_files(
+        &self,
+        repository: &RepositoryName,
+        after: &str,
+        entries: usize,
+    ) -> Result<Vec<(Digest, Option<String>)>, Error> {
+        // CROSS JOIN makes SQLite begin with the few damaged blobs.
+        let sql = "SELECT b.digest, (SELECT f.name FROM manifest_references m CROSS JOIN tags t CROSS JOIN files f
+                WHERE m.repository = r.id AND m.target = b.digest AND t.repository = r.id AND t.digest = m.manifest
+                AND f.repository = r.id AND f.tag = t.name AND f.digest = b.digest LIMIT 1) AS file
+            FROM repositories r CROSS JOIN blobs b CROSS JOIN blob_links l
+            WHERE r.name = ?1 AND b.damaged IS NOT NULL AND b.digest > ?2 AND l.repository = r.id AND l.digest = b.digest
+            ORDER BY b.digest LIMIT ?3";
+        self.select(sql, params![repository.as_str(), after, limit(entries)], |row| {
+            Ok((parsed(row, "digest")?, file_name(row)?))
+        })
+    }
+
     fn uses(&self, digest: &Digest, entries: usize) -> Result<Vec<Use>, Error> {
         let sql = "SELECT r.name AS repository, coalesce(t.name, u.name) AS tag, f.name AS file
             FROM blob_links l JOIN repositories r ON r.id = l.repository
@@ -115,9 +133,7 @@ impl CollectionCatalog for SqlCatalog {
             LEFT JOIN tags u ON u.repository = i.repository AND u.digest = i.manifest
             WHERE l.digest = ?1 AND r.name <> '' LIMIT ?2";
         self.select(sql, params![digest.to_string(), limit(entries)], |row| {
-            let file =
-                row.get::<Option<Vec<u8>>>("file")?.map(|name| String::from_utf8_lossy(&name).into_owned());
-            Ok(Use { repository: parsed(row, "repository")?, tag: row.get("tag")?, file })
+            Ok(Use { repository: parsed(row, "repository")?, tag: row.get("tag")?, file: file_name(row)? })
         })
     }
 
@@ -150,4 +166,8 @@ impl SqlCatalog {
 fn counts(row: &Row<'_>) -> sql::Result<Amounts> {
     let (tags, manifests) = (unsigned(row, "tags")?, unsigned(row, "manifests")?);
     Ok(Amounts { tags, manifests, blobs: unsigned(row, "blobs")?, bytes: 0 })
+}
+
+fn file_name(row: &Row<'_>) -> sql::Result<Option<String>> {
+    Ok(row.get::<Option<Vec<u8>>>("file")?.map(|name| String::from_utf8_lossy(&name).into_owned()))
 }
