@@ -86,7 +86,8 @@ groups:
           summary: "Events were dropped before their delivery, or are damaged"
           description: "Run gossamer events verify."
       - alert: GossamerBlobsLost
-        expr: max(gossamer_finding{cause="blobs-lost"}) == 1
+        # The counters stand in for cores before 0.3.0.
+        expr: max(gossamer_finding{cause="blobs-lost"}) == 1 or ((increase(gossamer_registry_blobs_missing_total[1h]) > 0 or increase(gossamer_registry_blobs_quarantined_total[1h]) > 0) unless on (instance) gossamer_ready)
         labels: { severity: critical }
         annotations:
           summary: "Blobs are missing or damaged"

@@ -48,6 +48,9 @@ static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 /// The listeners of this process. A sidecar holds its own across the runs of its plugin.
 static OPEN: Mutex<Vec<(SocketAddr, Weak<DropGuard>, Shared)>> = Mutex::new(Vec::new());
 
+/// Anyone may scrape, and a disk that hangs must not take a thread each time.
+static EXAMINING: Semaphore = Semaphore::const_new(1);
+
 /// Returns the findings of a node. May block.
 type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
@@ -205,8 +208,11 @@ async fn count(stop: CancellationToken) {
 
 async fn metrics(state: &Shared) -> Response {
     let examine = lock(state).examine.clone();
-    if let Some(examine) = examine {
-        let update = tokio::task::spawn_blocking(move || crate::metric::set_findings(&examine()));
+    if let (Some(examine), Ok(permit)) = (examine, EXAMINING.try_acquire()) {
+        let update = tokio::task::spawn_blocking(move || {
+            crate::metric::set_findings(&examine());
+            drop(permit);
+        });
         drop(timeout(EXAMINE_MAX, update).await);
     }
     lock(state).identity.iter().for_each(renewing::meter); // some metrics change with time alone

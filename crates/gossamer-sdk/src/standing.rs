@@ -199,7 +199,8 @@ mod tests {
     #[test]
     fn a_subscriber_names_each_older_core_and_is_unready_if_all_are() {
         assert!(finding(&cores(&[true, true])).is_none());
-        assert_eq!(finding(&cores(&[true, false])).unwrap().evidence().len(), 1);
+        let found = finding(&cores(&[true, false])).unwrap();
+        assert_eq!((found.cause(), found.evidence().len()), ("subscription-unsupported", 1));
         assert_eq!(
             check_subscription(&cores(&[true, false])),
             Check::ok("subscription", "gets no events from 1 of 2 cores, which are older than 0.3.0")

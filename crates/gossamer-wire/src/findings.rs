@@ -118,6 +118,7 @@ mod tests {
         let decoded = Findings::decode(&Findings::new(vec![finding.clone(); 20]).encode()).unwrap();
         let (rest, whole) = decoded.findings.split_last().unwrap();
         assert_eq!(whole, vec![finding.clone(); FINDINGS_MAX - 1]);
+        assert_eq!(rest.cause(), "more-findings");
         assert_eq!(rest.evidence(), [finding.cause(); 5]);
         let most = Findings::new(vec![finding.clone(); FINDINGS_MAX]);
         assert_eq!(Findings::decode(&most.encode()).unwrap(), most);

@@ -83,8 +83,13 @@ fn doctor_and_the_metrics_name_a_missing_backup_a_stopped_collection_and_a_damag
     );
     site.refuses("for run in 1 2; do gossamer gc --grace-seconds 0 --orphan-days 0; done", "--force");
     assert_found(&site, "collection-stopped", true);
-
     first.stop();
+    let mut restarted = core(&site, HOST, &settings);
+    assert_found(&site, "collection-stopped", true);
+    site.sh("gossamer gc --grace-seconds 0 --orphan-days 0 --force");
+    assert_found(&site, "collection-stopped", false);
+
+    restarted.stop();
     let find = "import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchone())";
     let page = "SELECT (rootpage - 1) * page_size FROM sqlite_master, pragma_page_size WHERE name = 'leases'";
     site.sh(&format!(

@@ -54,6 +54,8 @@ fn keys_are_replaced_without_a_gap_and_doctor_warns_of_their_end() {
     world.sh("signs ended old new");
     world.eventually("trusts new");
     world.sh("trusts old");
+    assert_found("signing-key-expiring (warning)");
+    world.sh("signs ended new");
     assert_eq!(world.sh("findings"), "");
 
     world.sh("signs new; gpg --armor --export-secret-keys old@ | head -n 3 >>signing.asc");

@@ -14,6 +14,7 @@ mod orphans;
 mod plausibility;
 mod report;
 mod run;
+mod stopped;
 mod turn;
 
 pub use report::{Collection, CollectionOptions, CollectionReport, StoreEntry, UndoReport};

@@ -29,7 +29,7 @@ pub struct Use {
 
 #[doc(hidden)]
 impl Registry {
-    /// Those that a repository has. Collection removes the others.
+    /// Those that a repository has, up to 1 000. Collection removes the others.
     pub async fn count_lost_blobs(&self) -> Result<u64, Error> {
         self.query(|catalog| catalog.count_lost_blobs()).await
     }

@@ -219,7 +219,10 @@ impl Registry {
                 }
             }
             let used = self.query(move |catalog| catalog.limited_usage(&limited)).await?;
-            let bytes = limit.saturating_sub(used.bytes).saturating_sub(offset);
+            // The content may turn out to be that of a lost blob. If not, the catalog refuses it.
+            let repository = repository.clone();
+            let lost = self.query(move |catalog| catalog.largest_lost(&repository)).await?;
+            let bytes = limit.saturating_sub(used.bytes).max(lost).saturating_sub(offset);
             if bytes < free.bytes {
                 free = Room { bytes, refusal: Refusal::Quota { quota, limit } };
             }

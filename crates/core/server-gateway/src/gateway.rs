@@ -167,7 +167,8 @@ impl Gateway {
                     let blob = blob::Chosen { repository, digest, media_type, cache_control, modified };
                     // A host that belongs to a plugin does not serve the registry, so there is nothing to redirect to.
                     let is_inline = self.blobs == BlobAnswers::Inline
-                        || self.is_mounted((&head.uri, &head.headers), "/v2/");
+                        || self.is_mounted((&head.uri, &head.headers), "/v2/")
+                        || matches!(Box::pin(self.registry.lost_blob(digest)).await, Ok(Some(_)));
                     let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
                     let response = match blob::answer(&self.registry, answers, record, &head, blob).await {
                         Ok(response) => response,

@@ -110,7 +110,6 @@ impl Health {
         all.extend(storage);
         all.push(disk);
         all.extend(events(&self.log.borrow(), &self.fanout.state()).into_iter().map(Condition::from));
-        all.extend(storage::collection(&self.registry));
         all
     }
 }

@@ -65,3 +65,8 @@ impl Config {
         Duration::from_millis(self.connect_timeout_ms)
     }
 }
+
+/// Whether an answer counts against its instance and version. With 507, a plugin passes on that the registry is full.
+pub(crate) fn is_fault_of_plugin(status: http::StatusCode) -> bool {
+    status.is_server_error() && status != http::StatusCode::INSUFFICIENT_STORAGE
+}

@@ -108,7 +108,9 @@ impl Trials {
             });
         let outcome = match record.decision.get() {
             None if record.failure.is_some() => Outcome::EvaluationFailed,
-            Some(_) if record.status.is_server_error() || has_failed_over => Outcome::ServerError,
+            Some(_) if crate::proxy::is_fault_of_plugin(record.status) || has_failed_over => {
+                Outcome::ServerError
+            }
             None | Some(_) => Outcome::Good,
         };
         self.plans.answered(&chosen.plugin, &chosen.version, outcome);

@@ -76,7 +76,7 @@ pub const METRICS: &[Metric] = &[
     gauge(
         "gossamer_registry_collection_needs_force",
         &[],
-        "1 if this core's last garbage collection stopped because it would have deleted too much, and \
+        "1 if the last garbage collection stopped because it would have deleted too much, and \
          needs `gossamer gc --force`.",
     ),
     gauge(

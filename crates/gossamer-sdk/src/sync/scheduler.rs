@@ -211,7 +211,7 @@ impl AnyScheduler {
                 }
                 all.insert(repository.to_string(), running.clone());
             }
-            let changing = ApiError::Busy(format!("the owner of {repository} is changing"));
+            let changing = ApiError::not_owner(repository);
             let (begun, has_begun) = oneshot::channel();
             let this = Arc::clone(self);
             let repository = repository.clone();

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Files;
+use gossamer_sdk::lifecycle::is_snapshot;
 use tracing::debug;
 
 use crate::format::{Format, Repository};
 use crate::plan::Key;
-use crate::publish::Publisher;
-use crate::push::summarise;
+use crate::publish::{Publisher, Update};
 use crate::store::Store;
 use crate::summaries::Summaries;
 use crate::summary::Summary;
@@ -59,11 +59,23 @@ impl Owned {
 async fn compare(publisher: &Publisher, store: &Store) -> Result<(), ApiError> {
     let present = Summaries::read(store).await?;
     let key = publisher.signer.key(&store.repository, &present).await;
-    if present.summary.as_ref().is_some_and(Summary::is_generated)
+    let is_outdated = present.summary.as_ref().is_some_and(Summary::is_generated)
         && present.is_signed()
-        && key == Ok(Key::Configured { has_signed_present: false })
-    {
-        store.context().inbox.as_owner(store.repository.content(), summarise(publisher, store)).await??;
+        && key == Ok(Key::Configured { has_signed_present: false });
+    if !is_outdated || is_snapshot(store.context(), &store.repository).await? {
+        return Ok(());
     }
+    // A mirror may have the summary of another Gossamer. Its next sync decides, as does the end of a push under way.
+    let files = store.find_all(present.refs().keys().cloned().collect()).await?;
+    let is_mirror = files.values().any(|file| file.facts.synced.is_some());
+    if is_mirror || store.refs(present.refs()).await? != *present.refs() {
+        return Ok(());
+    }
+    let unchanged = Update::default();
+    store
+        .context()
+        .inbox
+        .as_owner(store.repository.content(), publisher.publish(store, &unchanged))
+        .await??;
     Ok(())
 }

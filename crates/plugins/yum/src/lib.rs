@@ -12,6 +12,7 @@ mod facts;
 mod hosted;
 mod intake;
 mod key_change;
+mod lost;
 mod media_types;
 mod metadata;
 mod mirror;

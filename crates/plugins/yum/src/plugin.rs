@@ -50,6 +50,7 @@ impl Plugin for Yum {
         let (publisher, publishing) = Publisher::new(context.clone(), reconciler.clone(), signer.clone());
         context.spawn(publishing); // what is left is done at the next start
         context.spawn(crate::key_change::follow(context.clone(), signer.clone(), publisher.clone()));
+        context.spawn(crate::lost::follow(context.clone(), publisher.clone()));
         let mirrors =
             Scheduler::start(&context, Mirrors::new(context.clone(), reconciler.clone(), signer.clone())?)
                 .await?;

@@ -71,10 +71,11 @@ impl SecretKeys {
         Ok(())
     }
 
-    /// When the last key ends. None if one never does.
-    pub(crate) fn end(&self) -> Option<OffsetDateTime> {
-        let last = self.keys.iter().flat_map(candidates).map(|candidate| candidate.until).max()?;
-        OffsetDateTime::from_unix_timestamp(last).ok()
+    /// The fingerprint and the end of each key or subkey that signs, unless it never ends.
+    pub(crate) fn ends(&self) -> Vec<(String, OffsetDateTime)> {
+        let ends =
+            self.signers().into_iter().map(|signer| OffsetDateTime::from_unix_timestamp(signer.until).ok());
+        self.fingerprints().into_iter().zip(ends).filter_map(|(name, end)| Some((name, end?))).collect()
     }
 
     /// Those of the keys and subkeys that sign.

@@ -15,7 +15,8 @@ const NOTICE: Duration = Duration::days(30);
 /// How deep a directory of keys is searched. Its links may form a circle.
 const DEPTH_MAX: usize = 8;
 
-const RENEW: &str = "Extend the key or add a new one to the file, and give clients the new public key.";
+const RENEW: &str = "Extend the key or add a new one to the file, and give clients the new public key. \
+    Then remove the key that it replaces.";
 
 /// One armoured secret key for all repositories, or a directory with one per repository, such as `epel/9.asc`.
 #[derive(Clone, Debug)]
@@ -81,15 +82,16 @@ impl SigningKeys {
         for (path, _, keys) in self.usable(now) {
             let mut add =
                 |kind, text| found.entry(kind).or_default().push(format!("{}: {text}", path.display()));
-            match keys.end().filter(|end| *end - now < NOTICE) {
-                // Fault `signing-key-expired`: All keys in a file of signing keys have expired or were revoked. The
-                // plugin still signs, but most clients refuse the signature.
-                Some(end) if end <= now => {
-                    add(("signing-key-expired", RENEW), format!("ended on {}", end.date()))
+            for (name, end) in keys.ends() {
+                if end <= now {
+                    // Fault `signing-key-expired`: All keys in a file of signing keys have expired or were revoked. The
+                    // plugin still signs, but most clients refuse the signature.
+                    add(("signing-key-expired", RENEW), format!("{name} ended on {}", end.date()));
+                } else if end - now < NOTICE {
+                    // Warning `signing-key-expiring`: A key that signs expires within 30 days. Clients that know no
+                    // other will then refuse the repository.
+                    add(("signing-key-expiring", RENEW), format!("{name} expires on {}", end.date()));
                 }
-                // Warning `signing-key-expiring`: The last key in a file of signing keys expires within 30 days.
-                Some(end) => add(("signing-key-expiring", RENEW), format!("expires on {}", end.date())),
-                None => {}
             }
             for reason in keys.left_out {
                 // Warning `signing-key-unused`: One of several keys in a file cannot sign, usually because it has a

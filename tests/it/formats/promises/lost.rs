@@ -14,6 +14,9 @@ pub(super) async fn content_comes_back(repository: Repository<'_>) {
     if ["apt", "pypi"].contains(&repository.format.name) {
         a_stored_index_is_made_anew(repository).await;
     }
+    if repository.format.name == "yum" {
+        rpm_metadata_is_made_anew(repository).await;
+    }
     if !repository.differs(Difference::HasBeskarsApi) {
         a_fetched_file_is_fetched_again(repository.beside("lost-cache")).await;
     }
@@ -54,6 +57,22 @@ async fn a_stored_index_is_made_anew(repository: Repository<'_>) {
     std::fs::remove_file(blob(repository.mesh, index.ok())).unwrap();
     repository.upload(1, "lost").await.ok();
     assert_eq!(repository.listed().await, [1, 2]);
+}
+
+async fn rpm_metadata_is_made_anew(repository: Repository<'_>) {
+    let get = async |path: &str| Answer::to(repository.request(Method::GET, path)).await;
+    let lose = async |path: &str| {
+        std::fs::remove_file(blob(repository.mesh, get(path).await.ok())).unwrap();
+        let arguments = ["repair", "--config", "core.toml"];
+        tool::output(repository.mesh.command().args(arguments).current_dir(repository.mesh.path("")));
+    };
+    let index = repository.format.index;
+    let list = (repository.format.list_in_index)(&String::from_utf8_lossy(get(index).await.ok())).unwrap();
+    lose(&list).await;
+    repository.upload(3, "lost").await.ok();
+    lose(index).await;
+    repository.mesh.until("the index is back", async || get(index).await.status.is_success()).await;
+    assert_eq!(repository.listed().await, [1, 2, 3]);
 }
 
 /// The upstream has a core of its own, or it would lose the same blob.

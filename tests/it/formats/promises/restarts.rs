@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::oci::{self, Artifact};
 use gossamer_tests::process::Process;
 use gossamer_tests::{ports, site, tool, wait};
-use reqwest::{Client, StatusCode};
+use reqwest::{Client, Method, StatusCode};
 use rustix::process::Signal;
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::task::JoinSet;
 
@@ -30,9 +32,8 @@ async fn no_request_fails_while_each_process_is_restarted_in_turn() {
     let s3 = S3::start();
     let mut mesh = TestMesh::start_with(PROGRAMS, &stores::shared(&postgres.database(), &s3)).await;
     mesh.start_further_core("second").await;
-    let instances = FORMATS
-        .iter()
-        .flat_map(|format| [1, 2].map(|number| (format.name, format!("{}-{number}", format.name))));
+    let plugins = FORMATS.iter().map(|format| format.name).chain(["static", "ostree", "mirror", "jobs"]);
+    let instances = plugins.flat_map(|plugin| [1, 2].map(|number| (plugin, format!("{plugin}-{number}"))));
     for (plugin, instance) in instances.clone() {
         mesh.start_plugin(plugin, &instance).await;
     }
@@ -43,6 +44,13 @@ async fn no_request_fails_while_each_process_is_restarted_in_turn() {
     for format in FORMATS {
         clients.spawn(publish_and_download(mesh.client().clone(), url.clone(), format, Arc::clone(&is_over)));
     }
+    let project = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/checks");
+    let deployed = tool::output(mesh.command().args(["job", "deploy", project]));
+    assert!(deployed.status.success(), "{deployed:?}");
+    Answer::to(mesh.request(Method::POST, "/artifacts/jobs/checks/jobs/no_keys/pause")).await.ok();
+    let mirror = json!({ "repository": "artifacts/mirror/team", "properties": {} });
+    Answer::to(mesh.request(Method::POST, "/artifacts/mirror/api/v1/repository").json(&mirror)).await.ok();
+    clients.spawn(use_the_others(mesh.client().clone(), url, Arc::clone(&is_over)));
 
     mesh.core().signal(Signal::TERM);
     mesh.eventually("/readyz?reads", StatusCode::SERVICE_UNAVAILABLE).await;
@@ -93,6 +101,27 @@ async fn publish_and_download(client: Client, url: String, format: &Format, is_o
         tokio::time::sleep(PAUSE).await;
     }
     versions
+}
+
+/// Images, plain files, and the calls that only an owner can answer. Returns the number of rounds.
+async fn use_the_others(client: Client, url: String, is_over: Arc<AtomicBool>) -> u32 {
+    let get = async |path: &str| Answer::to(client.get(format!("{url}/{path}"))).await;
+    let mut rounds = 0;
+    while !is_over.load(Ordering::Relaxed) {
+        rounds += 1;
+        let name = format!("round-{rounds}");
+        oci::push(&client, &url, "team/app", &name, &Artifact::file(&name, name.clone())).await;
+        get(&format!("v2/team/app/manifests/{name}")).await.ok();
+        for place in ["static/team/file", "ostree/team/repo"] {
+            let path = format!("artifacts/{place}/{name}");
+            Answer::to(client.put(format!("{url}/{path}")).body(name.clone())).await.ok();
+            assert!(get(&path).await.ok() == name.as_bytes());
+        }
+        get("artifacts/mirror/api/v1/repository/sync:status?repository=artifacts/mirror/team").await.ok();
+        get("artifacts/jobs/checks").await.ok();
+        tokio::time::sleep(PAUSE).await;
+    }
+    rounds
 }
 
 /// The plugin publishes an RPM in the background, for which it needs the core that is stopping.

@@ -94,6 +94,7 @@ impl Registry {
         if options.dry_run {
             return Ok(planned);
         }
+        self.record_stopped(planned.needs_force.is_some()).await;
         self.publish_plan(&planned);
         if planned.needs_force.is_some() {
             return Ok(planned);

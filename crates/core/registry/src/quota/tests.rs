@@ -84,6 +84,11 @@ async fn a_damaged_blob_can_be_pushed_again_although_the_quota_is_used_up() {
     let digest = fixture.blob("team/a", b"damaged").await;
     fixture.database().execute("UPDATE blobs SET damaged = 1").unwrap();
     let fixture = fixture.reopen().await; // which forgets what was in memory
+    let upload = fixture.registry.start_upload(&name("team/a"), "ann", Algorithm::Sha256).await.unwrap();
+    fixture.registry.append(&upload, None, body_of(b"damaged")).await.unwrap();
+    let other =
+        fixture.registry.put_blob(&name("team/a"), "ann", &Digest::sha256(b"other"), body_of(b"other")).await;
+    assert!(matches!(other, Err(Error::QuotaExceeded { .. })));
     fixture.blob("team/a", b"damaged").await;
     assert!(fixture.registry.damaged_blobs().await.unwrap().is_empty());
     fixture.registry.blob(&name("team/a"), &digest).await.unwrap();

@@ -32,6 +32,12 @@ impl Registry {
         Ok(size == Some(stored.size))
     }
 
+    /// Whether the store lacks a blob, even if no read has noticed that.
+    pub(crate) async fn is_gone(&self, digest: Digest) -> Result<bool, Error> {
+        let Some(stored) = self.query(move |catalog| catalog.stored(&digest)).await? else { return Ok(true) };
+        Ok(!self.is_in_store(digest, &stored).await?)
+    }
+
     /// Marks a blob that a read did not find whole, unless it was pushed again or collected in the meantime.
     pub(crate) async fn mark_missing(&self, digest: Digest) {
         let marked = async {

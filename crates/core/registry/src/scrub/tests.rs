@@ -64,6 +64,15 @@ async fn a_read_that_finds_a_blob_missing_or_short_lets_a_push_repair_it() {
 }
 
 #[tokio::test]
+async fn a_push_repairs_a_blob_whose_loss_nobody_has_noticed() {
+    let fixture = Fixture::new().await;
+    let digest = fixture.blob("a", b"content").await;
+    fs::remove_file(fixture.path_of(&digest).await).unwrap();
+    fixture.blob("a", b"content").await;
+    fixture.registry.scrub_blob(&digest).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_missing_blob_is_served_again_when_its_content_returns() {
     let fixture = Fixture::with(|config| config.collection.grace_seconds = 0).await;
     fixture.image("a", "v1", b"content").await;

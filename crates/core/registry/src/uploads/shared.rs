@@ -258,7 +258,11 @@ impl Registry {
     async fn link_object(&self, objects: &Objects, link: Link) -> Result<u64, Error> {
         let size = link.size;
         let object = link.location.clone();
-        let applied = self.inner.catalog.apply(Change::LinkBlob(link)).await;
+        let mut applied = self.inner.catalog.apply(Change::LinkBlob(link.clone())).await;
+        if applied.as_ref().is_ok_and(|applied| applied.is_known) && self.is_gone(link.digest).await? {
+            self.mark_missing(link.digest).await;
+            applied = self.inner.catalog.apply(Change::LinkBlob(Link { upload: None, ..link })).await;
+        }
         // After a failed commit it is unknown whether the object is in use; garbage collection decides later.
         let is_needless = match &applied {
             Ok(applied) => applied.is_known,

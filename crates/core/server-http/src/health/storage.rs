@@ -71,6 +71,7 @@ impl Storage {
         if is_readable {
             conditions.push(blobs(registry).await);
             conditions.push(self.backup(registry).await);
+            conditions.extend(collection(registry).await);
         }
         conditions.extend(registry.catalog_damage().map(damaged));
         conditions
@@ -115,7 +116,7 @@ async fn blobs(registry: &Registry) -> Condition {
         Ok(0) => Check::ok("blobs", "no damaged blobs are known").into(),
         Ok(count) => {
             let check = Check::ok("blobs", format!("{count} are damaged; `gossamer repair` names them"));
-            let evidence = format!("blobs that are damaged or missing in the store: {count}");
+            let evidence = format!("blobs that are damaged or missing in the store: at least {count}");
             let advice =
                 "`gossamer repair` names what needs them, and copies them from a backup with `--from PLACE`.";
             // Fault `blobs-lost`: Blobs are damaged or missing in the store, so some downloads fail.
@@ -143,8 +144,8 @@ pub(super) fn backup(age: Option<time::Duration>, configured: Option<Duration>) 
 }
 
 /// Only the finding has the reasons, which may name repositories.
-pub(super) fn collection(registry: &Registry) -> Option<Condition> {
-    let reasons = registry.collection_warnings();
+async fn collection(registry: &Registry) -> Option<Condition> {
+    let reasons = registry.shared_collection_warnings().await;
     let check = Check::ok("collection", "removes less than configured; `gossamer gc --dry-run` says why");
     let advice = "Read what `gossamer gc --dry-run` would delete. Then correct the rules, or run `gossamer gc --force`.";
     // Warning `collection-stopped`: Garbage collection waits for `gossamer gc --force`, or does not apply a rule as it

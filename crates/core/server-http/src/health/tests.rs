@@ -69,6 +69,7 @@ fn the_probe_leaves_no_file_on_a_writable_disk() {
 fn a_check_that_fails_is_a_finding_too() {
     let failed = Condition::from(Check::failed("renewal", "overdue"));
     assert!(!failed.allows_reads());
+    assert_eq!(failed.finding.as_ref().unwrap().cause(), "core-unready");
     assert_eq!(failed.finding.unwrap().evidence(), ["renewal: overdue"]);
     assert_eq!(Condition::from(Check::ok("renewal", "in time")).finding, None);
 }

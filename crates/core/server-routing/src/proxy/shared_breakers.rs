@@ -93,7 +93,7 @@ impl RequestGuard {
             Ok(response) if response.extensions().get::<super::misdirected::Misdirected>().is_some() => {
                 (Outcome::Answered, "answered")
             }
-            Ok(response) if response.status().is_server_error() => (Outcome::Erred, "5xx"),
+            Ok(response) if super::is_fault_of_plugin(response.status()) => (Outcome::Erred, "5xx"),
             Ok(_) => (Outcome::Answered, "answered"),
             Err(failed) => outcome(&failed.error),
         };

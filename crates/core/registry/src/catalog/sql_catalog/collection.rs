@@ -100,9 +100,16 @@ impl CollectionCatalog for SqlCatalog {
     }
 
     fn count_lost_blobs(&self) -> Result<u64, Error> {
-        let sql = "SELECT count(*) FROM blobs b WHERE b.damaged IS NOT NULL AND EXISTS (
-            SELECT 1 FROM blob_links l JOIN repositories r ON r.id = l.repository WHERE l.digest = b.digest AND r.name <> '')";
+        let sql = "SELECT count(*) FROM (SELECT 1 FROM blobs b WHERE b.damaged IS NOT NULL AND EXISTS (
+            SELECT 1 FROM blob_links l JOIN repositories r ON r.id = l.repository WHERE l.digest = b.digest AND r.name <> '')
+            LIMIT 1000) AS lost";
         self.readers.with(|connection| connection.integer(sql)).map(i64::unsigned_abs)
+    }
+
+    fn largest_lost(&self, repository: &RepositoryName) -> Result<u64, Error> {
+        let sql = "SELECT coalesce(max(b.size), 0) AS size FROM repositories r CROSS JOIN blobs b CROSS JOIN blob_links l
+            WHERE r.name = ?1 AND b.damaged IS NOT NULL AND l.repository = r.id AND l.digest = b.digest";
+        Ok(self.select(sql, [repository.as_str()], |row| unsigned(row, "size"))?.pop().unwrap_or(0))
     }
 
     fn lost_files(

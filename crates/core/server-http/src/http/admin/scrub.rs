@@ -111,7 +111,9 @@ fn failed(error: Error) -> Problem {
     let status = if matches!(error, Error::DigestMismatch { .. } | Error::Body(_)) {
         StatusCode::BAD_REQUEST
     } else if matches!(error, Error::BlobUnknown(_)) {
-        StatusCode::NOT_FOUND
+        let detail =
+            "this is not a blob; a damaged manifest is in the catalog, which `gossamer restore` brings back";
+        return Problem::new(StatusCode::NOT_FOUND, detail);
     } else if matches!(error, Error::StorageFull) {
         StatusCode::INSUFFICIENT_STORAGE
     } else {
