@@ -8,6 +8,7 @@ mod checking;
 mod console;
 mod cores;
 mod file_calls;
+mod findings;
 mod first_hour;
 mod installed;
 mod jobs;

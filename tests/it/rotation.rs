@@ -179,6 +179,7 @@ async fn join_tokens_that_end_with_the_old_root_are_named_until_they_are_revoked
     let during = id_of(&mesh.token("static", &["*"]).await);
     let warned = token_warnings(&mesh.base()).await;
     assert!(ids.iter().all(|id| warned.contains(id)) && !warned.contains(&during), "{warned}");
+    assert!(warned.contains("token-ending"), "{warned}");
 
     mesh.until("the other core says that both have ended", async || {
         let warned = token_warnings(&second).await;

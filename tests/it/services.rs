@@ -34,13 +34,13 @@ async fn assert_unavailable(answer: Response, reason: &str) {
     assert!(has_retry && text.contains(reason) && !text.contains("127.0.0.1"), "{url}: {text}");
 }
 
-/// Readiness and `gossamer doctor` both give the reason.
-async fn assert_reported(mesh: &TestMesh, reason: &str) {
+/// Readiness and `gossamer doctor` both give the reason, and `doctor` names the cause.
+async fn assert_reported(mesh: &TestMesh, cause: &str, reason: &str) {
     // Without `?verbose`, only a core that is not ready lists its checks.
     mesh.until(reason, async || mesh.get("/readyz").await.text().await.unwrap().contains(reason)).await;
     let doctor = tool::output(mesh.command().arg("doctor"));
     let said = String::from_utf8_lossy(&doctor.stdout);
-    assert!(!doctor.status.success() && said.contains(reason), "{said}");
+    assert!(!doctor.status.success() && said.contains(cause) && said.contains(reason), "{said}");
 }
 
 async fn assert_recovers(mesh: &TestMesh) {

@@ -228,6 +228,7 @@ async fn administer_with_repositories_reaches_only_those_and_is_reported() {
     assert_eq!(core.get_as("/api/v1/members", &lead).await.status(), 403);
 
     let doctor = core.get_as("/api/v1/doctor", &bearer(ADMIN)).await.text().await.unwrap();
+    assert!(doctor.contains("access-rule"), "{doctor}");
     for said in [doctor, core.logged()] {
         assert!(said.contains("rule 1 of access.rules: `administer` with `repositories`"), "{said}");
         assert!(said.contains("rule 2 of access.rules: the principal"), "{said}");

@@ -99,6 +99,7 @@ fn doctor_names_a_proxy_that_cannot_be_used_and_not_its_password() {
             "{ gossamer doctor --output json || true; } | tee page; jq -ne 'input | .warnings' page >&2",
         );
         assert_eq!(page.contains("HTTPS_PROXY is not the URL"), !is_usable, "{proxy}: {page}");
+        assert_eq!(page.contains("proxy-invalid"), !is_usable, "{proxy}: {page}");
         let said = page + &site.read("host.log");
         assert!(!said.contains("ada:") && !said.contains("fish"), "{said}");
     }

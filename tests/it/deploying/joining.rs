@@ -3,6 +3,7 @@
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 
+use super::findings::until_found;
 use super::{CURL, LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
@@ -81,7 +82,7 @@ fn a_refused_plugin_is_not_ready_until_it_gets_a_better_token_and_an_absent_one_
         &format!("{CURL} -X PUT -d text 127.0.0.1:5000/artifacts/static/docs/file/a; {NO_FINDINGS}"),
     );
     plugin.stop();
-    site.until(HOST, "gossamer doctor | grep 'static has no instance'");
+    until_found(&site, "plugin-absent", "static has no instance");
     site.until(HOST, "gossamer events forget static");
     site.until(HOST, NO_FINDINGS);
 }

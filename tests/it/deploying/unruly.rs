@@ -9,6 +9,7 @@ use rand::SeedableRng as _;
 use rand::seq::SliceRandom as _;
 use serde_json::{Value, json};
 
+use super::findings::until_found;
 use super::{CURL, LOOPBACK, NO_FINDINGS, core, site};
 
 const HOST: &str = "host";
@@ -140,6 +141,19 @@ fn attempts_outlast_a_restart_and_go_to_the_next_owner() {
     site.sh("gossamer events give-up --plugin notes --repository artifacts/notes/docs/files");
     assert_eq!(site.sh("gossamer events dead list --output json | jq '.. | .attempts? // empty'"), "3");
     assert_eq!(site.sh("gossamer events lanes --output json | jq -c .unhandled"), "[]");
+}
+
+#[test]
+fn doctor_names_the_events_that_a_killed_instance_has_left() {
+    let Some((site, _core)) = mesh(&[]) else { return };
+    write_program(&site, "notes", "", &json!({}));
+    let mut sidecar = start_sidecar(&site, "notes", "node");
+    site.sh(&format!("touch busy.{}", answering_pid(&site, "notes", 1)));
+    push(&site, "notes", "docs", "a");
+    until_stored(&site, "notes", 1);
+    sidecar.kill();
+    site.eventually("gossamer events lanes --output json | jq -ne 'input.unhandled[0]'");
+    until_found(&site, "events-unhandled", "an instance of notes is away");
 }
 
 #[test]

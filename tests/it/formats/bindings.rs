@@ -117,6 +117,7 @@ fn names_what_is_unbound_or_invalid(world: &World) {
     assert!(!page.contains("secret") && !page.contains("mirror.example.org"), "{page}");
     let answer: Value = serde_json::from_str(&world.read("page.json")).unwrap();
     let [invalid, unbound] = &answer["warnings"].as_array().unwrap()[..] else { panic!("{answer}") };
+    assert_eq!(invalid["cause"], "login-invalid");
     assert_eq!(unbound["nodes"].as_array().unwrap().len(), 5, "four plugins and the core");
     for (warning, line, start) in [
         (invalid, 0, "the login for slip.example.org (line 5)"),

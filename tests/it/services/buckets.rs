@@ -121,14 +121,14 @@ async fn an_outage_of_the_bucket_is_reported_everywhere_and_loses_nothing() {
         (Fault::Refuse(403, "InvalidAccessKeyId"), "the bucket denies access"),
     ] {
         s3.misbehave(move |_| Some(fault));
-        assert_reported(&mesh, reason).await;
+        assert_reported(&mesh, "bucket-unavailable", reason).await;
         assert_unavailable(get_blob(&mesh, b"kept").await, reason).await;
         assert_unavailable(mesh.get(FILE).await, reason).await;
         assert_unavailable(post_blob(&mesh, b"new").await, reason).await;
         assert_unavailable(mesh.request(Method::PUT, &open).send().await.unwrap(), reason).await;
     }
     s3.misbehave(|request| (!request.method.is_safe()).then_some(Fault::Refuse(403, "AccessDenied")));
-    assert_reported(&mesh, "the bucket refuses writes").await;
+    assert_reported(&mesh, "bucket-unavailable", "the bucket refuses writes").await;
     assert_stored(&mesh, b"kept").await;
     let through_plugin = mesh.request(Method::PUT, FILE).body("new").send().await.unwrap();
     assert_unavailable(through_plugin, "the bucket denies access").await;

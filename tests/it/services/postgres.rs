@@ -84,7 +84,7 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
     drop(primary);
 
     let reason = "the database has no primary";
-    assert_reported(&mesh, reason).await;
+    assert_reported(&mesh, "catalog-unavailable", reason).await;
     assert_eq!(mesh.get("/readyz?reads").await.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_unavailable(post_blob(&mesh, b"new").await, reason).await;
     for path in [
@@ -105,7 +105,7 @@ async fn a_core_reports_the_loss_of_the_primary_and_finds_the_next_one() {
     assert_eq!(mesh.get(FILE).await.text().await.unwrap(), "kept");
 
     standby.set("default_transaction_read_only", "on");
-    assert_reported(&mesh, "the database refuses writes").await;
+    assert_reported(&mesh, "catalog-unavailable", "the database refuses writes").await;
     assert_eq!(mesh.get("/readyz?reads").await.status(), StatusCode::OK);
     assert_eq!(post_blob(&mesh, b"new").await.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_stored(&mesh, b"after").await;
@@ -186,7 +186,7 @@ async fn a_replaced_password_needs_no_restart_and_a_backup_is_recorded() {
     let settings = shared(&url, &s3).replacen("url", &format!("password_file = {:?}, url", file.path()), 1);
     let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
     server.require_password("second");
-    assert_reported(&mesh, "the database denies access").await;
+    assert_reported(&mesh, "catalog-unavailable", "the database denies access").await;
     fs::write(&file, "second\r\n").unwrap();
     assert_recovers(&mesh).await;
     assert!(!mesh.api("/api/v1/doctor").await.to_string().contains("password_file"));

@@ -103,6 +103,8 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
     edit(&["passwd", "ada"], "third");
     mesh.until("the core has read the file", async || Person::with(&mesh, "ada:third").may_log_in().await)
         .await;
+    let page = String::from_utf8(admin.output("doctor").stdout).unwrap();
+    assert!(page.contains("account-overridden") && page.contains("or groups of ada\n"), "{page}");
     admin.run("backup saved --config core.toml");
     mesh.core().stop();
     std::fs::remove_dir_all(mesh.path("core")).unwrap();

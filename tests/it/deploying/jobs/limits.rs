@@ -5,6 +5,7 @@ use gossamer_tests::site::Site;
 use serde_json::json;
 
 use super::{CONFIG, CURL, HOST, mesh, plugin, project, push, runs_when, shown_after};
+use crate::deploying::findings::until_found;
 
 /// Before a command, makes it that of `eve`, who may deploy `demo`. Her group may pull `team/*`.
 const EVE: &str = "GOSSAMER_TOKEN=eve:a-long-password";
@@ -118,6 +119,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     assert!(!shown.contains(&json!("team/later")), "{shown:?}");
     site.sh("gossamer user remove eve --accounts accounts");
     site.eventually("gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
+    until_found(&site, "pushes-not-followed", "project demo: .*is no longer a user");
 }
 
 #[test]
@@ -180,9 +182,7 @@ fn the_deployer_outlasts_restarts_and_pushes_wait_while_nobody_knows_who_it_is()
     site.sh(&rewrite("admin:$(cat admin.token)", "state/manifests/deployed", released));
     let _jobs = plugin(&site, "jobs", "one", "");
     assert_eq!(shown_after(&site, &["finance/e"]).len(), 6);
-    site.eventually(
-        "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor | grep 'the project demo see all pushes'",
-    );
+    until_found(&site, "deployer-unknown", "the project demo see all pushes");
 }
 
 #[test]
@@ -253,6 +253,7 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     }
     let doctor = "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor --output json | jq -c .warnings";
     let warnings = site.sh(doctor);
+    assert!(warnings.contains("secret-unbound"), "{warnings}");
     assert!(
         warnings.contains(r#"secret \"common\""#) && !warnings.contains(r#"secret \"db\""#),
         "{warnings}"

@@ -7,6 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 
 use super::{BOB, HOST, mesh, nomad, plugin, project, push, runs_when, three_days};
+use crate::deploying::findings::until_found;
 
 #[test]
 fn a_pause_survives_a_restart_and_only_a_run_on_demand_passes_it() {
@@ -63,6 +64,7 @@ fn a_loop_is_held_and_a_job_that_hangs_leaves_room_for_the_others() {
         runs_when(&site, &format!("length >= {count}"));
     }
     site.eventually("gossamer job status | grep 'is held as part of a loop'");
+    until_found(&site, "project-stopped", "is held as part of a loop");
     let held = runs_when(&site, "length == 21 and .[-1].state == \"waiting\"").len();
     site.sh("gossamer job resume label");
     runs_when(&site, &format!("length > {held}"));
@@ -163,6 +165,7 @@ fn each_window_runs_once_and_in_order_through_edits_clock_jumps_restarts_and_a_p
                 Trouble::ClockBehind => {
                     set_clock(hour - 1);
                     site.eventually("gossamer job status | grep 'ran before its time'");
+                    until_found(&site, "runs-early", "ran before its time");
                 }
                 Trouble::Forgetting => {
                     site.eventually(

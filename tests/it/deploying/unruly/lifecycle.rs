@@ -5,6 +5,7 @@ use gossamer_tests::site::Site;
 use serde_json::json;
 
 use super::{CURL, HOST, LOOPBACK, answering_pid, core, get, mesh, push, start_sidecar, write_program};
+use crate::deploying::findings::until_found;
 
 const AGENT: &str = "gossamer agent --config agent.toml";
 const SETTINGS: &str = "data = 'agent'\njoin_file = 'agent.token'\nconfine = true\n";
@@ -49,12 +50,12 @@ fn the_manual_takes_a_plugin_from_new_to_removed() {
         &site,
         "GOSSAMER_BIND=127.0.0.1:7000 GOSSAMER_NETRC=netrc GOSSAMER_EGRESS_ALLOW=10.1.0.0/16",
     );
-    site.eventually("gossamer doctor | grep 'the agent has GOSSAMER_NETRC'");
+    until_found(&site, "setting-ignored", "the agent has GOSSAMER_NETRC");
     site.sh(publish);
     let mistaken =
         add.replace("--agent static,", "--plugin ").replace("upgrade", "upgrade --timeout-seconds 1");
     site.refuses(&mistaken, "cannot upgrade notes.1");
-    site.eventually("gossamer doctor | grep 'not granted the plugin notes.*has no effect'");
+    until_found(&site, "process-stalled", "not granted the plugin notes.*has no effect");
     site.write("agent.toml", &settings);
     site.sh(add);
     assert_eq!(site.sh(&format!("{AGENT} exec notes -- printenv GOSSAMER_EGRESS_ALLOW")), "10.1.0.0/16");
@@ -126,6 +127,7 @@ fn both_versions_run_until_the_guard_or_the_operator_decides() {
     assert!(client.wait().success(), "{}", client.logged());
     assert_eq!(site.sh("ls agent/processes/notes.1"), "0");
     assert!(site.sh("gossamer policy rollback notes 2>&1").contains("no instance of 1.0.0 runs"));
+    until_found(&site, "version-absent", "notes 1.0.0 has no instance");
 }
 
 #[test]
