@@ -10,7 +10,7 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "Read its log, and check that it runs."
       - alert: GossamerCoreUnready
-        expr: gossamer_ready{requests="all"} == 0
+        expr: gossamer_health_ready{requests="all"} == 0
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -24,25 +24,25 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           description: "gossamer usage shows the largest repositories."
       - alert: GossamerCatalogDamaged
-        expr: gossamer_finding{cause="catalog-damaged"} == 1
+        expr: gossamer_health_finding{cause="catalog-damaged"} == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The database of {{ $labels.instance }} has reported corrupt data"
           description: "gossamer doctor says what to do."
       - alert: GossamerBackupOverdue
-        expr: max(gossamer_finding{cause="backup-overdue"}) == 1
+        expr: max(gossamer_health_finding{cause="backup-overdue"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "The last backup is too old"
           description: "Check the job that runs gossamer backup."
       - alert: GossamerSigningKey
-        expr: gossamer_finding{cause=~"signing-key-.*"} == 1
+        expr: max by (cause) (gossamer_health_finding{cause=~"signing-key-.*|index-failing"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "A signing key of {{ $labels.instance }} ends soon, has ended or cannot be used"
+          summary: "A signing key ends soon, has ended or cannot be used"
           description: "gossamer doctor names it."
       - alert: GossamerRegistryErrors
         expr: sum by (instance) (rate(gossamer_v2_requests_total{status=~"5.."}[5m])) / sum by (instance) (rate(gossamer_v2_requests_total[5m])) > 0.02
@@ -87,7 +87,7 @@ groups:
           description: "Run gossamer events verify."
       - alert: GossamerBlobsLost
         # The counters stand in for cores before 0.3.0.
-        expr: max(gossamer_finding{cause="blobs-lost"}) == 1 or ((increase(gossamer_registry_blobs_missing_total[1h]) > 0 or increase(gossamer_registry_blobs_quarantined_total[1h]) > 0) unless on (instance) gossamer_ready)
+        expr: max(gossamer_health_finding{cause="blobs-lost"}) == 1 or ((increase(gossamer_registry_blobs_missing_total[1h]) > 0 or increase(gossamer_registry_blobs_quarantined_total[1h]) > 0) unless on (instance) gossamer_health_ready)
         labels: { severity: critical }
         annotations:
           summary: "Blobs are missing or damaged"

@@ -13,7 +13,6 @@ use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use gossamer_identity::Identity;
-use gossamer_wire::Finding;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use hyper_util::server::conn::auto;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
@@ -33,9 +32,6 @@ const CONNECTIONS_MAX: usize = 16;
 /// How long one request and its answer may take.
 const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 
-/// A scrape waits no longer for the findings. The next one then has them.
-const EXAMINE_MAX: Duration = Duration::from_secs(1);
-
 /// Pause before accepting again after a failure for lack of descriptors or memory.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -47,12 +43,6 @@ static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
 /// The listeners of this process. A sidecar holds its own across the runs of its plugin.
 static OPEN: Mutex<Vec<(SocketAddr, Weak<DropGuard>, Shared)>> = Mutex::new(Vec::new());
-
-/// Anyone may scrape, and a disk that hangs must not take a thread each time.
-static EXAMINING: Semaphore = Semaphore::const_new(1);
-
-/// Returns the findings of a node. May block.
-type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
 type Shared = Arc<Mutex<State>>;
 
@@ -67,7 +57,6 @@ pub struct Health {
 struct State {
     identity: Option<Identity>,
     checks: Arc<dyn Fn() -> Vec<Check> + Send + Sync>,
-    examine: Option<Examine>,
 }
 
 // === impl Health ===
@@ -77,7 +66,7 @@ impl Health {
     /// ready until [`report`](Self::report) says so.
     pub async fn open(address: Option<SocketAddr>) -> io::Result<Self> {
         let checks = Arc::new(|| vec![Check::failed("serving", "not yet")]);
-        let state = Arc::new(Mutex::new(State { identity: None, checks, examine: None }));
+        let state = Arc::new(Mutex::new(State { identity: None, checks }));
         let Some(address) = address else { return Ok(Self { state, _listener: None }) };
         if let Some(open) = Self::find(address) {
             return Ok(open);
@@ -102,7 +91,7 @@ impl Health {
         let router = Router::new()
             .route("/livez", get(|| async { "ok\n" }))
             .route("/readyz", get(async move |uri: Uri| asked.answer(&uri)))
-            .route("/metrics", get(async move || metrics(&metered).await));
+            .route("/metrics", get(async move || metrics(&metered)));
         let stop = CancellationToken::new();
         TaskTracker::new().spawn(serve(listener, router, stop.clone()));
         TaskTracker::new().spawn(count(stop.clone()));
@@ -143,15 +132,9 @@ impl Health {
         lock(&self.state).checks = Arc::new(checks);
     }
 
-    /// From now on `/metrics` shows these findings.
-    #[doc(hidden)]
-    pub fn report_findings(&self, examine: Examine) {
-        lock(&self.state).examine = Some(examine);
-    }
-
     /// The answer to `/readyz`.
     pub fn answer(&self, uri: &Uri) -> Response {
-        let State { identity, checks, .. } = lock(&self.state).clone();
+        let State { identity, checks } = lock(&self.state).clone();
         let mut checks = checks();
         checks.extend(identity.iter().flat_map(readiness::certificates));
         readiness::answer(&checks, uri)
@@ -206,15 +189,7 @@ async fn count(stop: CancellationToken) {
     }
 }
 
-async fn metrics(state: &Shared) -> Response {
-    let examine = lock(state).examine.clone();
-    if let (Some(examine), Ok(permit)) = (examine, EXAMINING.try_acquire()) {
-        let update = tokio::task::spawn_blocking(move || {
-            crate::metric::set_findings(&examine());
-            drop(permit);
-        });
-        drop(timeout(EXAMINE_MAX, update).await);
-    }
+fn metrics(state: &Shared) -> Response {
     lock(state).identity.iter().for_each(renewing::meter); // some metrics change with time alone
     match RECORDER.get().and_then(Option::as_ref) {
         Some(handle) => {

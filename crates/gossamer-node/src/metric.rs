@@ -2,15 +2,7 @@
 
 mod table;
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
-use gossamer_wire::Finding;
-
 pub use table::METRICS;
-
-/// A plugin chooses the names of its findings, and each one is a series for good.
-const CAUSES_MAX: usize = 64;
 
 /// The description of one metric.
 #[derive(Clone, Copy, Debug)]
@@ -46,19 +38,6 @@ pub fn header(name: &str) -> String {
     match METRICS.iter().find(|metric| metric.name == name) {
         Some(Metric { kind, help, .. }) => format!("# HELP {name} {help}\n# TYPE {name} {}\n", kind.as_str()),
         None => String::new(),
-    }
-}
-
-/// Sets the metric of each finding to 1, and of each earlier one to 0.
-#[doc(hidden)]
-pub fn set_findings(findings: &[Finding]) {
-    static CAUSES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut causes = CAUSES.lock().unwrap_or_else(PoisonError::into_inner);
-    let room = CAUSES_MAX.saturating_sub(causes.len());
-    causes.extend(findings.iter().take(room).map(|finding| finding.cause().to_owned()));
-    for cause in causes.iter() {
-        let is_found = findings.iter().any(|finding| finding.cause() == cause);
-        metrics::gauge!("gossamer_finding", "cause" => cause.clone()).set(u8::from(is_found));
     }
 }
 

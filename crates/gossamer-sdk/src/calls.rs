@@ -1,11 +1,11 @@
 //! The calls that a plugin answers, all of them to cores: about its inbox, and for `gossamer doctor`.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use gossamer_cluster::{Refusal, RefusalKind};
 use gossamer_identity::Peer;
-use gossamer_node::Health;
 use gossamer_node::member::Answers;
 use gossamer_wire::{Finding, Findings, Role, method};
 use tokio::sync::watch;
@@ -14,6 +14,9 @@ use crate::Inbox;
 use crate::plugin::AnyHandlers;
 use crate::standing::{self, Statuses};
 
+/// A core waits no longer for the findings.
+const TURN_MAX: Duration = Duration::from_secs(3);
+
 type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 
 /// A process is a member before its inbox is open and its plugin has started, and has nothing to report until then.
@@ -21,17 +24,19 @@ type Examine = Arc<dyn Fn() -> Vec<Finding> + Send + Sync>;
 pub(crate) struct Calls {
     pub(crate) inbox: Arc<OnceLock<Inbox>>,
     examine: Arc<OnceLock<Examine>>,
+    /// Cores ask regularly, and a file that hangs must not take a thread each time.
+    examining: Arc<tokio::sync::Mutex<()>>,
     /// The answers of the cores, if the plugin subscribes.
     statuses: Arc<OnceLock<watch::Receiver<Statuses>>>,
 }
 
 impl Calls {
-    /// From now on, cores and the metrics get the findings of this plugin.
-    pub(crate) fn report_findings_of(&self, plugin: &Arc<dyn AnyHandlers>, health: &Health) {
+    /// From now on, cores get the findings of this plugin.
+    pub(crate) fn report_findings_of(&self, plugin: &Arc<dyn AnyHandlers>) {
         // The plugin holds the cluster, which holds this: a strong reference would keep both for ever.
         let plugin = Arc::downgrade(plugin);
         let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();
-        health.report_findings(Arc::clone(self.examine.get_or_init(|| Arc::new(examine))));
+        self.examine.get_or_init(|| Arc::new(examine));
     }
 
     /// From now on, cores learn which of them do not deliver the plugin's subscription.
@@ -53,7 +58,14 @@ impl Calls {
         let mut findings = gossamer_node::log::findings();
         findings.extend(self.statuses.get().and_then(|statuses| standing::finding(&statuses.borrow())));
         if let Some(examine) = self.examine.get().cloned() {
-            let found = tokio::task::spawn_blocking(move || examine()).await;
+            let turn = tokio::time::timeout(TURN_MAX, Arc::clone(&self.examining).lock_owned()).await;
+            let turn =
+                turn.map_err(|_| Refusal::new(RefusalKind::Unavailable, "an earlier check has not ended"))?;
+            let found = tokio::task::spawn_blocking(move || {
+                let _turn = turn;
+                examine()
+            })
+            .await;
             findings
                 .extend(found.map_err(|error| Refusal::new(RefusalKind::Unavailable, error.to_string()))?);
         }

@@ -264,7 +264,7 @@ async fn serve(
     };
     let own = context.background.clone();
     let plugin = make(context).await.map_err(RunError::Plugin)?;
-    calls.report_findings_of(&plugin, &member.health);
+    calls.report_findings_of(&plugin);
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);

@@ -208,7 +208,7 @@ fn a_core_that_stops_lets_plugins_commit_the_uploads_that_are_running() {
     let Some((site, mut core, _plugin)) = notes("") else { return };
     let mut upload = begin_upload(&site, "notes/docs/checked/a");
     core.signal(rustix::process::Signal::TERM);
-    site.eventually("! curl -sf 127.0.0.1:9100/readyz");
+    site.eventually("! curl -s 127.0.0.1:5000/livez");
     site.write("go", "");
     assert!(upload.wait().success(), "{}", site.read("said"));
     assert!(core.wait().success());

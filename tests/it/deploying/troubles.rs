@@ -15,7 +15,7 @@ metric() { curl -sf $core/metrics | grep -Fx "gossamer_$*"; }
 /// `doctor` and the metrics have this finding, or neither has it any longer.
 #[track_caller]
 fn assert_found(site: &Site, cause: &str, is_found: bool) {
-    site.eventually(&format!("metric 'finding{{cause=\"{cause}\"}}' {}", u8::from(is_found)));
+    site.eventually(&format!("metric 'health_finding{{cause=\"{cause}\"}}' {}", u8::from(is_found)));
     assert_eq!(site.sh("causes").lines().any(|found| found == cause), is_found);
 }
 
@@ -43,11 +43,11 @@ fn a_full_disk_stops_only_writes_and_room_can_be_made_after_a_reboot() {
     let url = |file: &str| format!("-u $GOSSAMER_TOKEN $core/artifacts/{file}");
     site.sh("head -c 10000000 /dev/urandom >large");
     files.iter().for_each(|file| site.eventually(&format!("curl -f -T large {}", url(file))));
-    site.eventually(r#"metric 'ready{requests="all"}' 1; curl -s $core/metrics | grep '^gossamer_registry_stored_bytes 100.....$'"#);
+    site.eventually(r#"metric 'health_ready{requests="all"}' 1; curl -s $core/metrics | grep '^gossamer_registry_stored_bytes 100.....$'"#);
 
     fill();
     assert_found(&site, "disk-unwritable", true);
-    site.sh(r#"metric 'ready{requests="all"}' 0; metric 'ready{requests="reads"}' 1"#);
+    site.sh(r#"metric 'health_ready{requests="all"}' 0; metric 'health_ready{requests="reads"}' 1"#);
     assert_eq!(["", "?reads"].map(|query| site.curl(&format!("$core/readyz{query}")).0), [503, 200]);
     for file in files {
         site.sh(&format!("curl -f {} | cmp - large", url(file)));
@@ -119,4 +119,39 @@ fn a_named_host_needs_no_default_route_and_its_bundled_plugins_do_not_conflict()
 
     site.sh("jq '.memroy = 1' depot/static.json >changed; mv changed depot/static.json");
     assert!(site.sh("gossamer config check depot/agent.toml").contains("memroy"));
+}
+
+#[test]
+fn a_confined_plugin_follows_its_key_after_a_reboot_and_when_the_file_is_renamed() {
+    let Some(site) = site(&[HOST], &["gpg", "ostree"]) else { return };
+    site.write("env", "export GOSSAMER_TOKEN=ada:$(cat admin.token) GNUPGHOME=$PWD/gpg\n");
+    site.sh(r#"gossamer init depot --user ada --password-file admin.token --plugins ostree
+        mkdir -m 700 gpg tree
+        for key in first second third; do
+            gpg --batch --passphrase '' --quick-generate-key $key@example.org ed25519 sign
+            gpg --armor --export-secret-keys $key@ >$key.asc
+        done
+        gpgconf --kill all; mv first.asc depot/key.asc
+        jq '.environment = [{name: "GOSSAMER_OSTREE_SIGNING_KEY", value: "key.asc"}]' depot/ostree.json >changed
+        mv changed depot/ostree.json
+        ostree init --repo=os --mode=archive; ostree commit --repo=os -b main tree"#);
+    let start = |node: &str| {
+        site.start(HOST, &format!("{node}.log"), &format!("exec gossamer {node} --config depot/{node}.toml"))
+    };
+    let until_signed_by = |key: &str| {
+        site.eventually(&format!(
+            "curl -sf -u $GOSSAMER_TOKEN 127.0.0.1:5000/artifacts/ostree/team/repo/summary.sig | od -vAn -tx1 |
+                tr -d ' \\n' | grep -i $(gpg --with-colons -k {key}@ | grep ^fpr | cut -d: -f10)"
+        ));
+    };
+    let [_core, mut agent] = ["core", "agent"].map(start);
+    site.eventually("gossamer push ostree --repo team os");
+    until_signed_by("first");
+    assert!(agent.stop().success());
+    site.sh("cat second.asc >depot/key.asc");
+    let mut agent = start("agent");
+    until_signed_by("second");
+    site.sh("mv third.asc depot/key.asc");
+    until_signed_by("third");
+    assert!(agent.stop().success());
 }

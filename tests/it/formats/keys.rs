@@ -50,6 +50,7 @@ fn keys_are_replaced_without_a_gap_and_doctor_warns_of_their_end() {
         assert!(found.contains("concerns plugin/apt, plugin/ostree, plugin/yum"), "{found}");
     };
     assert_found("signing-key-expiring (warning)");
+    world.eventually("curl -s 127.0.0.1:5000/metrics | grep 'finding{cause=\"signing-key-expiring\"} 1'");
 
     world.sh("signs ended old new");
     world.eventually("trusts new");
@@ -62,7 +63,8 @@ fn keys_are_replaced_without_a_gap_and_doctor_warns_of_their_end() {
     assert_found("signing-key-unused (warning)");
     world.sh("signs ended");
     assert_found("signing-key-expired (100 %)");
-    world.sh("ago 0 --quick-set-expire $(fingerprint ended) 1y; signs ended");
+    world.sh("ago 0 --quick-set-expire $(fingerprint ended) 1y; signs ended; sed -i 's/$/ \\r/' signing.asc");
+    world.eventually("trusts ended");
     assert_eq!(world.sh("findings"), "");
     world.sh("sed 's/^://' gpg/openpgp-revocs.d/$(fingerprint new).rev | gpg --import; signs new");
     assert_found("signing-key-expired (100 %)");

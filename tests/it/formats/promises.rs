@@ -5,6 +5,7 @@
 
 mod formats;
 mod lost;
+mod read_only;
 mod repository;
 mod restarts;
 mod roles;

@@ -25,11 +25,13 @@ pub struct Use {
     /// That of a manifest with the blob, or of an index with that manifest.
     pub tag: Option<String>,
     pub file: Option<String>,
+    /// False if no manifest there has the blob, so that it only waits for collection.
+    pub is_needed: bool,
 }
 
 #[doc(hidden)]
 impl Registry {
-    /// Those that a repository has, up to 1 000. Collection removes the others.
+    /// Those that a manifest needs, up to 1 000. Collection removes the others.
     pub async fn count_lost_blobs(&self) -> Result<u64, Error> {
         self.query(|catalog| catalog.count_lost_blobs()).await
     }

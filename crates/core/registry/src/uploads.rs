@@ -219,10 +219,13 @@ impl Registry {
                 }
             }
             let used = self.query(move |catalog| catalog.limited_usage(&limited)).await?;
-            // The content may turn out to be that of a lost blob. If not, the catalog refuses it.
-            let repository = repository.clone();
-            let lost = self.query(move |catalog| catalog.largest_lost(&repository)).await?;
-            let bytes = limit.saturating_sub(used.bytes).max(lost).saturating_sub(offset);
+            let mut left = limit.saturating_sub(used.bytes);
+            // The content may be that of a lost blob, which is part of what is used. If not, the catalog refuses it.
+            if left < used.bytes && span.is_none_or(|span| span.end > left) {
+                let repository = repository.clone();
+                left = left.max(self.query(move |catalog| catalog.largest_lost(&repository)).await?);
+            }
+            let bytes = left.saturating_sub(offset);
             if bytes < free.bytes {
                 free = Room { bytes, refusal: Refusal::Quota { quota, limit } };
             }

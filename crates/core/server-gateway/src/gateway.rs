@@ -168,7 +168,7 @@ impl Gateway {
                     // A host that belongs to a plugin does not serve the registry, so there is nothing to redirect to.
                     let is_inline = self.blobs == BlobAnswers::Inline
                         || self.is_mounted((&head.uri, &head.headers), "/v2/")
-                        || matches!(Box::pin(self.registry.lost_blob(digest)).await, Ok(Some(_)));
+                        || Box::pin(self.is_fetched_and_lost(&blob.repository, digest)).await;
                     let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
                     let response = match blob::answer(&self.registry, answers, record, &head, blob).await {
                         Ok(response) => response,

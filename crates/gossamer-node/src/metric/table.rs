@@ -5,15 +5,15 @@ use super::{Metric, counter, gauge, histogram};
 pub const METRICS: &[Metric] = &[
     // Health
     gauge(
-        "gossamer_ready",
+        "gossamer_health_ready",
         &["requests"],
         "1 if the core is ready for `all` requests or for `reads`, as `/readyz` says.",
     ),
     gauge(
-        "gossamer_finding",
+        "gossamer_health_finding",
         &["cause"],
-        "1 while `gossamer doctor` has this finding about the core's storage or certificates, or gets it from the \
-         plugin.",
+        "1 while `gossamer doctor` has this finding about the core's storage or certificates, or gets it from a \
+         plugin or an agent.",
     ),
     gauge("gossamer_build_info", &["version"], "Always 1. The label has the version of the core."),
     gauge("gossamer_backup_ended_seconds", &[], "When the last whole backup ended, in seconds since 1970."),

@@ -254,6 +254,15 @@ impl Inbox {
         Ok(self.tenure(repository).await?.is_some())
     }
 
+    /// The keys that this instance owns now. After a restart, no `on_start` tells of those that it has kept.
+    #[doc(hidden)]
+    pub async fn owned_keys(&self) -> Result<Vec<String>, DatabaseError> {
+        let select = "SELECT DISTINCT key FROM inbox_owned WHERE stopping = 0";
+        self.database
+            .read(move |c| c.prepare_cached(select)?.query_map([], |row| row.get(0))?.collect())
+            .await
+    }
+
     /// The current period of ownership of the repository; none if [`Inbox::owns`] is false.
     ///
     /// As long as it stays the same, every event of the repository was delivered here. A plugin that has compared its

@@ -89,8 +89,8 @@ pub(crate) struct Repair {
     /// First hash all blobs of the core with this configuration file. Default: go by what the cores have noticed.
     #[arg(long)]
     pub config: Option<PathBuf>,
-    /// Only name what the cores know to be lost.
-    #[arg(long, conflicts_with_all = ["config", "from"])]
+    /// Only name what is lost.
+    #[arg(long, conflicts_with = "from")]
     pub dry_run: bool,
 }
 

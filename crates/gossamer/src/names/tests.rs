@@ -71,7 +71,7 @@ fn a_pattern_is_expanded_unless_it_matches_an_image() {
         ("team/**", "team/**", Says::Nothing),
         ("new/app", "new/app", Says::Nothing),
         ("artifacts/npm/shop", "artifacts/npm/shop", Says::Nothing),
-        ("*/shop", "*/shop", Says::Nothing),
+        ("*/shop", "*/shop", Says::Warning),
         ("npm/", "npm/", Says::Nothing),
         ("npm", "npm", Says::Nothing),
         ("**", "**", Says::Nothing),

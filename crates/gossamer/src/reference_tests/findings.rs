@@ -7,7 +7,7 @@ use super::source::{Note, SOURCES, notes};
 const OF_DOCTOR: [&str; 2] = ["core/server-http/src/http/admin/doctor", "gossamer-cluster/"];
 
 /// Strings in the same files that only look like the name of a finding.
-const OTHER_STRINGS: [&str; 2] = ["build-steps", "kebab-case"];
+const OTHER_STRINGS: [&str; 4] = ["build-steps", "events-damaged", "events-missed", "kebab-case"];
 
 #[test]
 fn the_page_of_findings_is_current() {

@@ -13,7 +13,6 @@ use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy,
 use crate::api;
 use crate::format::Format;
 use crate::hosted::Copies;
-use crate::key_change::Owned;
 use crate::keys::Signer;
 use crate::publish::Publisher;
 use crate::pull::Pulls;
@@ -27,7 +26,6 @@ pub struct Ostree {
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) scheduler: Arc<Scheduler<Pulls>>,
     lifecycle: Arc<Lifecycle<Copies>>,
-    owned: Owned,
 }
 
 impl Ostree {
@@ -44,9 +42,8 @@ impl Ostree {
             Scheduler::start(&context, Pulls::new(files.clone(), Arc::clone(&publisher), client)).await?;
         let lifecycle =
             Lifecycle::start(&context, Copies { files: files.clone(), publisher: Arc::clone(&publisher) });
-        let owned = Owned::default();
-        context.spawn(owned.clone().follow_keys(files.clone(), Arc::clone(&publisher)));
-        Ok(Self { files, publisher, scheduler, lifecycle, owned })
+        context.spawn(crate::key_change::follow(files.clone(), Arc::clone(&publisher)));
+        Ok(Self { files, publisher, scheduler, lifecycle })
     }
 }
 
@@ -85,11 +82,10 @@ impl Plugin for Ostree {
     }
 
     async fn on_start(&self, key: &str) {
-        if let Ok(repository) = key.parse() {
-            if let Err(error) = self.publisher.take_over(&Store::new(&self.files, &repository)).await {
-                tracing::warn!(%repository, %error, "Cannot check whether Flatpak's index is current");
-            }
-            self.owned.insert(repository);
+        if let Ok(repository) = key.parse()
+            && let Err(error) = self.publisher.take_over(&Store::new(&self.files, &repository)).await
+        {
+            tracing::warn!(%repository, %error, "Cannot check whether Flatpak's index is current");
         }
         self.scheduler.on_start(key).await;
     }
@@ -98,7 +94,6 @@ impl Plugin for Ostree {
         // Only the next owner would learn that it is mended.
         if let Ok(repository) = key.parse() {
             self.publisher.notices.forget(&repository);
-            self.owned.remove(&repository);
         }
         self.scheduler.on_stop(key).await;
     }

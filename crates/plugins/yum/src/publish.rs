@@ -259,21 +259,18 @@ pub(crate) async fn publish_documents(
         Some((digest, manifest)) => (Precondition::Only(*digest), Some(manifest)),
         None => (Precondition::Nothing, None),
     };
-    let needed: Vec<_> = files.iter().map(|file| file.digest).collect();
     let mut image = Image {
         config_media_type: REPOMD_CONFIG_TYPE.parse()?,
         layers: repomd::layers(documents, files, manifest, OffsetDateTime::now_utc())?,
         annotations,
     };
     let mut tagged = registry.put_image(repodata, &tag, &image, expected).await;
-    if matches!(tagged, Err(ClientError::Refused { .. })) {
-        // The loss of an earlier list must not hold back the new ones.
-        let mut lost = registry.lost(repodata, None).await.unwrap_or_default();
-        lost.retain(|(digest, _)| !needed.contains(digest));
-        if !lost.is_empty() {
-            image.layers.retain(|layer| lost.iter().all(|(digest, _)| *digest != layer.digest));
-            tagged = registry.put_image(repodata, &tag, &image, expected).await;
-        }
+    // The loss of an earlier list must not hold back the new ones.
+    if matches!(tagged, Err(ClientError::Refused { .. }))
+        && registry.lost(repodata, None).await.is_ok_and(|lost| !lost.is_empty())
+    {
+        image.layers.retain(|layer| !layer.annotations.contains_key(repomd::SUPERSEDED));
+        tagged = registry.put_image(repodata, &tag, &image, expected).await;
     }
     let tagged = tagged?;
     // This manifest includes the files of the previous one for as long as clients may request them.

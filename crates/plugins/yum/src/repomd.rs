@@ -12,7 +12,7 @@ use crate::media_types::{EXTRA_TYPE_PREFIX, REPOMD_SIGNATURE_TYPE, REPOMD_TYPE};
 use crate::metadata::{List, Xml};
 
 /// The annotation of a layer with the time at which `repomd.xml` stopped listing its file.
-const SUPERSEDED: &str = "dev.gossamer.yum.superseded";
+pub(crate) const SUPERSEDED: &str = "dev.gossamer.yum.superseded";
 
 /// How long files stay that only an older `repomd.xml` lists. Clients that have that one request them within seconds.
 const KEPT_FOR: time::Duration = time::Duration::minutes(10);

@@ -1,5 +1,6 @@
 //! The agent: a task that owns the supervision core and the runs, and a handle to it.
 
+mod replaced_files;
 mod reporting;
 mod upgrading;
 
@@ -253,6 +254,7 @@ impl Agent {
             mesh.set_join_file(config.join_file.clone());
             owner.tasks.spawn(mesh.join(mesh_data, handler, owner.drivers.clone()));
         }
+        owner.tasks.spawn(replaced_files::follow(agent.clone(), owner.confining.clone()));
         agent.ended.spawn(owner.run(saved, loaded, control));
         agent.ended.close();
         Ok(agent)

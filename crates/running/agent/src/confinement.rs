@@ -67,6 +67,8 @@ pub(crate) struct Rules {
 struct Grant {
     driver: String,
     given: BTreeSet<PathBuf>,
+    /// Those of `given` that Gossamer's own settings name.
+    named: BTreeSet<PathBuf>,
     readable: BTreeSet<PathBuf>,
     /// Its program and script, which others must not change.
     own_files: BTreeSet<PathBuf>,
@@ -186,7 +188,14 @@ impl Rules {
                 parts.filter(|part| !part.is_empty()).map(|part| whole(Path::new(part))).collect();
             self.private.protected.extend(grant.own_files.iter().cloned());
             self.private.hidden.extend(named.iter().cloned());
-            grant.given.extend(named);
+            grant.given.extend(named.iter().cloned());
+            // What only serves to join may be renewed every few minutes.
+            let tokens =
+                ["GOSSAMER_JOIN_FILE", "GOSSAMER_WORKLOAD_TOKEN_FILE"].into_iter().filter_map(variable);
+            for token in tokens {
+                named.remove(&whole(Path::new(&token)));
+            }
+            grant.named = named;
             grant.directory = directory.map(Path::to_owned);
         }
         // These start tasks themselves, with limits and perhaps in containers.
@@ -285,6 +294,11 @@ impl Confining {
         let is_process = |grant: &&Grant| Confiner::supports(&grant.driver) && grant.driver != "container";
         let grant = rules.grants.get(process).filter(is_process)?.clone();
         Some(RunConfinement { confining: self.clone(), rules, grant })
+    }
+
+    /// Empty unless the process is confined.
+    pub(crate) fn files_of_settings(&self, process: &str) -> BTreeSet<PathBuf> {
+        self.of(process, self.rules()).map(|run| run.grant.named).unwrap_or_default()
     }
 
     pub(crate) async fn findings(&self) -> Vec<Finding> {

@@ -39,6 +39,7 @@ impl SecretKeys {
     /// Fails unless a key can sign.
     pub fn parse(armoured: &str, now: OffsetDateTime) -> Result<Self, Error> {
         let mut parsed = Self { keys: Vec::new(), left_out: Vec::new(), now: now.unix_timestamp() };
+        let armoured: String = armoured.lines().flat_map(|line| [line.trim(), "\n"]).collect();
         for (number, block) in (1..).zip(armoured.split(SECRET_KEY).skip(1)) {
             // The library's message may quote the key.
             if parsed.add(&format!("{SECRET_KEY}{block}")).is_err() {

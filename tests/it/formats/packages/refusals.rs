@@ -134,7 +134,8 @@ fn an_open_core_gives_a_token_for_any_password() {
     use_registry(&world, DIRECT);
     world.eventually("curl -fsS $REGISTRY/-/ping");
     world.sh("use_token $(login me anything | jq -r .token); pack own 1.0.0; npm publish own-1.0.0.tgz");
-    shows(&world, "gossamer access-token list --all", &["robot/dev", "artifacts/npm/team/**"]);
+    shows(&world, "gossamer access-token list --all", &["robot/dev", " npm/team "]);
+    shows(&world, "gossamer access-token list --all --output json", &["artifacts/npm/team/**"]);
 }
 
 #[test]

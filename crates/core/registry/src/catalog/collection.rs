@@ -55,7 +55,7 @@ pub(crate) trait CollectionCatalog {
     /// At most `limit` damaged or missing blobs after `after`.
     fn damaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error>;
 
-    /// The damaged or missing blobs that a repository has, up to 1 000.
+    /// The damaged or missing blobs that a manifest needs, up to 1 000.
     fn count_lost_blobs(&self) -> Result<u64, Error>;
 
     /// The size of a repository's largest damaged or missing blob; 0 if it has none.

@@ -278,6 +278,7 @@ impl Catalog for SqlCatalog {
 
     fn probe(&self) -> Result<(), Error> {
         self.repositories("", 1)?;
+        self.readers.with(super::relocation_state::RelocationState::of)?.check()?;
         self.readers.with(|connection| connection.check_writable())
     }
 

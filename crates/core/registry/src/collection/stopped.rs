@@ -18,7 +18,7 @@ impl Registry {
     /// Like [`Registry::collection_warnings`], for the last collection of any core.
     #[doc(hidden)]
     pub async fn shared_collection_warnings(&self) -> Vec<String> {
-        if let Ok(is_stopped) = self.is_stopped().await {
+        if let Ok(Some(is_stopped)) = self.is_stopped().await {
             let mut reason = self.inner.needs_force.lock().unwrap_or_else(PoisonError::into_inner);
             *reason = is_stopped.then(|| reason.take().unwrap_or_else(|| ELSEWHERE.to_owned()));
             metrics::gauge!("gossamer_registry_collection_needs_force").set(u8::from(is_stopped));
@@ -28,7 +28,7 @@ impl Registry {
 
     /// A failure must not keep the collection from making room.
     pub(super) async fn record_stopped(&self, is_stopped: bool) {
-        if self.is_stopped().await.is_ok_and(|recorded| recorded == is_stopped) {
+        if self.is_stopped().await.is_ok_and(|recorded| recorded.unwrap_or(false) == is_stopped) {
             return;
         }
         let ttl = if is_stopped { LASTS } else { Duration::ZERO };
@@ -39,9 +39,10 @@ impl Registry {
         }
     }
 
-    async fn is_stopped(&self) -> Result<bool, Error> {
+    /// None if no stop was ever recorded.
+    async fn is_stopped(&self) -> Result<Option<bool>, Error> {
         let end = self.query(|catalog| catalog.lease_end(LEASE)).await?;
         // The margin is for the clock of the database.
-        Ok(end.is_some_and(|end| end - OffsetDateTime::now_utc() > Duration::WEEK))
+        Ok(end.map(|end| end - OffsetDateTime::now_utc() > Duration::WEEK))
     }
 }

@@ -81,6 +81,7 @@ async fn everything_arrives_and_the_old_place_refuses_writes() {
     let before = contents(&old.registry).await;
     let refused = old.put("team/r0", "late", IMAGE, &image(b"0")).await;
     assert!(matches!(&refused, Err(Error::Moved(place)) if *place == moved.place), "{refused:?}");
+    assert!(matches!(old.registry.probe_catalog().await, Err(Error::Moved(_))));
     let config = old.config().clone();
     let directory_of_old = old.close().await;
     assert!(matches!(config.open().await, Err(Error::Moved(_))), "no core starts there again");

@@ -259,7 +259,10 @@ impl Registry {
         let size = link.size;
         let object = link.location.clone();
         let mut applied = self.inner.catalog.apply(Change::LinkBlob(link.clone())).await;
-        if applied.as_ref().is_ok_and(|applied| applied.is_known) && self.is_gone(link.digest).await? {
+        if applied.as_ref().is_ok_and(|applied| applied.is_known)
+            && size > 0
+            && self.is_gone(link.digest).await.unwrap_or(false)
+        {
             self.mark_missing(link.digest).await;
             applied = self.inner.catalog.apply(Change::LinkBlob(Link { upload: None, ..link })).await;
         }

@@ -17,7 +17,7 @@ answers! {
     struct LostBlob {
         digest: String,
         size: u64,
-        /// Up to 20 of the images and files that need it, for people.
+        /// Up to 20 of the images and files that need it, for people. Empty if it only waits for garbage collection.
         names: Vec<String>,
         /// Their OCI repositories.
         repositories: Vec<String>,

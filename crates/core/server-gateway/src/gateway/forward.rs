@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use gossamer_node::Chain;
-use gossamer_oci::PluginName;
+use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
 use gossamer_server_access::access::{Delegation, Principal, Purpose};
 use gossamer_server_base::headers::{
@@ -111,6 +111,12 @@ impl Gateway {
             instances = replicas::ranked(&self.directory.snapshot(), route, key, record.id());
             request = *again;
         }
+    }
+
+    /// A redirect would lead past [`Self::forward_lost`].
+    pub(super) async fn is_fetched_and_lost(&self, repository: &RepositoryName, digest: Digest) -> bool {
+        let is_fetched = self.directory.snapshot().part(repository).is_some_and(|part| part.is_fetched());
+        is_fetched && matches!(self.registry.lost_blob(digest).await, Ok(Some(_)))
     }
 
     /// Has the plugin answer for a file of its upstream whose content the registry has lost, so that it fetches the file

@@ -1,9 +1,10 @@
 //! The conditions of a core, and the size of its registry, as metrics.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_node::metric::set_findings;
+use gossamer_wire::Finding;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
@@ -16,14 +17,32 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Adding up the sizes reads the row of every blob.
 const SIZE_HOLDS: Duration = Duration::from_secs(300);
 
-/// All clones share one update at a time, because anyone may ask. Has the time when the size was last read.
+/// How long the findings of plugins and agents count. Asking for them takes a call to each.
+const MEMBERS_HOLD: Duration = Duration::from_secs(30);
+
+/// A plugin chooses the names of its findings, and each one is a series for good.
+const CAUSES_MAX: usize = 128;
+
+/// All clones share one update at a time, because anyone may ask.
 #[derive(Clone, Default)]
-pub struct Meter(Arc<Mutex<Option<Instant>>>);
+pub struct Meter(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    sized: Option<Instant>,
+    asked: Option<Instant>,
+    of_members: Vec<Finding>,
+    /// All that were ever found.
+    causes: BTreeSet<String>,
+}
 
 impl Health {
     /// Brings the metrics up to date. That is done for each scrape, so that an idle core asks its bucket nothing.
-    pub(crate) async fn update_metrics(&self) {
-        let Ok(mut sized) = Arc::clone(&self.meter.0).try_lock_owned() else { return };
+    pub(crate) async fn update_metrics(
+        &self,
+        of_members: impl Future<Output = Vec<Finding>> + Send + 'static,
+    ) {
+        let Ok(mut state) = Arc::clone(&self.meter.0).try_lock_owned() else { return };
         let health = self.clone();
         let update = TaskTracker::new().spawn(async move {
             metrics::gauge!("gossamer_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
@@ -33,16 +52,40 @@ impl Health {
             let conditions = health.conditions().await;
             let is_ready = conditions.iter().all(|condition| condition.check.ok);
             let reads = conditions.iter().all(Condition::allows_reads);
-            metrics::gauge!("gossamer_ready", "requests" => "all").set(u8::from(is_ready));
-            metrics::gauge!("gossamer_ready", "requests" => "reads").set(u8::from(reads));
-            set_findings(&Vec::from_iter(conditions.into_iter().filter_map(|condition| condition.finding)));
-            if reads && sized.is_none_or(|at| at.elapsed() >= SIZE_HOLDS) {
-                *sized = Some(Instant::now());
+            metrics::gauge!("gossamer_health_ready", "requests" => "all").set(u8::from(is_ready));
+            metrics::gauge!("gossamer_health_ready", "requests" => "reads").set(u8::from(reads));
+            state.set_findings(&conditions);
+            if state.asked.is_none_or(|at| at.elapsed() >= MEMBERS_HOLD) {
+                state.asked = Some(Instant::now());
+                state.of_members = of_members.await;
+                state.set_findings(&conditions);
+            }
+            if reads && state.sized.is_none_or(|at| at.elapsed() >= SIZE_HOLDS) {
+                state.sized = Some(Instant::now());
                 if let Ok(bytes) = health.registry.stored_bytes().await {
                     metrics::gauge!("gossamer_registry_stored_bytes").set(bytes as f64);
                 }
             }
         });
         drop(timeout(WAIT_MAX, update).await);
+    }
+}
+
+impl State {
+    /// Sets the metric of each finding to 1, and of each earlier one to 0.
+    fn set_findings(&mut self, conditions: &[Condition]) {
+        let own = conditions.iter().filter_map(|condition| condition.finding.as_ref());
+        let mut found: BTreeSet<_> = own.map(|finding| finding.cause().to_owned()).collect();
+        self.causes.extend(found.iter().cloned());
+        for cause in self.of_members.iter().map(Finding::cause) {
+            found.insert(cause.to_owned());
+            if self.causes.len() < CAUSES_MAX {
+                self.causes.insert(cause.to_owned());
+            }
+        }
+        for cause in &self.causes {
+            metrics::gauge!("gossamer_health_finding", "cause" => cause.clone())
+                .set(u8::from(found.contains(cause)));
+        }
     }
 }

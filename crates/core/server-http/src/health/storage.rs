@@ -58,6 +58,12 @@ impl Storage {
         let (catalog, bucket) = tokio::join!(registry.probe_catalog(), registry.probe_bucket(write_holds));
         let catalog = match catalog {
             Ok(()) => Check::ok("catalog", "answers").into(),
+            Err(error @ Error::Moved(_)) => {
+                let check = Check::failed("catalog", "was moved, and takes no writes");
+                let advice = "Send clients to the cores of the new place, and stop this one.";
+                Condition::with_finding(check, "catalog-unavailable", error.to_string(), advice)
+                    .sparing_reads()
+            }
             // Fault `catalog-unavailable`: The core cannot use the database of the registry, or cannot write to it.
             Err(error) => unavailable("catalog", "catalog-unavailable", &error),
         };

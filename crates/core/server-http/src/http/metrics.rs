@@ -68,6 +68,6 @@ pub async fn show(State(agents): State<Agents>) -> Response {
 
 /// Like [`show`], with the core's health as it is now.
 pub(super) async fn show_current(State(state): State<super::AppState>) -> Response {
-    state.health.update_metrics().await;
+    state.health.update_metrics(super::admin::of_plugins_and_agents(state.admin.cluster.clone())).await;
     show(State(state.admin.agents.clone())).await
 }

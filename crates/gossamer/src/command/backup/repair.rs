@@ -21,14 +21,20 @@ use crate::print;
 struct Report {
     repaired: Vec<LostBlob>,
     lost: Vec<LostBlob>,
+    /// Lost too, but nothing needs them.
+    unused: Vec<LostBlob>,
     failures: Vec<String>,
 }
 
 pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -> anyhow::Result<()> {
     let Repair { from, options_file, config, dry_run } = options;
     let advice = match from {
-        Some(_) => "Try another backup, or upload them again.",
-        None => "Name a backup with --from PLACE, or upload them again.",
+        Some(_) => {
+            "Try another backup, or upload them again. What was deleted is listed until `gossamer gc` removes it."
+        }
+        None => {
+            "Name a backup with --from PLACE, or upload them again. What was deleted is listed until `gossamer gc` removes it."
+        }
     };
     let report = with_progress(move |show| {
         let backup = from.map(|place| open(&place, options_file.as_deref())).transpose()?;
@@ -47,6 +53,7 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
         if !dry_run {
             runtime.block_on(repair_all(&api, backup.as_ref(), &mut report, &show));
         }
+        report.unused = report.lost.extract_if(.., |blob| blob.names.is_empty()).collect();
         Ok(report)
     });
     let report = report.await.context("nothing was repaired")?;
@@ -146,5 +153,11 @@ impl Report {
         }
         self.failures.iter().for_each(|failure| println!("failed: {failure}"));
         println!("Blobs repaired: {}. Known to be lost: {}.", self.repaired.len(), self.lost.len());
+        if !self.unused.is_empty() {
+            let count = self.unused.len();
+            println!(
+                "Lost, but no longer needed: {count}. Backups report them until garbage collection removes them."
+            );
+        }
     }
 }

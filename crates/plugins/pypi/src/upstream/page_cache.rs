@@ -98,7 +98,9 @@ impl Upstreams {
         };
         let page = self.remembered(place, &digest).await?;
         if page.is_none() {
-            self.pages.forget(&key); // it was deleted from the registry
+            // The registry has deleted or lost it, so the next request must fetch all of it.
+            self.etags.of(&key).lock().unwrap_or_else(PoisonError::into_inner).take();
+            self.pages.forget(&key);
         }
         page.ok_or(ApiError::Upstream)
     }
@@ -137,7 +139,13 @@ impl Upstreams {
                     (page, etag) = (corrected, None);
                 }
                 let page = page.sighted(before.as_ref(), OffsetDateTime::now_utc());
-                let digest = self.remember(place, setting, &page).await?;
+                let digest = match (self.remember(place, setting, &page).await, last) {
+                    (Err(error), Some(last)) if !matches!(error, ApiError::Upstream) => {
+                        warn!(%place, error = %Chain(&error), "Cannot store the page of an upstream, so clients get the last one");
+                        return Ok((Ok(last), SILENCE_FRESH));
+                    }
+                    (stored, _) => stored?,
+                };
                 *known() = etag.map(|etag| (digest, etag));
                 (Ok(digest), setting.rules.refresh())
             }

@@ -101,7 +101,9 @@ impl CollectionCatalog for SqlCatalog {
 
     fn count_lost_blobs(&self) -> Result<u64, Error> {
         let sql = "SELECT count(*) FROM (SELECT 1 FROM blobs b WHERE b.damaged IS NOT NULL AND EXISTS (
-            SELECT 1 FROM blob_links l JOIN repositories r ON r.id = l.repository WHERE l.digest = b.digest AND r.name <> '')
+            SELECT 1 FROM blob_links l JOIN repositories r ON r.id = l.repository
+            JOIN manifest_references m ON m.repository = l.repository AND m.target = l.digest
+            WHERE l.digest = b.digest AND r.name <> '')
             LIMIT 1000) AS lost";
         self.readers.with(|connection| connection.integer(sql)).map(i64::unsigned_abs)
     }
@@ -131,16 +133,22 @@ impl CollectionCatalog for SqlCatalog {
     }
 
     fn uses(&self, digest: &Digest, entries: usize) -> Result<Vec<Use>, Error> {
-        let sql = "SELECT r.name AS repository, coalesce(t.name, u.name) AS tag, f.name AS file
+        let sql = "SELECT r.name AS repository, coalesce(t.name, u.name) AS tag, f.name AS file, m.manifest
             FROM blob_links l JOIN repositories r ON r.id = l.repository
             LEFT JOIN manifest_references m ON m.repository = l.repository AND m.target = l.digest
             LEFT JOIN tags t ON t.repository = m.repository AND t.digest = m.manifest
             LEFT JOIN files f ON f.repository = t.repository AND f.tag = t.name AND f.digest = l.digest
             LEFT JOIN manifest_references i ON i.repository = m.repository AND i.target = m.manifest
             LEFT JOIN tags u ON u.repository = i.repository AND u.digest = i.manifest
-            WHERE l.digest = ?1 AND r.name <> '' LIMIT ?2";
+            WHERE l.digest = ?1 AND r.name <> '' ORDER BY m.manifest IS NULL LIMIT ?2";
         self.select(sql, params![digest.to_string(), limit(entries)], |row| {
-            Ok(Use { repository: parsed(row, "repository")?, tag: row.get("tag")?, file: file_name(row)? })
+            let is_needed = row.get::<Option<String>>("manifest")?.is_some();
+            Ok(Use {
+                is_needed,
+                repository: parsed(row, "repository")?,
+                tag: row.get("tag")?,
+                file: file_name(row)?,
+            })
         })
     }
 

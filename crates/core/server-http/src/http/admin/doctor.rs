@@ -1,7 +1,7 @@
 //! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
 
 pub(in crate::http) mod cores;
-mod members;
+pub(super) mod members;
 mod plugins;
 mod reach;
 mod resources;

@@ -80,7 +80,8 @@ fn listed(admin: &Admin, lost: impl IntoIterator<Item = LostBlob>) -> Json<api::
     let describe = |LostBlob { digest, size, uses }| {
         let repositories: BTreeSet<_> = uses.iter().map(|one| one.repository.to_string()).collect();
         let is_fetched = |one: &Use| snapshot.part(&one.repository).is_some_and(|part| part.is_fetched());
-        let names: BTreeSet<_> = uses.iter().map(|one| name(one, is_fetched(one))).collect();
+        let names: BTreeSet<_> =
+            uses.iter().filter(|one| one.is_needed).map(|one| name(one, is_fetched(one))).collect();
         let blob = Fields::<api::LostBlob> {
             digest: digest.to_string(),
             size,
@@ -93,7 +94,7 @@ fn listed(admin: &Admin, lost: impl IntoIterator<Item = LostBlob>) -> Json<api::
 }
 
 /// Such as `team/app:v1`, or `maven/team org/example/app/1.0/app-1.0.jar`.
-fn name(Use { repository, tag, file }: &Use, is_fetched: bool) -> String {
+fn name(Use { repository, tag, file, .. }: &Use, is_fetched: bool) -> String {
     let Some(of_format) = owner_key(repository).strip_prefix("artifacts/") else {
         return tag.as_ref().map_or(repository.to_string(), |tag| format!("{repository}:{tag}"));
     };
@@ -103,7 +104,7 @@ fn name(Use { repository, tag, file }: &Use, is_fetched: bool) -> String {
             format!("{of_format} {} (fetched)", file.split_once('/').map_or(file.as_str(), |(_, name)| name))
         }
         Some(file) => format!("{of_format} {file}"),
-        None => of_format.to_owned(),
+        None => format!("{of_format} (an index, settings, or a file that was deleted or replaced)"),
     }
 }
 
