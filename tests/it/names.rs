@@ -116,9 +116,11 @@ async fn a_short_name_selects_the_events_of_all_parts() {
     let first = answer(&mesh, "events tail --repository charts/shop --after 0 --count 1");
     assert_eq!(first["repository"], "artifacts/charts/shop/files");
     assert_eq!(answer(&mesh, "events dead list --repository charts/shop --limit 1")["next"], "sink:ci/1");
+    let table = run(&mesh, "events list").out;
+    assert!(table.contains(" charts/shop/index ") && !table.contains("artifacts/"), "{table}");
+    // Scripts for earlier releases search this table for the stored name.
+    assert!(run(&mesh, "events dead list").out.contains(" artifacts/charts/shop/index "));
     for command in ["events list", "events dead list"] {
-        let table = run(&mesh, command).out;
-        assert!(table.contains(" charts/shop/index ") && !table.contains("artifacts/"), "{table}");
         let warning = run(&mesh, &format!("{command} --repository charts/both")).error;
         assert!(warning.contains("write artifacts/charts/both"), "{warning}");
     }

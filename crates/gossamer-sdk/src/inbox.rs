@@ -69,6 +69,7 @@ pub struct Inbox {
     handshakes: Arc<Handshakes>,
     attempts: Arc<Mutex<attempts::Attempts>>,
     crashes: Arc<crashes::Crashes>,
+    dropped: Arc<resuming::Dropped>,
     /// Notified when the receipt or the pending events may have changed.
     changed: Arc<Notify>,
     has_stored: Arc<AtomicBool>,
@@ -126,6 +127,7 @@ impl Incoming {
         &self,
         connection: &Connection,
         handshakes: &Handshakes,
+        dropped: &resuming::Dropped,
     ) -> rusqlite::Result<Option<table::Stored>> {
         let Self { position, repository, fence, encoded, summary } = self;
         if !owned::is_owned(connection, position.log, owner_key(repository), *fence)? {
@@ -143,6 +145,7 @@ impl Incoming {
         // The summary is no part of the fingerprint: it changes with the core, and with what other plugins declare.
         let with_summary = [&summary[..], encoded].concat().into();
         let stored = table::insert(connection, *position, repository, &Digest::sha256(event), &with_summary)?;
+        dropped.restore(connection, *position)?;
         for one in attempted {
             table::note_failed(connection, *position, &Failed::inherited(one.attempts, one.reason))?;
         }
@@ -168,6 +171,7 @@ impl Inbox {
             handshakes: Arc::new(Handshakes::new()),
             attempts: Arc::default(),
             crashes: Arc::default(),
+            dropped: Arc::default(),
             changed: Arc::default(),
             has_stored: Arc::new(AtomicBool::new(pending > 0)),
             resumed: CancellationToken::new(),
@@ -215,8 +219,10 @@ impl Inbox {
     async fn store_batch(self, batch: Vec<Incoming>) -> Result<(Vec<Verdict>, u64), DatabaseError> {
         let repositories: Vec<_> = batch.iter().map(|one| one.repository.clone()).collect();
         let handshakes = Arc::clone(&self.handshakes);
+        let dropped = Arc::clone(&self.dropped);
         let store = move |c: &Connection| {
-            let stored = batch.iter().map(|one| one.store(c, &handshakes)).collect::<Result<Vec<_>, _>>()?;
+            let stored =
+                batch.iter().map(|one| one.store(c, &handshakes, &dropped)).collect::<Result<Vec<_>, _>>()?;
             // A batch comes from one core, and so from one log.
             let counted = batch.first().filter(|_| stored.iter().any(Option::is_some));
             Ok((stored, counted.map_or(Ok(0), |one| recovery::count_batch(c, one.position.log))?))

@@ -47,6 +47,9 @@ const DRAIN_MAX: Duration = Duration::from_secs(25);
 /// How long the plugin's background tasks may take to be dropped; only those that block a thread need any time.
 const BACKGROUND_MAX: Duration = Duration::from_secs(5);
 
+/// How long an instance without its program stays a member, so that a core learns of the crash.
+const CRASH_REPORT_MAX: Duration = Duration::from_secs(1);
+
 /// How long a stop waits for a core to learn what is left unhandled.
 const LAST_REPORT_MAX: Duration = Duration::from_secs(4);
 
@@ -473,7 +476,12 @@ impl Running {
             Ending::Drained => self.drain().await,
             // Step 5 comes first, because there is nothing to drain.
             Ending::AtOnce => {
-                tokio::join!(biased; self.inbox.abort(), self.member.leave());
+                self.inbox.abort().await;
+                // The next owner begins as soon as this one has left, with the attempts that a core knows then.
+                if self.inbox.has_crashed() {
+                    let _ = timeout(CRASH_REPORT_MAX, self.reporter.report()).await;
+                }
+                self.member.leave().await;
             }
         }
         // 2. No new connections. Existing ones close, with GOAWAY, after the requests that they have begun.

@@ -105,6 +105,19 @@ fn crashes_count_against_their_event_and_not_against_the_process() {
 }
 
 #[test]
+fn crashes_add_up_while_their_event_passes_between_two_instances() {
+    let Some((site, _core)) = mesh(&[]) else { return };
+    write_program(&site, "notes", "", &json!({ "events": { "path": "/events", "attempts": 4 } }));
+    let _sidecars = ["first", "second"].map(|data| start_sidecar(&site, "notes", data));
+    answering_pid(&site, "notes", 2);
+    push(&site, "notes", "docs", "crash,next");
+    site.eventually("grep next notes.handled");
+    // If no report reaches the core in time, each instance counts for itself.
+    let crashes: u32 = site.sh("grep -c crash notes.tried").parse().unwrap();
+    assert!((4..=8).contains(&crashes), "{crashes}");
+}
+
+#[test]
 fn the_container_daemon_is_that_of_the_file_or_else_of_the_variables() {
     let Some(site) = site(&[HOST], &[]) else { return };
     site.write("drivers.toml", "container.socket = 'of-file'");

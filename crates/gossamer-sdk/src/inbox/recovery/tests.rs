@@ -158,6 +158,22 @@ async fn unhandled_events_are_dropped_only_if_their_key_is_lost_and_the_next_own
     }
 }
 
+#[tokio::test]
+async fn a_dropped_event_that_returns_keeps_its_crashes() {
+    let (_directory, inbox, _arrivals) = open().await;
+    meet(&inbox, 1).await;
+    deliver(&inbox, FIRST, 1).await;
+    let _handling = inbox.crashes.begin(at(1));
+    inbox.abort().await;
+    inbox.compare_owned(LOG, (String::new(), None), Vec::new()).await.unwrap();
+    inbox.resume(LOG, true).await.unwrap();
+    assert_eq!(inbox.report().pending, 0);
+
+    inbox.own(LOG, "a", 1).await.unwrap();
+    assert_eq!(deliver(&inbox, FIRST, 1).await, Verdict::Stored);
+    assert_eq!(inbox.next(&name(), 1).await.unwrap()[0].failed.crashes, 1);
+}
+
 /// The next run of an inbox that has left one event, and the reports that a core gets from it.
 async fn reopened(directory: &tempfile::TempDir) -> (Reporter, Arrivals, UnboundedReceiver<Bytes>) {
     let database = Database::open(&directory.path().join("plugin.db")).unwrap();

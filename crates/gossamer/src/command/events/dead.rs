@@ -64,7 +64,6 @@ fn show(answer: &api::Letters, output: Output) -> anyhow::Result<()> {
         return print::json(answer);
     }
     let row = |Letter { subscriber, sequence, repository, cause, attempts, since, reason, .. }| {
-        let repository = names::short(&repository).to_owned();
         [subscriber, sequence.to_string(), repository, cause, attempts.to_string(), second(&since), reason]
     };
     let rows: Vec<_> = answer.letters.iter().cloned().map(row).collect();
