@@ -186,6 +186,7 @@ async fn a_replaced_password_needs_no_restart_and_a_backup_is_recorded() {
     let settings = shared(&url, &s3).replacen("url", &format!("password_file = {:?}, url", file.path()), 1);
     let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
     server.require_password("second");
+    server.disconnect_all();
     assert_reported(&mesh, "catalog-unavailable", "the database denies access").await;
     fs::write(&file, "second\r\n").unwrap();
     assert_recovers(&mesh).await;

@@ -141,15 +141,19 @@ impl Postgres {
         self.query("postgres", "SELECT pg_reload_conf()");
     }
 
-    /// Admits clients on the network only with this password, and ends their connections.
+    /// Admits clients on the network only with this password.
     pub fn require_password(&self, password: &str) {
         let who = "local all all trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
         fs::write(self.folder.join("data/pg_hba.conf"), who).unwrap();
         self.ask("postgres", &format!("ALTER ROLE gossamer PASSWORD '{password}'; SELECT pg_reload_conf()"));
-        self.ask(
-            "postgres",
-            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE client_addr IS NOT NULL",
-        );
+    }
+
+    /// Ends the connections on the network, whose clients must be unable to log in again.
+    pub fn disconnect_all(&self) {
+        let end = "SELECT count(pg_terminate_backend(pid, 5000)) FROM pg_stat_activity
+            WHERE client_addr IS NOT NULL AND usename IS NOT NULL";
+        // A client that is just logging in is listed only in the next round.
+        assert!((0..10).any(|_| self.query("postgres", end) == "0"), "clients can still log in");
     }
 
     /// Admits clients on the network only with a certificate of this authority (PEM).
