@@ -196,3 +196,27 @@ async fn a_replaced_password_needs_no_restart_and_a_backup_is_recorded() {
     let checks = async || mesh.get("/readyz?verbose").await.text().await.unwrap();
     mesh.until("the core knows of it", async || checks().await.contains("backup ended 0 hours ago")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_writer_that_cannot_log_in_is_reported_while_readers_are_connected() {
+    let Some(server) = server() else { return };
+    let s3 = S3::start();
+    server.require_password("first");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, "first").unwrap();
+    let url = format!("postgresql://gossamer@127.0.0.1:{}/{DATABASE}?sslmode=disable", server.port());
+    let settings = shared(&url, &s3).replacen("url", &format!("password_file = {:?}, url", file.path()), 1);
+    let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
+    assert_recovers(&mesh).await;
+    server.require_password("second");
+    let end_writer = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity
+        WHERE client_addr IS NOT NULL AND query LIKE '%COMMIT'";
+    mesh.until("writes fail", async || {
+        server.query("postgres", end_writer);
+        post_blob(&mesh, b"refused").await.status() == StatusCode::SERVICE_UNAVAILABLE
+    })
+    .await;
+    assert_reported(&mesh, "catalog-unavailable", "the database denies access").await;
+    fs::write(&file, "second").unwrap();
+    assert_recovers(&mesh).await;
+}

@@ -390,3 +390,24 @@ async fn a_sync_continues_at_the_next_owner_if_its_owner_stops() {
 async fn a_sync_continues_at_the_next_owner_if_its_owner_dies() {
     change_the_owner_during_a_sync(Process::kill).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_that_waits_for_a_sync_is_answered_by_the_next_owner() {
+    let mut mesh = mesh_with(NEAR).await;
+    start_with(&mut mesh, "yum-2", NEAR).await;
+    let Some(origin) = Origin::find(&mesh.path("origin")) else { return };
+    origin.add(&Rpm::new("hello", "1.0"));
+    origin.publish();
+    let server = FileServer::start(&origin.directory, Fault::Stalls).await;
+    create(&mesh, json!({ "mirror": true, "mirror_urls": [server.url()] })).await;
+    let call = json!({ "repository": "artifacts/yum/mirror/epel", "wait": true });
+    let call =
+        tokio::spawn(mesh.request(Method::GET, "/artifacts/yum/api/v1/repository/sync").json(&call).send());
+    mesh.until("the download has begun", async || !server.packages_asked_for().is_empty()).await;
+    let is_owner = mesh.process("yum-1").logged().contains("Mirroring");
+    assert!(mesh.process(if is_owner { "yum-1" } else { "yum-2" }).stop().success());
+    mesh.until("the next owner downloads", async || !server.packages_asked_for().is_empty()).await;
+    server.set_fault(Fault::None);
+    let answer = call.await.unwrap().unwrap();
+    assert_eq!(answer.status(), StatusCode::OK, "{:?}", answer.text().await);
+}

@@ -185,7 +185,7 @@ impl Postgres {
         frozen
     }
 
-    fn query(&self, database: &str, sql: &str) -> String {
+    pub fn query(&self, database: &str, sql: &str) -> String {
         let (succeeded, output) = self.psql(database, sql);
         assert!(succeeded, "{sql}: {output}");
         output

@@ -12,6 +12,7 @@ use crate::{Cause, Error};
 pub struct Outage {
     service: Service,
     reason: Reason,
+    is_only_for_writes: bool,
     cause: Arc<dyn StdError + Send + Sync>,
 }
 
@@ -42,16 +43,20 @@ pub(crate) enum Reason {
 
 impl Outage {
     pub(crate) fn database(reason: Reason, cause: impl Into<Cause>) -> Self {
-        Self { service: Service::Database, reason, cause: cause.into().into() }
+        Self { service: Service::Database, reason, is_only_for_writes: false, cause: cause.into().into() }
     }
 
     pub(crate) fn bucket(reason: Reason, cause: impl Into<Cause>) -> Self {
-        Self { service: Service::Bucket, reason, cause: cause.into().into() }
+        Self { service: Service::Bucket, reason, is_only_for_writes: false, cause: cause.into().into() }
     }
 
     /// The marker of the store no longer names this catalog.
     pub(crate) fn store(cause: Error) -> Self {
         Self::bucket(Reason::Unowned, cause)
+    }
+
+    pub(crate) fn only_for_writes(self) -> Self {
+        Self { is_only_for_writes: true, ..self }
     }
 
     pub(crate) fn reason(&self) -> Reason {
@@ -61,7 +66,7 @@ impl Outage {
     /// Whether only writes fail.
     #[doc(hidden)]
     pub fn spares_reads(&self) -> bool {
-        matches!(self.reason, Reason::ReadOnly | Reason::Blocked | Reason::Full)
+        self.is_only_for_writes || matches!(self.reason, Reason::ReadOnly | Reason::Blocked | Reason::Full)
     }
 
     /// What an operator should do.

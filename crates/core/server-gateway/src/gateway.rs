@@ -122,7 +122,7 @@ impl Gateway {
         let record = record.close(response.status());
         if record.status.is_server_error() {
             let failure = record.failure.as_deref().unwrap_or_default();
-            warn!(decision = %record.id, target = self.decisions.masked_target(&record), status = record.status.as_u16(), failure, "Routed request failed");
+            warn!(decision = %record.id, path = self.decisions.masked_target(&record), status = record.status.as_u16(), failure, "Routed request failed");
         }
         if is_counted {
             self.trials.answered(&record);

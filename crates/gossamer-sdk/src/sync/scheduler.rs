@@ -57,8 +57,17 @@ struct Running {
     started: OffsetDateTime,
     progress: Arc<Progress>,
     stop: CancellationToken,
+    /// Whether the schedule has begun it in place of one that was interrupted.
+    is_continued: bool,
     /// Closed once the sync has ended.
     ended: watch::Receiver<()>,
+}
+
+/// Why a sync begins.
+#[derive(Clone, Copy, PartialEq)]
+enum Cause {
+    Request,
+    Schedule,
 }
 
 // === impl Scheduler ===
@@ -109,7 +118,7 @@ impl<S: Synchroniser> Scheduler<S> {
     /// Starts a sync, with the rights of the user who asks for it.
     pub async fn begin(self: &Arc<Self>, repository: &Of<S>, plan: S::Plan) -> Result<(), ApiError> {
         let plan = erase_plan(Arc::clone(&self.synchroniser), repository.clone(), plan);
-        self.inner.begin(&repository.erase(), plan).await
+        self.inner.begin(&repository.erase(), plan, Cause::Request).await
     }
 
     /// Waits for the end of the running sync, and fails unless it has succeeded.
@@ -192,33 +201,42 @@ impl AnyScheduler {
         self: &'a Arc<Self>,
         repository: &'a AnyRepository,
         plan: AnyPlan,
+        cause: Cause,
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
             self.ensure_owner(repository).await?;
             let (ending, ended) = watch::channel(());
             let started = OffsetDateTime::now_utc();
-            let running =
-                Running { started, progress: Arc::default(), stop: CancellationToken::new(), ended };
             // A new owner may not have handled the event of the settings yet.
             let name = repository.to_string();
             let schedule = self.synchroniser.schedule(repository).await?;
             self.context.database.write(move |c| table::learn(c, &name, schedule, started)).await?;
             self.resolve(repository).await?;
-            {
-                let mut all = self.all();
-                if all.contains_key(repository.as_str()) {
-                    return Err(ApiError::Aborted(format!("{repository} is being synced")));
-                }
-                all.insert(repository.to_string(), running.clone());
-            }
+            let name = repository.to_string();
+            let last = self.context.database.read(move |c| table::last(c, &name)).await?;
+            let was_interrupted = last.is_some_and(|last| last.started.is_some() && last.ended.is_none());
+            let is_continued = was_interrupted && cause == Cause::Schedule;
+            let running = Running {
+                started,
+                progress: Arc::default(),
+                stop: CancellationToken::new(),
+                is_continued,
+                ended,
+            };
+            let replaced = self.register(repository, &running, cause)?;
             let changing = ApiError::not_owner(repository);
             let (begun, has_begun) = oneshot::channel();
             let this = Arc::clone(self);
             let repository = repository.clone();
             let span = info_span!("sync", %repository);
             let work = async move {
+                if let Some(replaced) = replaced {
+                    replaced.stop.cancel();
+                    replaced.end().await;
+                }
+                let own = running.ended.clone();
                 this.run(&repository, plan, running, begun).await;
-                this.all().remove(repository.as_str());
+                this.all().retain(|_, running| !running.ended.same_channel(&own));
                 drop(ending);
                 this.changed.notify_one();
             };
@@ -230,6 +248,21 @@ impl AnyScheduler {
         })
     }
 
+    /// Returns the sync that has to make way. The request that a former owner was working on comes here again, and
+    /// must not be refused because the schedule has continued its sync a moment earlier.
+    fn register(
+        &self,
+        repository: &AnyRepository,
+        new: &Running,
+        cause: Cause,
+    ) -> Result<Option<Running>, ApiError> {
+        let mut all = self.all();
+        if all.get(repository.as_str()).is_some_and(|old| !old.is_continued || cause == Cause::Schedule) {
+            return Err(ApiError::Aborted(format!("{repository} is being synced")));
+        }
+        Ok(all.insert(repository.to_string(), new.clone()))
+    }
+
     fn outcome<'a>(&'a self, repository: &'a AnyRepository) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
             if let Some(running) = self.running(repository.as_str()) {
@@ -238,6 +271,9 @@ impl AnyScheduler {
             let LastSync { ended, error, .. } = self.known_status(repository).await?.last;
             if !error.is_empty() {
                 return Err(ApiError::FailedPrecondition(format!("the sync failed: {error}")));
+            }
+            if ended.is_none() && !self.context.inbox.owns(repository.content()).await? {
+                return Err(ApiError::not_owner(repository));
             }
             let interrupted = || {
                 ApiError::Aborted(format!(
@@ -461,7 +497,7 @@ impl AnyScheduler {
                 continue;
             }
             let planning = Arc::clone(&self.synchroniser).plan(&repository);
-            match async { self.begin(&repository, planning.await?).await }.await {
+            match async { self.begin(&repository, planning.await?, Cause::Schedule).await }.await {
                 Ok(()) => {}
                 // Its settings have to change first, so whoever asks for the status should know.
                 Err(ApiError::FailedPrecondition(reason)) => {

@@ -65,6 +65,12 @@ impl Format for Cargo {
                 Ok(Target::Index(Lookup::new(name.package(), json!(View::Lines(lower.clone())), Some(lower))))
             }
             (_, ["api", "v1", "crates", path @ ..]) => route_api(request, path),
+            // `gossamer repair` asks for a file by its name.
+            ("GET", [name, file]) => {
+                let version =
+                    file.strip_prefix(&format!("{name}-")).and_then(|rest| rest.strip_suffix(".crate"));
+                route_api(request, &[name, version.ok_or_else(|| unknown(request))?, "download"])
+            }
             _ => Err(unknown(request)),
         }
     }

@@ -89,6 +89,11 @@ async fn a_fetched_file_is_fetched_again(cache: Repository<'_>) {
     std::fs::remove_file(&file).unwrap();
     assert!(cache.serves(3, "lost").await);
     cache.mesh.until("it is stored again", async || file.exists()).await;
+
+    std::fs::remove_file(&file).unwrap();
+    let repair = ["repair", "--config", "core.toml"];
+    tool::output(cache.mesh.command().args(repair).current_dir(cache.mesh.path("")));
+    cache.mesh.until("the command has had it fetched", async || file.exists()).await;
 }
 
 fn blob(mesh: &TestMesh, content: &[u8]) -> std::path::PathBuf {

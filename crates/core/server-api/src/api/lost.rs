@@ -21,5 +21,7 @@ answers! {
         names: Vec<String>,
         /// Their OCI repositories.
         repositories: Vec<String>,
+        /// Paths whose download has a plugin fetch it from its upstream again.
+        downloads: Vec<String>,
     }
 }

@@ -101,9 +101,10 @@ impl Gateway {
         mut request: Request<Body>,
     ) -> Result<Response<Body>, Problem> {
         let Destination { plugin, key, mut instances, route } = destination;
-        let began = Instant::now();
+        let mut first_answer = None;
         loop {
             let response = send(&self.proxy, record, plugin, instances, request).await?;
+            let began = first_answer.get_or_insert_with(Instant::now);
             let again = Misdirected::take(&response).filter(|_| began.elapsed() < HANDOVER_MAX);
             let (Some(again), Some(route)) = (again, route) else { return Ok(response) };
             drop(response);

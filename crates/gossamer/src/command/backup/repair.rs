@@ -30,10 +30,10 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
     let Repair { from, options_file, config, dry_run } = options;
     let advice = match from {
         Some(_) => {
-            "Try another backup, or upload them again. What was deleted is listed until `gossamer gc` removes it."
+            "Try another backup, upload them again, or sync their mirror. What was deleted is listed until `gossamer gc` removes it."
         }
         None => {
-            "Name a backup with --from PLACE, or upload them again. What was deleted is listed until `gossamer gc` removes it."
+            "Name a backup with --from PLACE, upload them again, or sync their mirror. What was deleted is listed until `gossamer gc` removes it."
         }
     };
     let report = with_progress(move |show| {
@@ -110,11 +110,24 @@ async fn repair(api: &Api, backup: Option<&Target>, blob: &LostBlob) -> anyhow::
         return copied;
     }
     for repository in &blob.repositories {
-        if pull(api, repository, blob).await.is_ok() {
+        // This fails unless it is a cache of images.
+        if download(api, &format!("/v2/{repository}/blobs/{}", blob.digest)).await.is_ok() {
             break;
         }
     }
-    if is_lost(api, &blob.digest).await? { copied } else { Ok(true) }
+    let mut fetched = Ok(());
+    for path in &blob.downloads {
+        fetched = download(api, &gossamer_sdk::escape::path(path).to_string()).await;
+        if fetched.is_ok() {
+            break;
+        }
+    }
+    if !is_lost(api, &blob.digest).await? {
+        return Ok(true);
+    }
+    copied?;
+    fetched.context("cannot fetch it from its upstream")?;
+    Ok(false)
 }
 
 /// Returns false if the backup lacks the blob.
@@ -125,10 +138,9 @@ async fn copy(api: &Api, backup: &Target, blob: &LostBlob) -> anyhow::Result<boo
     Ok(true)
 }
 
-/// A cache of images fetches what is pulled from it.
-async fn pull(api: &Api, repository: &str, blob: &LostBlob) -> anyhow::Result<()> {
-    let mut answer =
-        api.send(api.request(Method::GET, &format!("/v2/{repository}/blobs/{}", blob.digest))).await?;
+/// A cache fetches what is downloaded from it.
+async fn download(api: &Api, path: &str) -> anyhow::Result<()> {
+    let mut answer = api.send(api.request(Method::GET, path)).await?;
     while answer.chunk().await?.is_some() {}
     Ok(())
 }

@@ -81,7 +81,10 @@ impl PostgresConnection {
         }
         *self.live.borrow_mut() = None;
         let servers = self.postgres.servers();
-        let session = self.postgres.wait(servers.connect(None))?;
+        let session = match self.role {
+            Role::Writer => self.postgres.wait(servers.connect_writer())?,
+            Role::Reader | Role::Migrator | Role::Mover => self.postgres.wait(servers.connect(None))?,
+        };
         let live = Arc::new(OpenConnection {
             session,
             generation: servers.generation(),
@@ -342,6 +345,7 @@ impl Database for PostgresConnection {
     }
 
     fn check_writable(&self) -> Result<()> {
+        self.postgres.wait(self.postgres.servers().check_writer())?;
         // Not the current value, which readers set themselves.
         let read_only = "SELECT count(*) FROM pg_settings
             WHERE name = 'default_transaction_read_only' AND (reset_val = 'on' OR pg_is_in_recovery())";

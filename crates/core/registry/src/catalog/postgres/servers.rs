@@ -2,7 +2,7 @@
 //! acknowledged, and collection would take that for garbage.
 
 use std::error::Error as _;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::net::lookup_host;
@@ -18,6 +18,7 @@ pub(super) struct Servers {
     pub(super) settings: Settings,
     /// Sessions of an earlier generation are replaced before their next transaction.
     generation: AtomicU64,
+    has_writer_failed: AtomicBool,
     last: Mutex<LastSearch>,
     searching: tokio::sync::Mutex<()>,
 }
@@ -34,6 +35,7 @@ impl Servers {
         Self {
             settings,
             generation: AtomicU64::new(0),
+            has_writer_failed: AtomicBool::new(false),
             last: Mutex::default(),
             searching: tokio::sync::Mutex::new(()),
         }
@@ -46,6 +48,20 @@ impl Servers {
     /// Spares the other sessions from finding out one by one what one of them has found.
     pub(super) fn replace_sessions(&self) {
         self.generation.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) async fn connect_writer(&self) -> Result<Session, Outage> {
+        let found = self.connect(None).await;
+        self.has_writer_failed.store(found.is_err(), Ordering::Relaxed);
+        found
+    }
+
+    /// Fails while the writer cannot log in, which a reader that is still connected would not notice.
+    pub(super) async fn check_writer(&self) -> Result<(), Outage> {
+        if self.has_writer_failed.load(Ordering::Relaxed) {
+            self.connect_writer().await.map_err(Outage::only_for_writes)?;
+        }
+        Ok(())
     }
 
     pub(super) async fn connect(&self, notify: Option<OnNotification>) -> Result<Session, Outage> {

@@ -86,6 +86,11 @@ fn listed(admin: &Admin, lost: impl IntoIterator<Item = LostBlob>) -> Json<api::
             digest: digest.to_string(),
             size,
             names: Vec::from_iter(names),
+            downloads: uses
+                .iter()
+                .filter(|one| one.is_needed && is_fetched(one))
+                .filter_map(download)
+                .collect(),
             repositories: Vec::from_iter(repositories),
         };
         blob.build()
@@ -106,6 +111,17 @@ fn name(Use { repository, tag, file, .. }: &Use, is_fetched: bool) -> String {
         Some(file) => format!("{of_format} {file}"),
         None => format!("{of_format} (an index, settings, or a file that was deleted or replaced)"),
     }
+}
+
+/// Where a format serves a file that it has fetched.
+fn download(Use { repository, file, .. }: &Use) -> Option<String> {
+    let (owner, part) = repository.as_str().rsplit_once('/')?;
+    let file = file.as_ref()?;
+    if let Some(project) = part.strip_suffix(".upstream") {
+        return Some(format!("/{owner}/simple/{project}/{file}"));
+    }
+    let (_, name) = file.split_once('/').filter(|_| part == "upstream")?;
+    Some(format!("/{owner}/{name}"))
 }
 
 fn failed(error: Error) -> Problem {
