@@ -12,7 +12,7 @@
 #                                                                          that the JSON body or the query names
 #
 # Projects that are not in the repository come from its upstream, if there is one: the plugin serves their pages, and
-# files on their first request. A project with a page in the repository never comes from the upstream.
+# files on their first request. A project with a page in the repository does so only if it is merged.
 #
 # A project is the OCI repository artifacts/pypi/<repository>/<project>. A file is tagged there with the MD5 of its name,
 # the page as simple; the list of projects is artifacts/pypi/<repository>/simple.index:simple. Upstream files are in
@@ -122,9 +122,14 @@ is_ours(repository, name) if {
 # The digest of the setting that names a repository's upstream.
 upstream_of(repository) := digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.upstream)
 
-# An upstream with reserved names or a minimum age. The plugin then decides on each of its files, fetched or not.
+# An upstream with rules, such as reserved names. The plugin then decides on each of its files, fetched or not.
 is_restricted(repository) if {
 	digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.restricted)
+}
+
+# Some local projects also show the upstream's versions. Only the plugin knows which.
+has_merged(repository) if {
+	digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.merged)
 }
 
 # files
@@ -141,6 +146,7 @@ file := forward(file_url[0][1]) if {
 	answer := file_at(sprintf("%s/%s", [repository, directory]), tag, kind(name))
 } else := missing if {
 	is_ours(file_url[0][1], file_url[0][2])
+	not has_merged(file_url[0][1])
 } else := answer if {
 	[_, repository, directory, name] := file_url[0]
 	tag := crypto.md5(sprintf("%s/%s", [upstream_of(repository), name]))
@@ -180,6 +186,7 @@ page := forward(page_url[0][1]) if {
 	page_url[0][2] != project
 } else := answer if {
 	answer := page_of(project)
+	not has_merged(page_url[0][1])
 } else := forward(page_url[0][1]) if {
 	upstream_of(page_url[0][1])
 } else := forward(page_url[0][1]) if {

@@ -1,6 +1,7 @@
 # Routes requests for static files.
 #
-#   GET HEAD    /artifacts/static/<repository>/file/<name>  the blob, directly from the registry
+#   GET HEAD    /artifacts/static/<repository>/file/<name>  the blob, directly from the registry, or else the plugin,
+#                                                           if the repository may have an upstream
 #   PUT DELETE  /artifacts/static/<repository>/file/<name>  the plugin, at the owner of the repository
 #   GET HEAD    /artifacts/static/                          any instance, for a listing of the repositories
 #   GET HEAD    /artifacts/static/<repository>/             the plugin, for a listing of everything
@@ -18,7 +19,7 @@ import rego.v1
 # Cores that know routes serve and store files by them. `output` decides the same for older cores, and all the rest.
 gossamer_routes := [
 	{"path": "/api/{rest*}", "action": "output"},
-	object.union(files, {"action": "file", "cache_control": data.cache_control}),
+	object.union(files, {"action": "file", "cache_control": data.cache_control, "else": "output"}),
 	object.union(files, {"action": "store", "methods": ["PUT"], "then": "forward"}),
 ]
 
@@ -27,13 +28,15 @@ files := {"path": "/{repository+}/file/{name+}", "naming": "md5", "media_type": 
 gossamer_presentation := {
 	"label": "Files",
 	"shows": "files",
-	"parts": `files`,
+	"parts": `files|upstream`,
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/static/{repository}&delete_files=true",
 		"delete_file": "/{repository}/file/{name}",
+		"fetched": "/upstream",
 		"promote": "file",
 		"snapshot": true,
 	},
+	"sync": true,
 	"commands": [
 		{"title": "Log in", "step": "login", "text": `{netrc}`},
 		{
@@ -78,8 +81,7 @@ missing := {"repository": "", "redirect_url": "", "found": false, "reason": "no 
 
 file_url := regex.find_all_string_submatch_n(data.patterns.file, input.path, 1)
 
-file := answer if {
-	input.method in data.methods.read
+own_file := answer if {
 	[_, repository, name] := file_url[0]
 	oci_repository := sprintf("%s/files", [repository])
 	count(oci_repository) <= data.name_bytes_max
@@ -92,6 +94,21 @@ file := answer if {
 		"reason": "no such file",
 		"cache_control": data.cache_control,
 	}
+}
+
+has_settings(repository) if {
+	settings := data["dev.gossamer.parts"].settings
+	part := sprintf("%s/%s", [repository, settings.part])
+	count(part) <= data.name_bytes_max
+	oci.blob_digest(sprintf("%s:%s", [part, settings.tag]), "mediatype", "application/octet-stream") != ""
+}
+
+file := forward(file_url[0][1]) if {
+	input.method in data.methods.read
+	own_file.found == false
+	has_settings(file_url[0][1])
+} else := own_file if {
+	input.method in data.methods.read
 } else := missing if {
 	input.method in data.methods.read # the name is too long for a repository
 } else := forward(file_url[0][1]) if {

@@ -44,6 +44,18 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
+    /// Whether [`check`](Self::check) needs the files of a package that an upload does not name.
+    #[doc(hidden)]
+    fn compares_uploads(&self) -> bool {
+        true
+    }
+
+    /// Whether its clients need the index entries of versions that they never download.
+    #[doc(hidden)]
+    fn locks_unfetched_versions(&self) -> bool {
+        false
+    }
+
     /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.
     #[doc(hidden)]
     fn amend_unavailable(&self, _request: &Parts, _answer: &mut Response) {}

@@ -6,16 +6,19 @@ mod cache;
 mod catalog;
 mod changes;
 mod content;
+pub mod embedded;
 mod functions;
 mod index;
 mod lifecycle;
 mod lost;
+mod memory;
 mod origin;
 mod permits;
 mod proxy;
 mod publish;
 mod requests;
 mod row;
+mod scratch;
 mod settings;
 mod signer;
 mod store;
@@ -31,6 +34,9 @@ use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError
 use crate::{Description, Format};
 pub use origin::CallOrigin;
 
+/// Mostly for the lists of what users have published.
+const CACHE_BYTES_MAX: usize = 256 << 20;
+
 /// The plugin that runs a format.
 pub struct Host {
     shared: Arc<Shared>,
@@ -42,14 +48,25 @@ struct Shared {
     name: &'static str,
     format: Arc<dyn Format>,
     description: Description,
+    hosting: Hosting,
     context: Context,
     /// With the plugin's own rights, for what it derives or fetches.
     as_plugin: RegistryClient,
     cache: cache::Cache,
+    scratch: Arc<scratch::Scratch>,
     permits: permits::Permits,
     proxy: proxy::Proxy,
     signer: signer::Signer,
     started: time::OffsetDateTime,
+}
+
+/// Who takes the uploads of a format.
+enum Hosting {
+    Host,
+    /// A plugin of plain files, which have neither packages nor versions.
+    Files,
+    /// A plugin that also stores settings and fetched files in a way of its own.
+    Plugin(Arc<dyn embedded::Storage>),
 }
 
 impl Host {
@@ -60,21 +77,40 @@ impl Host {
     /// Reaches upstreams with this client, whatever the environment says.
     #[doc(hidden)]
     pub fn with_client(context: &Context, format: Arc<dyn Format>, client: Client) -> Self {
+        let shared = Shared::new(context, format, Hosting::Host, client);
+        Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared }
+    }
+}
+
+impl Shared {
+    fn new(context: &Context, format: Arc<dyn Format>, hosting: Hosting, client: Client) -> Arc<Self> {
         let description = format.describe();
         let name = description.name.clone().leak();
-        let shared = Arc::new(Shared {
-            proxy: proxy::Proxy::new(name, client.asking(context.registry.reader())),
+        Arc::new(Self {
+            proxy: proxy::Proxy::new(name, client, context),
             signer: signer::Signer::from_environment(name),
             name,
             format,
             description,
+            hosting,
             context: context.clone(),
             as_plugin: context.registry.as_plugin(),
-            cache: cache::Cache::default(),
+            cache: cache::Cache::new(CACHE_BYTES_MAX),
+            scratch: Arc::new(scratch::Scratch::open(&context.directory)),
             permits: permits::Permits::default(),
             started: time::OffsetDateTime::now_utc().truncate_to_second(),
-        });
-        Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared }
+        })
+    }
+
+    fn storage(&self) -> Option<&dyn embedded::Storage> {
+        match &self.hosting {
+            Hosting::Plugin(storage) => Some(&**storage),
+            Hosting::Host | Hosting::Files => None,
+        }
+    }
+
+    fn is_embedded(&self) -> bool {
+        !matches!(self.hosting, Hosting::Host)
     }
 }
 
@@ -92,6 +128,10 @@ impl Handlers for Host {
 
     async fn on_start(&self, key: &str) {
         self.lifecycle.changed(key);
+    }
+
+    async fn on_stop(&self, key: &str) {
+        self.shared.proxy.forget(key);
     }
 
     fn findings(&self) -> Vec<Finding> {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub use contract::*;
 pub use gossamer_sdk::{Options, escape};
 #[doc(hidden)]
-pub use host::{CallOrigin, Host};
+pub use host::{CallOrigin, Host, embedded};
 
 /// Runs a format as this process, configured by its environment: the whole `main` of its program.
 pub fn main(format: impl Format) -> ExitCode {

@@ -1,6 +1,7 @@
 //! Which names and versions may come from an upstream. Pure.
 
 use gossamer_wildcard::Syntax;
+pub use gossamer_wildcard::is_reserved;
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 use url::Url;
@@ -49,26 +50,6 @@ pub fn check_patterns(key: &str, patterns: &[String]) -> Result<(), String> {
 /// Whether a package matches a shell pattern, whose `*` also matches a slash.
 pub fn matches(pattern: &str, package: &str) -> bool {
     Syntax::Package.matches(pattern, package)
-}
-
-/// Whether a package is reserved, in any case, and with `-`, `_` or `.` for each other. `@acme` and `com.acme` also
-/// reserve what follows them after `/` or `:`.
-pub fn is_reserved(patterns: &[String], package: &str) -> bool {
-    // Coordinates may be written as the path that they have.
-    if let Some((group, artifact)) = package.split_once(':').filter(|(_, artifact)| !artifact.contains(':')) {
-        let paths = Vec::from_iter(patterns.iter().filter(|pattern| pattern.contains('/')).cloned());
-        if is_reserved(&paths, &format!("{}/{artifact}", group.replace('.', "/"))) {
-            return true;
-        }
-    }
-    let fold = |text: &str| text.trim_end_matches(['/', ':']).to_lowercase().replace(['_', '.'], "-");
-    let package = fold(package);
-    let parents = package.match_indices(['/', ':']).filter_map(|(end, _)| package.get(..end));
-    let names: Vec<_> = parents.chain([package.as_str()]).collect();
-    patterns
-        .iter()
-        .map(|pattern| fold(pattern))
-        .any(|pattern| names.iter().any(|name| matches(&pattern, name)))
 }
 
 /// Whether `PACKAGE` or `PACKAGE@VERSION`, each of which may be a pattern, names a version.

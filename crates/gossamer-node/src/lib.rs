@@ -43,6 +43,8 @@ pub use health::Health;
 pub use home::{Home, HomeError};
 pub use log::{Chain, start_logging};
 pub use memory::return_freed_memory;
+#[doc(hidden)]
+pub use memory::trim_heaps;
 pub use network::{Network, Place};
 pub use node::{Node, Start};
 pub use notify::{Notifier, tell_ready, tell_status};

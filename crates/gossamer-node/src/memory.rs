@@ -10,6 +10,14 @@ pub fn return_freed_memory() {
     glibc::return_freed_memory();
 }
 
+/// Returns the memory of many small buffers that were just freed. Otherwise the heap of each thread would keep as much
+/// as its largest work has needed.
+#[doc(hidden)]
+pub fn trim_heaps() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    glibc::trim_heaps();
+}
+
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 mod glibc {
     /// Buffers of at least this size get a mapping of their own, in bytes. Smaller ones are frequent, and the system
@@ -27,6 +35,12 @@ mod glibc {
             // SAFETY: mallopt(3) takes two numbers and locks the heap while it changes a parameter.
             unsafe { libc::mallopt(parameter, bytes) };
         }
+    }
+
+    #[expect(unsafe_code, reason = "no library offers it without")]
+    pub(super) fn trim_heaps() {
+        // SAFETY: malloc_trim(3) takes a number, and locks each heap while it releases its free pages.
+        unsafe { libc::malloc_trim(0) };
     }
 }
 

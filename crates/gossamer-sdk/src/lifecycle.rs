@@ -37,6 +37,9 @@ use crate::{Context, Effect, Event, RepositoryName, TagEntry};
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
 
+const WITHOUT_FETCHED: &str = "the snapshot has only what was published here, and nothing that was fetched from the \
+    upstream; `gossamer repo snapshot --fetched` includes that";
+
 /// What a tag is to a copy of its repository. Signatures and other attachments need no role: they go with their file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -136,6 +139,26 @@ pub trait Hosted: Send + Sync + 'static {
         async { Ok(true) }
     }
 
+    /// Whether the repository fetches files on demand. They are in the parts `upstream` or `*.upstream`, and their
+    /// indexes in `upstream.index`.
+    #[doc(hidden)]
+    fn has_upstream(
+        &self,
+        _repository: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<bool, ApiError>> + Send {
+        async { Ok(false) }
+    }
+
+    /// Has `copy` serve what was copied of those parts, and never ask the upstream.
+    #[doc(hidden)]
+    fn freeze_upstream(
+        &self,
+        _source: &Repository<Self::Layout>,
+        _copy: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<(), ApiError>> + Send {
+        async { Ok(()) }
+    }
+
     /// Returns once clients see what the registry has in these parts.
     fn settle(
         &self,
@@ -178,8 +201,10 @@ pub struct Lifecycle<H> {
 /// The [`Lifecycle`] of a format of any type.
 struct AnyLifecycle {
     context: Context,
-    format: Box<dyn AnyHosted>,
+    format: Arc<dyn AnyHosted>,
     schedule: Schedule,
+    /// Whether copies also get what was fetched from an upstream.
+    copies_fetched: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -195,6 +220,8 @@ struct Fields {
     dry_run: bool,
     #[serde(default)]
     allow_deletions: bool,
+    #[serde(default)]
+    fetched: bool,
     keep_versions: Option<u32>,
     keep: Option<KeepRule>,
 }
@@ -205,7 +232,7 @@ type Shared = State<Arc<AnyLifecycle>>;
 
 impl<H: Hosted> Lifecycle<H> {
     pub fn start(context: &Context, format: H) -> Arc<Self> {
-        Arc::new(Self { inner: AnyLifecycle::start(context, Box::new(format)), format: PhantomData })
+        Arc::new(Self { inner: AnyLifecycle::start(context, Arc::new(format)), format: PhantomData })
     }
 
     pub fn router(self: &Arc<Self>) -> Router {
@@ -228,8 +255,12 @@ impl<H: Hosted> Lifecycle<H> {
 // === impl AnyLifecycle ===
 
 impl AnyLifecycle {
-    fn start(context: &Context, format: Box<dyn AnyHosted>) -> Arc<Self> {
-        let lifecycle = Arc::new(Self { context: context.clone(), format, schedule: Schedule::default() });
+    fn new(context: &Context, format: Arc<dyn AnyHosted>, copies_fetched: bool) -> Self {
+        Self { context: context.clone(), format, schedule: Schedule::default(), copies_fetched }
+    }
+
+    fn start(context: &Context, format: Arc<dyn AnyHosted>) -> Arc<Self> {
+        let lifecycle = Arc::new(Self::new(context, format, false));
         context.spawn(Arc::clone(&lifecycle).keep_trimming());
         context.spawn(Arc::clone(&lifecycle).keep_finding_rules());
         lifecycle
@@ -318,6 +349,9 @@ impl Fields {
 }
 
 async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
+    if fields.fetched {
+        return Err(ApiError::InvalidArgument("fetched applies only to a snapshot".to_owned()));
+    }
     let (source, target) = this.source_and_target(&fields)?;
     let selection = this.select(&source, &target, &fields).await?;
     let ((copied, present), brought) = this.promote(&source, &target, &fields, selection.as_deref()).await?;
@@ -335,9 +369,11 @@ async fn snapshot(
 ) -> Result<Answer, ApiError> {
     let (source, target) = this.source_and_target(fields.without_options()?)?;
     let mut brought = Brought::default();
-    let copied = this.snapshot(&source, &target, &mut brought).await?;
+    let has_upstream = this.format.has_upstream(&source).await?;
+    let copier = AnyLifecycle::new(&this.context, Arc::clone(&this.format), has_upstream && fields.fetched);
+    let copied = copier.snapshot(&source, &target, &mut brought).await?;
     let mut answer = vec![("copied", json!(copied))];
-    answer.extend(brought.fields(None));
+    answer.extend(brought.fields((has_upstream && !fields.fetched).then_some(WITHOUT_FETCHED)));
     Ok(Answer(answer.into_iter().collect()))
 }
 

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 import tomllib
+import urllib.request
 from pathlib import Path
 
 # Those without dependencies come last, to make up the number. None of npm's depends on the platform.
@@ -46,6 +47,15 @@ def npm(count):
     add()
     locked = grow(count, NPM, ["package.json", "package-lock.json"], add)
     run("npm", "pack", "--loglevel=error", "--prefer-offline", "--pack-destination=files", *locked)
+    save_packuments({name.rpartition("@")[0] for name in locked})
+
+
+def save_packuments(names: set[str]) -> None:
+    registry = run("npm", "config", "get", "registry").decode().strip().rstrip("/")
+    Path("packuments").mkdir()
+    for name in (name.replace("/", "%2f") for name in names):
+        with urllib.request.urlopen(f"{registry}/{name}", timeout=120) as answer:
+            Path("packuments", name).write_bytes(answer.read())
 
 
 def cargo(count):

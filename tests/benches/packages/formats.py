@@ -53,12 +53,14 @@ class Npm:
         return [self.upload(file.read_bytes(), url) for file in sorted(real.glob("files/*.tgz"))]
 
     def write_site(self, real, url):
-        versions = {}
         for content in map(Path.read_bytes, real.glob("files/*.tgz")):
-            name, version, packument = self.packument(content, url)
-            versions[name] = versions.get(name, {}) | packument["versions"]
-            write(Path("www", name, "index.json"), json.dumps(packument | {"versions": versions[name]}))
+            name, version, _ = self.packument(content, url)
             write(Path("www", self.tarball(name, version)), content)
+        for file in real.glob("packuments/*"):
+            packument = json.loads(file.read_bytes())
+            for version, manifest in packument["versions"].items():
+                manifest["dist"]["tarball"] = f"{url}/{self.tarball(packument['name'], version)}"
+            write(Path("www", packument["name"], "index.json"), json.dumps(packument, separators=(",", ":")))
 
     def write_project(self, real, url, project):
         lock = json.loads((real / "package-lock.json").read_bytes())
@@ -72,11 +74,25 @@ class Npm:
     def installed(self, project):
         return len(list(project.glob("cache/_cacache/content-v2/*/*/*/*")))
 
-    def generated(self, name, url):
-        return self.upload(tar("package/package.json", json.dumps({"name": name, "version": "1.0.0"})), url)
+    def generated(self, name, url, version="1.0.0"):
+        return self.upload(tar("package/package.json", json.dumps({"name": name, "version": version})), url)
 
     def index(self, name):
         return name
+
+
+class NpmInstall(Npm):
+    """Without a lock file, so that npm reads every packument."""
+
+    command = ["npm", "install", "--cache=cache", "--loglevel=error"]
+
+    def write_project(self, real: Path, url: str, project: Path) -> None:
+        super().write_project(real, url, project)
+        (project / "package-lock.json").unlink()
+
+    def installed(self, project: Path) -> int:
+        locked = json.loads((project / "package-lock.json").read_bytes())["packages"]
+        return len({entry["integrity"] for path, entry in locked.items() if path})
 
 
 class Cargo:
@@ -136,4 +152,4 @@ class Apt:
         return "dists/stable/InRelease"
 
 
-FORMATS = {"npm": Npm(), "cargo": Cargo(), "apt": Apt()}
+FORMATS = {"npm": Npm(), "npm-install": NpmInstall(), "cargo": Cargo(), "apt": Apt()}

@@ -2,6 +2,8 @@
 
 Usage: measure.py install FORMAT DIRECTORY ROUNDS SERVER...
        measure.py publish FORMAT SMALL LARGE SAMPLES SERVER
+       measure.py outage DIRECTORY ROUNDS UPSTREAM_URL SERVER...
+       measure.py versions SAMPLES SERVER
 """
 
 import os
@@ -12,11 +14,14 @@ import sys
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import median
 
-from formats import FORMATS
+from formats import FORMATS, Npm, NpmInstall
+
+INSTALL_COLUMNS = ["elapsed, ms", "server's processor time, ms", "server's peak memory, MiB"]
 
 
 def family(pids):
@@ -99,7 +104,7 @@ def install(format_name, directory, rounds, *servers):
     for server in servers:
         if server.name == "nginx":
             client.write_site(real, server.url)
-        elif server.name != "proxy":
+        elif server.name == "hosted":
             for upload in client.uploads(real, server.url):
                 send(server.url, *upload)
         install_once(client, real, server, count)  # warms the server
@@ -108,11 +113,43 @@ def install(format_name, directory, rounds, *servers):
         for server in servers:
             samples[server.name].append(install_once(client, real, server, count))
         servers.append(servers.pop(0))
-    columns = ["elapsed, ms", "server's processor time, ms", "server's peak memory, MiB"]
-    print_table(f"{format_name}, {count} packages", columns, samples)
+    print_table(f"{format_name}, {count} packages", INSTALL_COLUMNS, samples)
     for base in filter(samples.get, ["nginx", "Verdaccio"]):
-        for name in ("hosted", "proxy"):
+        for name in filter(samples.get, ["hosted", "proxy"]):
             print_ratio(samples, name, base)
+
+
+def outage(directory: str, rounds: str, upstream: str, *arguments: str) -> None:
+    """The servers' indexes are always outdated. The upstream answers 503 while the file www/down exists."""
+    client, real = NpmInstall(), Path(directory)
+    servers = [Server(argument) for argument in arguments]
+    count = len(list(real.glob("files/*")))
+    client.write_site(real, upstream)
+    for server in servers:
+        install_once(client, real, server, count)
+    samples: dict[str, list[tuple[float, ...]]] = {}
+    for state in ("up", "down"):
+        for server in servers * int(rounds):
+            samples.setdefault(f"{server.name}, {state}", []).append(install_once(client, real, server, count))
+        Path("www/down").touch()
+    print_table(f"npm install, {count} packages, by the upstream's state", INSTALL_COLUMNS, samples)
+    for base in ("proxy, up", "Verdaccio, down"):
+        print_ratio(samples, "proxy, down", base)
+
+
+def versions(count: str, argument: str) -> None:
+    """Times the uploads from the 10th and from the 600th version of one package."""
+    server = Server(argument)
+    samples: dict[int, list[tuple[float, float]]] = {10: [], 600: []}
+    for number in range(1, 600 + int(count)):
+        upload = Npm().generated("sample", server.url, f"1.0.{number}")
+        first = next((first for first in samples if first <= number < first + int(count)), None)
+        spent, began = server.settle() if first else 0, time.perf_counter()
+        send(server.url, *upload)
+        if first:
+            samples[first].append((1000 * (time.perf_counter() - began), 1000 * (server.settle() - spent)))
+    print_table("npm, version number", ["upload, ms", "server's processor time, ms"], samples)
+    print_ratio(samples, 600, 10)
 
 
 def fill(client, url, count):
@@ -147,4 +184,5 @@ def publish(format_name, small, large, count, server):
 
 
 if __name__ == "__main__":
-    {"install": install, "publish": publish}[sys.argv[1]](*sys.argv[2:])
+    parts: list[Callable[..., None]] = [install, outage, publish, versions]
+    {part.__name__: part for part in parts}[sys.argv[1]](*sys.argv[2:])

@@ -2,12 +2,14 @@
 
 mod apt;
 mod cargo;
+mod files;
 mod go;
 mod guides;
 mod helm;
 mod host;
 mod maven;
 mod npm;
+mod outages;
 mod parts;
 mod pasted;
 mod pypi;

@@ -43,10 +43,10 @@ const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::AnswersOtherContentWith400, &["pypi"]),
     (Difference::ReplacesFiles, &["yum"]),
     (Difference::FreesDeletedNames, &["pypi", "yum"]),
-    (Difference::AcceptsWhatRetentionDeletes, &["pypi", "yum"]),
+    (Difference::AcceptsWhatRetentionDeletes, &["yum"]),
     (Difference::PromotesByFileName, &["pypi", "yum"]),
     (Difference::ListsWithheldVersions, &["apt"]),
-    (Difference::KeepsOnlySignedIndexes, &["apt"]),
+    (Difference::FollowsRebuiltPackages, &["apt"]),
     (Difference::HasBeskarsApi, &["yum"]),
 ];
 
@@ -66,8 +66,8 @@ enum Difference {
     PromotesByFileName,
     /// An upstream's index passes unchanged, because it is signed.
     ListsWithheldVersions,
-    /// The index of an upstream without a signature, as the suite's is, does not outlast that upstream.
-    KeepsOnlySignedIndexes,
+    /// An upstream's index cannot keep the checksum of a stored file, so the file follows the index.
+    FollowsRebuiltPackages,
     /// It has no calls for packages and settings, and mirrors whole repositories instead of fetching on demand.
     HasBeskarsApi,
 }
@@ -394,12 +394,12 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     assert_eq!(repository.announced("fetched").await, [1]);
 
     upstream.delete_whole().await.ok();
-    let is_lost = repository.differs(Difference::KeepsOnlySignedIndexes);
-    assert_eq!(repository.listed().await, if is_lost { vec![] } else { vec![1] });
+    assert_eq!(repository.listed().await, [1]);
     assert!(repository.serves(1, "first").await);
     upstream.upload(1, "changed").await.ok();
     assert_eq!(repository.listed().await, [1]);
-    assert!(repository.serves(1, "first").await);
+    let follows = repository.differs(Difference::FollowsRebuiltPackages);
+    assert!(repository.serves(1, if follows { "changed" } else { "first" }).await);
 
     repository.call(Method::DELETE, "/fetched", json!({})).await.ok();
     assert_eq!(repository.listed().await, [1]);
@@ -409,6 +409,8 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
 async fn own_files_outlast_every_instance(mesh: &mut TestMesh, format: &Format) {
     mesh.process("first").stop();
     assert!(Repository { mesh, format, name: "own" }.serves(1, "own").await);
+    let cache = Repository { mesh, format, name: "cache" };
+    assert!(cache.differs(Difference::HasBeskarsApi) || cache.serves(1, "changed").await);
 
     start_instance(mesh, format, "empty").await;
     let repository = Repository { mesh, format, name: "own" };

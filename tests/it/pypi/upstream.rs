@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::Router;
 use axum::routing::get;
+use gossamer_test_stores::{Reply, Upstream};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::digest;
 use gossamer_tests::python::{Distribution, program};
@@ -142,7 +143,7 @@ async fn a_file_that_differs_from_its_announced_digest_is_never_delivered_comple
 async fn an_upstream_must_have_a_public_address_unless_the_operator_allows_others() {
     let mesh = core().await.plugin("pypi").await;
     let (_listener, forbidden) = forbidden();
-    let near = gossamer_test_stores::Upstream::start();
+    let near = Upstream::start();
     let by_name = format!("http://localhost:{}/simple", near.address().port());
     for url in [near.url("").as_str(), &forbidden, "https://u:p@example.org/", "file:///etc/"] {
         assert_eq!(set_upstream(&mesh, url).await, StatusCode::BAD_REQUEST, "{url}");
@@ -156,4 +157,39 @@ async fn an_upstream_must_have_a_public_address_unless_the_operator_allows_other
     let removed = mesh.request(Method::DELETE, &settings).send().await.unwrap();
     assert_eq!(removed.status(), StatusCode::NO_CONTENT);
     assert_eq!(mesh.get(&format!("{TEAM}simple/demo/")).await.status(), StatusCode::NOT_FOUND);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merged_project_has_its_own_versions_and_the_others_of_the_upstream() {
+    let mesh = mesh().await;
+    for name in ["demo", "apart"] {
+        publish(&mesh, &Distribution::wheel(name, "1.0", &[])).await;
+        for version in ["1.0.0", "2.0"] {
+            publish_to(&mesh, WORLD, &Distribution::wheel(name, version, &[])).await;
+        }
+    }
+    let upstream = format!("{}{WORLD}simple/", mesh.base());
+    tool::run(mesh.command().args(["repo", "set", "pypi/team", "--upstream", &upstream, "--merge", "Demo"]));
+    let wheel = |stem: &str| format!("{stem}-py3-none-any.whl");
+    assert_eq!(files(&mesh, "demo").await, ["demo-1.0", "demo-2.0"].map(wheel).into());
+    assert_eq!(files(&mesh, "apart").await, [wheel("apart-1.0")].into());
+    for (file, status) in
+        [("demo/demo-1.0", 200), ("demo/demo-2.0", 200), ("demo/demo-1.0.0", 404), ("apart/apart-2.0", 404)]
+    {
+        assert_eq!(mesh.get(&format!("{TEAM}simple/{}", wheel(file))).await.status(), status, "{file}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_file_is_passed_on_as_it_arrives_and_what_is_gone_is_not_found() {
+    let mesh = mesh().await;
+    let upstream = Upstream::start();
+    upstream.put("demo/", "<a href=demo-1.0.tar.gz>");
+    upstream.put_reply("demo/demo-1.0.tar.gz", Reply::ok([7; 9000]).stall_after(100));
+    upstream.put_reply("gone/", Reply::status(410));
+    assert_eq!(set_upstream(&mesh, &upstream.url("")).await, StatusCode::NO_CONTENT);
+    assert_eq!(mesh.get(&format!("{TEAM}simple/gone/")).await.status(), StatusCode::NOT_FOUND);
+    let answer = mesh.get(&format!("{TEAM}simple/demo/demo-1.0.tar.gz")).await;
+    upstream.recover();
+    assert_eq!(answer.bytes().await.unwrap()[..], [7; 9000]);
 }

@@ -70,6 +70,11 @@ impl Part {
         self.is_immutable() || self.own_settings().is_some()
     }
 
+    /// False for what a plugin publishes that declares only what it has of an upstream, as static does.
+    pub fn is_covered(&self) -> bool {
+        self.declared.immutable.is_some() || self.is_declared()
+    }
+
     /// Whether only its plugin replaces its files. That also holds for indexes, and for the files of an upstream.
     pub fn is_immutable(&self) -> bool {
         let is_published = self.declared.immutable.as_ref().is_some_and(|parts| parts.matches(&self.name));

@@ -95,6 +95,12 @@ impl Policy {
         self.routes().forwarding(input)
     }
 
+    /// What the request asks for, if it matches a route `file`.
+    #[doc(hidden)]
+    pub fn file_route(&self, input: &Input) -> Option<crate::routes::FileRoute> {
+        self.routes().file_route(input)
+    }
+
     /// What the request asks for, if it matches a route `login` or `logout`.
     #[doc(hidden)]
     pub fn token_call(&self, input: &Input) -> Option<TokenCall> {

@@ -134,6 +134,15 @@ pub struct Location {
     pub media_type: Option<MediaType>,
 }
 
+/// The file that a route `file` looks for.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct FileRoute {
+    pub part: RepositoryName,
+    pub name: Name,
+    pub content_type: Option<MediaType>,
+}
+
 /// The route that a request matches, filled in with the request's values.
 pub(crate) struct Matched<'r> {
     position: usize,
@@ -183,6 +192,13 @@ impl Routes {
             }
         };
         Some(Forwarding { rights: route.rights.clone(), upload })
+    }
+
+    pub(crate) fn file_route(&self, input: &Input) -> Option<FileRoute> {
+        let Matched { route, location, .. } = self.find(input)?;
+        let Action::File { content_type, .. } = &route.action else { return None };
+        let Location { repository, name, .. } = location?;
+        Some(FileRoute { part: repository, name: name?, content_type: content_type.clone() })
     }
 
     pub(crate) fn token_call(&self, input: &Input) -> Option<TokenCall> {

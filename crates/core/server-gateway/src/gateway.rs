@@ -11,6 +11,7 @@ mod canary;
 pub mod compat;
 mod decide;
 mod declared;
+mod fetched;
 mod forward;
 pub mod input;
 mod meter;
@@ -269,7 +270,15 @@ impl Gateway {
             let checked = self.check_overwrite(&settled, &mut head, &mut body, record.is_dry_run());
             Box::pin(checked).await.inspect_err(|_| record.refused())?;
         }
-        let Ruling { route, decision, trail, forwarding } = settled;
+        let Ruling { route, mut decision, mut trail, forwarding } = settled;
+        let mut published = None;
+        if matches!(decision, Decision::Forward { .. })
+            && let Some(stored) = Box::pin(self.stored_file(&snapshot, &route, &head, &trail)).await
+        {
+            decision = stored.trail.decision.clone();
+            trail = Arc::new(stored.trail);
+            published = stored.published;
+        }
         admitted::check_age(self, &head, &plugin, &trail).await?;
         admitted::check_blob(self, record, &head, &trail).await?;
         let upload = forwarding.and_then(|forwarding| forwarding.upload);
@@ -288,7 +297,10 @@ impl Gateway {
         let upload = upload
             .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
             .filter(|storing| storing.suits(&snapshot, &instances));
-        let modified = Modified::of(&self.registry, &head, &trail).await;
+        let modified = match published {
+            Some(published) => Modified::exactly(published),
+            None => Modified::of(&self.registry, &head, &trail).await,
+        };
         Ok((head, Considered { route, decision, instances, body, upload, modified, trail }))
     }
 }

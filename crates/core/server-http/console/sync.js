@@ -57,14 +57,18 @@ function mirror(status) {
 }
 
 /** @param {Json} status */
-function cache({ success_time: succeeded, error_time: failed, sync_error: error }) {
+function cache({ success_time: succeeded, error_time: failed, sync_error: error, state, withdrawn = [] }) {
   const hasRecovered = Date.parse(succeeded) > Date.parse(failed);
-  const tone = error ? (hasRecovered ? "warn" : "bad") : succeeded && "good";
+  const isOffline = state === "offline";
+  const isFailing = error && !hasRecovered && !isOffline;
+  const tone = isFailing ? "bad" : error || isOffline || withdrawn.length > 0 ? "warn" : succeeded && "good";
   const contact = succeeded ? ["The upstream last answered on ", at(succeeded), "."] : `The upstream has not ${error ? "answered" : "been asked"} since the last start.`;
   return card(
     `sync ${tone || ""}`,
     line(h("strong", {}, "Cache. "), contact, h("span", { class: "faint" }, " If several cores or plugin instances run, this shows only the requests of the one that answered.")),
     error && line(hasRecovered ? "An earlier request failed" : "The last request failed", failed && [" on ", at(failed)], `: ${error}`),
+    isOffline && line("The repository is offline: clients get only what is stored."),
+    withdrawn.length > 0 && [line("The upstream has taken down these versions, which are still stored here:"), list(withdrawn)],
   );
 }
 

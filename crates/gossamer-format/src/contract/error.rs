@@ -21,6 +21,9 @@ pub enum Error {
     Refused { status: u16, reason: String },
     /// From a method of [`Upstream`](super::Upstream). The host supplies it, and calls the function again.
     Needs(Box<Need>),
+    /// The upstream wants a pause. The client gets 429 with `Retry-After`.
+    #[doc(hidden)]
+    Limited { seconds: u32 },
 }
 
 /// What a function asks of the host.
@@ -65,6 +68,15 @@ impl Error {
         Self::new(501, format!("the format lacks the function {function}"))
     }
 
+    pub(crate) fn is_miss(&self) -> bool {
+        self.status() == 404
+    }
+
+    /// Whether the cores lack the calls for files. pypi and static work without those.
+    pub(crate) fn is_of_older_cores(&self) -> bool {
+        self.to_string().contains("the cores are too old")
+    }
+
     pub(crate) fn is_of_quota(&self) -> bool {
         self.to_string().starts_with("the quota of ")
     }
@@ -72,6 +84,7 @@ impl Error {
     pub fn status(&self) -> u16 {
         match self {
             Self::Refused { status: status @ 400..600, .. } => *status,
+            Self::Limited { .. } => 429,
             Self::Refused { .. } | Self::Needs(_) => 500,
         }
     }
@@ -81,6 +94,9 @@ impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused { reason, .. } => f.write_str(reason),
+            Self::Limited { seconds } => {
+                write!(f, "the upstream has answered 429 Too Many Requests (try again in {seconds} s)")
+            }
             Self::Needs(_) => f.write_str("the format asks for the upstream in a function that has none"),
         }
     }

@@ -48,6 +48,14 @@ pub struct Fetched {
     pub content: Bytes,
     #[serde(with = "time::serde::rfc3339::option")]
     pub last_modified: Option<OffsetDateTime>,
+    /// After all redirects.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub url: String,
+    /// Whether the body has ended with its connection, so that a break looks like its end.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_unframed: bool,
 }
 
 /// The files that a file of the upstream names. A mutable one is fetched again when its checksums change, or, if it has

@@ -1,6 +1,6 @@
 //! Documents, stored files and refusals as HTTP answers.
 
-use std::sync::{Arc, OnceLock};
+use std::io::Read as _;
 
 use axum::body::Body;
 use axum::http::request::Parts;
@@ -11,7 +11,9 @@ use gossamer_sdk::{ClientError, Digest, RegistryClient, RepositoryName};
 use serde_json::Value;
 use time::OffsetDateTime;
 
-use super::{functions, row};
+use super::proxy::Arriving;
+use super::row;
+use super::scratch::{Buffer, Scratch, Weighed as _};
 use crate::{Document, Error, Result};
 
 /// Cores send the value of this header in the status line, which is all that Maven, Gradle and apt show.
@@ -23,9 +25,11 @@ const GZIP_BYTES_MIN: usize = 16 << 10;
 
 /// A document that clients may revalidate.
 pub(super) struct Rendered {
-    pub(super) document: Document,
+    content_type: String,
     digest: Digest,
-    packed: OnceLock<Bytes>,
+    size: usize,
+    /// The document, followed by its compressed form if it has one.
+    pub(super) forms: Buffer,
 }
 
 /// Content in the registry.
@@ -41,38 +45,49 @@ pub(super) struct Blob<'a> {
 }
 
 impl Rendered {
-    pub(super) fn new(document: Document) -> Self {
-        Self { digest: Digest::sha256(&document.content), document, packed: OnceLock::new() }
+    /// For one request.
+    pub(super) fn new(Document { content, content_type, .. }: Document) -> Self {
+        Self {
+            content_type,
+            digest: Digest::sha256(&content),
+            size: content.len(),
+            forms: Buffer::Memory(content),
+        }
     }
 
-    pub(super) async fn answer(self: Arc<Self>, request: &HeaderMap) -> Result<Response> {
-        let Document { content, content_type, .. } = &self.document;
-        let is_text = ["text", "json", "xml", "yaml"].iter().any(|kind| content_type.contains(kind));
+    /// For many requests. Blocks.
+    pub(super) fn prepared(document: Document, scratch: &Scratch) -> Result<Self> {
+        let Document { content, content_type, .. } = &document;
+        let is_text = ["text", "json", "xml", "yaml", "html"].iter().any(|kind| content_type.contains(kind));
+        let packed =
+            if is_text && content.len() >= GZIP_BYTES_MIN { row::gzip(content)? } else { Vec::new() };
+        let forms = scratch.read(&mut content.as_ref().chain(packed.as_slice()));
+        let forms = forms.unwrap_or_else(|_| Buffer::Memory([content.as_ref(), &packed].concat().into()));
+        Ok(Self { forms, ..Self::new(document) })
+    }
+
+    /// Blocks.
+    pub(super) fn content(&self) -> Result<Bytes> {
+        Ok(self.forms.load()?.slice(..self.size))
+    }
+
+    pub(super) fn answer(&self, request: &HeaderMap) -> Result<Response> {
         let takes_gzip =
             text(request, &header::ACCEPT_ENCODING).split(',').any(|coding| coding.trim() == "gzip");
-        let is_packed = is_text && takes_gzip && content.len() >= GZIP_BYTES_MIN;
+        let is_packed = takes_gzip && self.forms.bytes() > self.size;
         let etag = format!("\"{}\"", self.digest);
-        let mut response = if text(request, &header::IF_NONE_MATCH).contains(&etag) {
-            StatusCode::NOT_MODIFIED.into_response()
-        } else if is_packed {
-            let packed = Document::new(content_type, self.packed().await?);
-            ([(header::CONTENT_ENCODING, "gzip")], reply(packed)).into_response()
-        } else {
-            reply(Document::new(content_type, content.clone()))
-        };
+        let mut response = StatusCode::NOT_MODIFIED.into_response();
+        if !text(request, &header::IF_NONE_MATCH).contains(&etag) {
+            let range = if is_packed { self.size..self.forms.bytes() } else { 0..self.size };
+            response = reply(Document::new(&self.content_type, ""));
+            set(&mut response, header::CONTENT_LENGTH, &range.len().to_string());
+            set(&mut response, header::CONTENT_ENCODING, if is_packed { "gzip" } else { "" });
+            *response.body_mut() = self.forms.body(range)?;
+        }
         set(&mut response, header::ETAG, &[if is_packed { "W/" } else { "" }, &etag].concat());
         set(&mut response, header::VARY, "accept, accept-encoding");
         set(&mut response, header::CACHE_CONTROL, "no-cache");
         Ok(response)
-    }
-
-    async fn packed(&self) -> Result<Bytes> {
-        if let Some(packed) = self.packed.get() {
-            return Ok(packed.clone());
-        }
-        let content = self.document.content.clone();
-        let packed = functions::blocking(move || row::gzip(&content)).await?;
-        Ok(self.packed.get_or_init(|| packed.into()).clone())
     }
 }
 
@@ -132,6 +147,14 @@ impl Blob<'_> {
     }
 }
 
+/// A file of the upstream that is not in the registry.
+pub(super) fn arriving(Arriving { content, size }: Arriving) -> Response {
+    let mut response = Body::from_stream(content.into_stream()).into_response();
+    set(&mut response, header::CONTENT_TYPE, "application/octet-stream");
+    set(&mut response, header::CONTENT_LENGTH, &size.map(|size| size.to_string()).unwrap_or_default());
+    response
+}
+
 pub(super) fn reply(document: Document) -> Response {
     let status =
         StatusCode::from_u16(document.status.unwrap_or(200)).ok().filter(|status| !status.is_informational());
@@ -153,7 +176,9 @@ pub(super) fn refusal(error: &Error, template: Option<&Value>) -> Response {
     let mut response = reply(Document { status: Some(error.status()), ..document });
     let phrase = reason.chars().map(|letter| if letter.is_ascii_graphic() { letter } else { ' ' });
     set(&mut response, REASON, phrase.take(REASON_CHARS_MAX).collect::<String>().trim());
-    if error.status() == 503 {
+    if let Error::Limited { seconds } = error {
+        set(&mut response, header::RETRY_AFTER, &seconds.to_string());
+    } else if error.status() == 503 {
         set(&mut response, header::RETRY_AFTER, "1");
     }
     response

@@ -84,14 +84,23 @@ struct Purge {
 
 pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/{call}");
-    Router::new()
+    settings_router(format)
+        .merge(upstream_router(format))
         .route(&path("doc/format"), get(describe))
         .route(&path("repository"), delete(delete_repository))
-        .route(&path("repository/settings"), get(settings).put(set))
         .route(&path("repository/packages"), get(search).delete(delete_package))
-        .route(&path("repository/fetched"), delete(purge))
-        .route(&path("repository/last-sync"), get(last_sync))
-        .route(&path("repository/try-upstream"), post(try_upstream))
+}
+
+/// The calls that change what the host stores about an upstream.
+pub(super) fn settings_router(format: &str) -> Router<Arc<Shared>> {
+    let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
+    Router::new().route(&path("settings"), get(settings).put(set)).route(&path("fetched"), delete(purge))
+}
+
+/// The calls that tell how an upstream is.
+pub(super) fn upstream_router(format: &str) -> Router<Arc<Shared>> {
+    let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
+    Router::new().route(&path("last-sync"), get(last_sync)).route(&path("try-upstream"), post(try_upstream))
 }
 
 async fn describe(State(host): Host) -> Answer {
@@ -108,13 +117,17 @@ async fn settings(
 
 async fn last_sync(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let remote = host.remote(&repository, host.settings(&repository).await?).await?;
-    Ok(Answer(json!({ "sync_status": remote.map(|remote| remote.last_contact()) })))
+    let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
+    let status = match remote {
+        Some(remote) => Some(remote.status().await?),
+        None => None,
+    };
+    Ok(Answer(json!({ "sync_status": status })))
 }
 
 async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let remote = host.remote(&repository, host.settings(&repository).await?).await?;
+    let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
     let remote = remote.ok_or_else(|| Error::not_found(format!("an upstream of {repository}")))?;
     let (url, failure) = remote.try_once().await?;
     Ok(Answer(json!({ "url": url, "failure": failure })))
@@ -132,12 +145,12 @@ fn revision(settings: &Settings) -> String {
 
 async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let settings = call.settings.checked(&host.description).map_err(Error::invalid)?;
+    let settings = call.settings.checked(&host).map_err(Error::invalid)?;
     if call.allow.is_some() && !call.dry_run {
         return Err(Error::invalid("allow is only for a dry run: store it with --upstream-allow").into());
     }
-    if let Some(remote) = host.remote(&repository, settings.clone()).await? {
-        remote.check_address(call.allow.as_deref()).await?;
+    if let Some(url) = &settings.upstream {
+        host.proxy.check_address(repository.as_str(), url, call.allow.as_deref()).await?;
     }
     let options = host.options(&settings);
     host.call_in(&repository, move |format| format.check_options(&options)).await?;
@@ -154,7 +167,7 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
         return Ok(show(&Settings { revision: stored.revision, ..settings }, call.defaults));
     }
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
-    host.proxy.forget(&repository);
+    host.proxy.forget(repository.as_str());
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
     Ok(show(&host.settings(&repository).await?, call.defaults))
 }
@@ -212,7 +225,7 @@ async fn delete_repository(
         return Err(Error::from(error).into());
     }
     delete_parts(&host.context, &repository).await.map_err(Failure::Sdk)?;
-    host.proxy.forget(&repository);
+    host.proxy.forget(repository.as_str());
     Ok(Answer(json!({})))
 }
 

@@ -1,21 +1,20 @@
-//! What can be computed again, within one limit for memory.
+//! What can be computed again, within one limit for its size.
 
 use std::any::{Any, TypeId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use hashlink::LinkedHashMap;
 
-const BYTES_MAX: usize = 256 << 20;
 const ENTRY_BYTES: usize = 512;
 
 /// Values by their type and a key. The one that was not used for longest goes first.
-#[derive(Default)]
 pub(super) struct Cache(Mutex<Entries>);
 
 #[derive(Default)]
 struct Entries {
     by_use: LinkedHashMap<(TypeId, String), Entry>,
     bytes: usize,
+    bytes_max: usize,
 }
 
 struct Entry {
@@ -24,6 +23,10 @@ struct Entry {
 }
 
 impl Cache {
+    pub(super) fn new(bytes_max: usize) -> Self {
+        Self(Mutex::new(Entries { bytes_max, ..Entries::default() }))
+    }
+
     pub(super) fn get<T: Any + Send + Sync>(&self, key: &str) -> Option<Arc<T>> {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(&entries.by_use.to_back(&(TypeId::of::<T>(), key.to_owned()))?.value).downcast().ok()
@@ -36,11 +39,17 @@ impl Cache {
         value
     }
 
+    pub(super) fn remove<T: Any>(&self, key: &str) {
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let removed = entries.by_use.remove(&(TypeId::of::<T>(), key.to_owned()));
+        entries.bytes -= removed.map_or(0, |entry| entry.bytes);
+    }
+
     fn insert(&self, key: (TypeId, String), entry: Entry) {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         entries.bytes += entry.bytes;
         entries.bytes -= entries.by_use.insert(key, entry).map_or(0, |replaced| replaced.bytes);
-        while entries.bytes > BYTES_MAX && entries.by_use.len() > 1 {
+        while entries.bytes > entries.bytes_max && entries.by_use.len() > 1 {
             entries.bytes -= entries.by_use.pop_front().map_or(0, |(_, oldest)| oldest.bytes);
         }
     }
@@ -52,9 +61,9 @@ mod tests {
 
     #[test]
     fn what_is_used_stays() {
-        let cache = Cache::default();
+        let cache = Cache::new(30_000);
         for key in ["used", "unused", "unused", "new"] {
-            cache.put(key, BYTES_MAX / 3, 1_u8);
+            cache.put(key, 10_000, 1_u8);
             assert!(cache.get::<u8>("used").is_some());
         }
         assert_eq!((cache.get::<u8>("unused"), cache.get::<u8>("new")), (None, Some(Arc::new(1))));

@@ -98,7 +98,7 @@ pub(super) async fn push(
     Ok(())
 }
 
-fn range(file: Arc<fs::File>, start: u64, end: u64) -> Body {
+pub(super) fn range(file: Arc<fs::File>, start: u64, end: u64) -> Body {
     Body::from_stream(stream::iter((start..end).step_by(CHUNK_BYTES)).then(move |at| {
         let (file, mut chunk) = (Arc::clone(&file), vec![0; (end - at).min(CHUNK_BYTES as u64) as usize]);
         blocking(move || Ok(file.read_exact_at(&mut chunk, at).map(|()| chunk)?))
@@ -109,6 +109,7 @@ fn hasher(algorithm: &str) -> Result<Box<dyn DynDigest>> {
     Ok(match algorithm {
         "md5" => Box::<md5::Md5>::default(),
         "sha1" => Box::<sha1::Sha1>::default(),
+        "sha224" => Box::<sha2::Sha224>::default(),
         "sha256" => Box::<sha2::Sha256>::default(),
         "sha384" => Box::<sha2::Sha384>::default(),
         "sha512" => Box::<sha2::Sha512>::default(),

@@ -50,8 +50,11 @@ impl Shared {
     pub(super) fn is_named(&self, pattern: &str, file: &File) -> bool {
         let (packages, versions) = crate::rules::split_version(pattern);
         crate::rules::matches(&self.spelled(packages), &file.package)
-            && versions
-                .is_none_or(|versions| crate::rules::matches(versions, &file.version) || file.is_of(versions))
+            && versions.is_none_or(|versions| {
+                crate::rules::matches(versions, &file.version)
+                    || file.is_of(versions)
+                    || self.storage().is_some_and(|storage| storage.is_same_version(versions, &file.version))
+            })
     }
 }
 

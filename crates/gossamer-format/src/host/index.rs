@@ -1,12 +1,15 @@
 //! Renders indexes and search results from the repository's files and the upstream's.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use time::OffsetDateTime;
 
 use super::answer::Rendered;
-use super::proxy::Offer;
+use super::proxy::{Offer, Supply};
+use super::scratch::{Scratch, Weighed};
 use super::store::{Repository, Rows};
 use super::{Shared, functions};
 use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
@@ -18,58 +21,90 @@ const LISTS_AT_ONCE: usize = 8;
 struct Cached {
     /// All that it was rendered from.
     state: String,
-    rendered: Arc<Rendered>,
+    /// When a withheld version may appear.
+    expires: Option<OffsetDateTime>,
+    result: Result<Arc<Rendered>>,
+}
+
+impl Weighed for Cached {
+    fn bytes(&self) -> usize {
+        self.state.len() + self.result.as_ref().map_or(0, |rendered| rendered.forms.bytes())
+    }
+
+    fn path(&self) -> Option<&Path> {
+        self.result.as_ref().ok()?.forms.path()
+    }
 }
 
 impl Shared {
+    /// While nothing changes, this costs the same for an index of any size.
     pub(super) async fn index(
         self: &Arc<Self>,
         repository: &Repository,
         lookup: &Lookup,
         url: &str,
     ) -> Result<Arc<Rendered>> {
-        let part = repository.content();
         let (own, settings) =
-            futures::try_join!(self.rows(part, &lookup.package, ""), self.leased_settings(repository))?;
+            futures::try_join!(self.own_rows(repository, &lookup.package), self.leased_settings(repository))?;
         let also = match &lookup.also {
-            Some(prefix) => Some(self.rows(part, "", prefix).await?),
+            Some(prefix) => Some(self.rows(repository.content(), "", prefix).await?),
             None => None,
         };
-        let has_own = own.files().chain(also.iter().flat_map(|rows| rows.files())).next().is_some();
-        let (options, revision) = (self.options(&settings), settings.revision);
-        let offer = match self.remote(repository, settings).await? {
-            Some(remote) => remote.offer(lookup, &own).boxed().await?,
-            None => Offer::default(),
+        let remote = self.remote(repository, Arc::clone(&settings)).await?;
+        let supply = match &remote {
+            Some(remote) => remote.supply(lookup, &own).boxed().await?,
+            None => Supply::Nothing(None),
         };
-        if !has_own && !lookup.package.is_empty() {
-            offer.require_any(&lookup.package)?;
-        }
 
         let key = format!("{repository} {url} {}", serde_json::to_string(lookup)?);
-        let state = format!(
-            "{} {:?} {revision:?} {}",
-            own.fingerprint,
-            also.as_ref().map(|rows| rows.fingerprint),
-            offer.state()
-        );
+        let fingerprints = [Some(own.fingerprint), also.as_ref().map(|rows| rows.fingerprint)];
+        let state = format!("{fingerprints:?} {:?} {}", settings.revision, supply.state());
         let _lock = self.permits.acquire(format!("render {key}"), 1).await;
-        if let Some(known) = self.cache.get::<Cached>(&key).filter(|known| known.state == state) {
-            return Ok(Arc::clone(&known.rendered));
+        if let Some(known) = self.scratch.get::<Cached>(&key)
+            && known.state == state
+            && known.expires.is_none_or(|expires| OffsetDateTime::now_utc() < expires)
+        {
+            return known.result.clone();
         }
-        let (view, repository) = (lookup.view.clone(), repository.path().to_owned());
-        let mut index = Index { view, url: url.to_owned(), repository, options, ..Index::default() };
-        let rendered = self.call(move |format| {
-            let mut names = BTreeSet::new();
-            let files = own.files().chain(also.iter().flat_map(|rows| rows.files()));
-            index.files = files.filter(|file| names.insert(&file.name)).cloned().collect();
-            index.files.extend(offer.files().filter(|file| !names.contains(&file.name)).cloned());
+        let offer = match &remote {
+            Some(remote) => remote.offer(supply, lookup, &own).boxed().await?,
+            None => Offer::nothing(Error::not_found(&lookup.package)),
+        };
+        let mut names = BTreeSet::new();
+        let own_files = own.files().chain(also.iter().flat_map(|rows| rows.files()));
+        let index = Index {
+            files: own_files.filter(|file| names.insert(&file.name)).cloned().collect(),
+            view: lookup.view.clone(),
+            url: url.to_owned(),
+            repository: repository.path().to_owned(),
+            options: self.options(&settings),
+            ..Index::default()
+        };
+        let expires = offer.expires;
+        let may_be_empty = !index.files.is_empty() || lookup.package.is_empty();
+        let result = match offer.refusal(may_be_empty) {
+            Some(refusal) => Err(refusal),
+            None => self.render_with(index, offer).await,
+        };
+        if result.as_ref().err().is_none_or(|error| matches!(error.status(), 403 | 404)) {
+            self.scratch.put(&key, Cached { state, expires, result: result.clone() });
+        }
+        result
+    }
+
+    async fn render_with(&self, mut index: Index, mut offer: Offer) -> Result<Arc<Rendered>> {
+        let scratch = Arc::clone(&self.scratch);
+        self.call(move |format| {
+            let names: BTreeSet<_> = index.files.iter().map(|file| &file.name).collect();
+            offer.files.retain(|file| !names.contains(&file.name));
+            offer.files.append(&mut index.files);
+            index.files = std::mem::take(&mut offer.files);
             functions::sort(format, &mut index.files)?;
-            render(format, &index)
-        });
-        let rendered = rendered.await?;
-        let bytes = rendered.document.content.len() * 5 / 4; // with its compressed form
-        self.cache.put(&key, bytes, Cached { state, rendered: Arc::clone(&rendered) });
-        Ok(rendered)
+            let rendered = render(format, index, &scratch);
+            drop(offer); // with its part of the budget
+            rendered
+        })
+        .await
     }
 
     pub(super) async fn search(
@@ -93,7 +128,8 @@ impl Shared {
             total: found.len(),
             ..Index::default()
         };
-        self.call(move |format| render(format, &index)).await
+        let scratch = Arc::clone(&self.scratch);
+        self.call(move |format| render(format, index, &scratch)).await
     }
 
     /// The files of the highest version, if possible outside a group such as that of pre-releases.
@@ -107,10 +143,11 @@ impl Shared {
     }
 }
 
-fn render(format: &dyn Format, index: &Index) -> Result<Arc<Rendered>> {
+fn render(format: &dyn Format, index: Index, scratch: &Scratch) -> Result<Arc<Rendered>> {
     let [document] = format
-        .render(index)?
+        .render(&index)?
         .try_into()
         .map_err(|_| Error::internal("the format must render one document"))?;
-    Ok(Arc::new(Rendered::new(document)))
+    drop(index);
+    Rendered::prepared(document, scratch).map(Arc::new)
 }

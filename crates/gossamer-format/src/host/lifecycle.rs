@@ -61,6 +61,14 @@ impl Hosted for Packages {
         Ok(true)
     }
 
+    async fn has_upstream(&self, repository: &Repository) -> Result<bool, ApiError> {
+        Ok(self.0.settings(repository).await.map_err(in_api)?.upstream.is_some())
+    }
+
+    async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {
+        self.0.freeze(source, copy).await.map_err(in_api)
+    }
+
     async fn settle(&self, _: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
         Ok(()) // indexes are rendered when they are read
     }
@@ -90,7 +98,7 @@ fn stored(entry: &TagEntry) -> Option<Stored> {
     serde_json::from_str(entry.manifest.layers().first()?.annotations.get(FACTS)?).ok()
 }
 
-fn in_api(error: Error) -> ApiError {
+pub fn in_api(error: Error) -> ApiError {
     match error.status() {
         403 => ApiError::PermissionDenied,
         409 => ApiError::Aborted(error.to_string()),

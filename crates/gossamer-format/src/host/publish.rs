@@ -78,7 +78,7 @@ impl Shared {
         let mut stored = BTreeSet::new();
         let mut lock = None;
         for attempt in 0..ATTEMPTS_MAX {
-            let rows = self.rows(part, package, &upload.prefix).await?;
+            let rows = self.rows_for(repository, upload).await?;
             let is_repair = attempt == 0 && self.store_again(part, &upload.files, &rows, body).await?;
             // In a retry, the instance that had the request first has committed it, and its client has heard nothing.
             if (is_retry || is_repair) && changes::is_published(&upload.files, &rows.all) {
@@ -104,6 +104,22 @@ impl Shared {
             tokio::time::sleep(PAUSE * attempt).await;
         }
         Err(busy(package))
+    }
+
+    /// What an upload is checked against. If that is only its own names, it costs the same in a package of any size.
+    async fn rows_for(&self, repository: &Repository, upload: &Upload) -> Result<Arc<Rows>> {
+        let rows_of = |prefix| self.rows(repository.content(), &upload.package, prefix);
+        let Some((first, others)) = upload.files.split_first().filter(|_| !self.format.compares_uploads())
+        else {
+            return rows_of(&upload.prefix).await;
+        };
+        // The commit fails if anything has changed since the first list.
+        let first = rows_of(&first.name).await?;
+        let mut all = first.all.clone();
+        for file in others {
+            all.extend(rows_of(&file.name).await?.all.iter().cloned());
+        }
+        Ok(Arc::new(Rows { all, ..*first }))
     }
 
     /// Deletes a package or one version, and returns the number of files. Unless it is exact, a version can name a group.

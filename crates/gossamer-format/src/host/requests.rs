@@ -9,15 +9,16 @@ use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::FutureExt as _;
-use gossamer_sdk::{RepositoryName, TaskScope};
+use gossamer_sdk::TaskScope;
 use percent_encoding::percent_decode_str;
 use tracing::warn;
 
 use super::answer::{self, Blob, Rendered};
 use super::origin::{self, CallOrigin};
+use super::proxy::Found;
 use super::row::Row;
 use super::store::Repository;
-use super::{Shared, content};
+use super::{Shared, content, functions};
 use crate::{Document, Download, Error, Kind, Lookup, Request, Result, Source, Target, escape};
 
 /// How long a request waits for a file of the upstream. Cores, proxies and clients give up on silence after 30 s.
@@ -25,7 +26,7 @@ const WAIT: Duration = Duration::from_secs(20);
 /// For all but uploads. After 30 s a core would blame this instance, and repeat the request at the next.
 const ANSWER_MAX: Duration = Duration::from_secs(27);
 /// How long an index is rendered on after that, for the next request.
-const RENDERING_MAX: Duration = Duration::from_secs(600);
+pub(super) const RENDERING_MAX: Duration = Duration::from_secs(600);
 /// go follows nine redirects.
 const WAITS_MAX: u32 = 9;
 
@@ -106,7 +107,7 @@ impl Shared {
                 Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?))
             }
         };
-        rendered.answer(&head.headers).await
+        rendered.answer(&head.headers)
     }
 
     fn parse(&self, head: &Parts) -> Result<(Repository, Arc<Request>)> {
@@ -155,12 +156,22 @@ impl Shared {
                 .any(|file| file.version == download.version)
         {
             let lookup = Lookup::new(&download.package, view.clone(), None);
-            return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers).await;
+            return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers);
         }
-        let Ok(found) = tokio::time::timeout(WAIT, self.find(repository, download)).await else {
-            return wait_again(request);
+        let answer = tokio::time::timeout(WAIT, self.send_file(repository, download, head)).await;
+        answer.unwrap_or_else(|_| wait_again(request))
+    }
+
+    pub(super) async fn send_file(
+        self: &Arc<Self>,
+        repository: &Repository,
+        download: &Download,
+        head: &Parts,
+    ) -> Result<Response> {
+        let (part, Row { file, digest, time, .. }) = match self.find(repository, download).await? {
+            Found::Stored(part, row) => (part, *row),
+            Found::Arriving(arriving) => return Ok(answer::arriving(arriving)),
         };
-        let (part, Row { file, digest, time, .. }) = found?;
         let is_settled = time.unix_timestamp() < time::OffsetDateTime::now_utc().unix_timestamp();
         let modified = if file.kind == Kind::Mutable {
             is_settled.then_some(time)
@@ -175,19 +186,13 @@ impl Shared {
             && self.is_lost(&blob.part, &digest).await
             && let Some(remote) = self.remote(repository, self.leased_settings(repository).await?).await?
         {
-            let fetched = tokio::time::timeout(WAIT, remote.fetch_again(download, digest).boxed()).await;
-            let Ok(fetched) = fetched else { return wait_again(request) };
-            fetched?;
+            remote.fetch_again(download, digest).boxed().await?;
             return blob.answer(head).await;
         }
         answer
     }
 
-    async fn find(
-        self: &Arc<Self>,
-        repository: &Repository,
-        download: &Download,
-    ) -> Result<(RepositoryName, Row)> {
+    async fn find(self: &Arc<Self>, repository: &Repository, download: &Download) -> Result<Found> {
         let remote = self.remote(repository, self.leased_settings(repository).await?).await?;
         let remote = remote.filter(|_| !matches!(download.source, Source::Local));
         // A package that is not merged has only own files or only the upstream's, and cores serve most own ones.
@@ -198,8 +203,10 @@ impl Shared {
                 result => return result,
             }
         }
-        if let Some(own) = self.row(repository.content(), &download.name).await? {
-            return Ok((repository.content().clone(), own));
+        if !self.is_embedded()
+            && let Some(own) = self.row(repository.content(), &download.name).await?
+        {
+            return Ok(Found::Stored(repository.content().clone(), Box::new(own)));
         }
         hidden.map_or(Ok(()), Err)?;
         remote.ok_or_else(|| Error::not_found(&download.name))?.file(download).boxed().await
@@ -213,15 +220,19 @@ impl Shared {
         url: &str,
     ) -> Result<String> {
         if let Target::Index(lookup) = &of {
-            return content::checksum(
-                algorithm,
-                &self.index(repository, lookup, url).await?.document.content,
-            );
+            let rendered = self.index(repository, lookup, url).await?;
+            let algorithm = algorithm.to_owned();
+            return functions::blocking(move || content::checksum(&algorithm, &rendered.content()?)).await;
         }
         let Target::File(download) = &of else {
             return Err(Error::internal("only an index or a file has a checksum"));
         };
-        let (_, mut row) = self.find(repository, download).await?;
+        let mut row = match self.find(repository, download).await? {
+            Found::Stored(_, row) => row,
+            Found::Arriving(_) => {
+                return Err(Error::new(503, "the registry cannot store the file, so it has no checksum"));
+            }
+        };
         row.file
             .checksums
             .remove(algorithm)
@@ -241,6 +252,6 @@ fn wait_again(request: &Request) -> Result<Response> {
     Ok(Redirect::temporary(&location).into_response())
 }
 
-fn late() -> Error {
+pub(super) fn late() -> Error {
     Error::new(503, "this is still being fetched from the upstream or the registry's store; try again")
 }

@@ -23,13 +23,13 @@ const DESCRIPTION_CHARS_MAX: usize = 500;
 
 /// A stored file, or what is left of a deleted one.
 #[derive(Clone, Debug)]
-pub(super) struct Row {
-    pub(super) file: File,
-    pub(super) is_deleted: bool,
-    pub(super) digest: Digest,
-    pub(super) manifest: Digest,
+pub struct Row {
+    pub file: File,
+    pub is_deleted: bool,
+    pub digest: Digest,
+    pub manifest: Digest,
     /// When it was stored here.
-    pub(super) time: OffsetDateTime,
+    pub time: OffsetDateTime,
 }
 
 /// The facts in the registry. Cores read `published` for admission.
@@ -39,6 +39,9 @@ pub(super) struct Stored {
     format: u32,
     #[serde(with = "time::serde::rfc3339::option")]
     published: Option<OffsetDateTime>,
+    /// Whether `published` is only the time of the download, because nothing has needed the true one yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    undated: bool,
     pub(super) kind: Kind,
     #[serde(skip_serializing_if = "String::is_empty")]
     group: String,
@@ -61,8 +64,18 @@ impl Row {
             return Ok(None);
         };
         let stored = serde_json::from_str::<Stored>(json.as_str()).ok().filter(|stored| stored.format == 1);
-        let Some(Stored { published, kind, group, description, checksums, facts, packed, deleted, .. }) =
-            stored
+        let Some(Stored {
+            published,
+            undated,
+            kind,
+            group,
+            description,
+            checksums,
+            facts,
+            packed,
+            deleted,
+            ..
+        }) = stored
         else {
             return FORMAT.check_json(json.as_str().as_bytes()).map(|_| None).map_err(Error::internal);
         };
@@ -80,7 +93,7 @@ impl Row {
             group,
             description,
             facts,
-            published,
+            published: published.filter(|_| !undated),
             size,
             checksums,
             ..File::new(name, package, version)
@@ -124,9 +137,11 @@ pub(super) fn put(file: &File) -> Result<PutFile> {
         return Err(too_large(file));
     }
     let packed = (json.len() > PLAIN_BYTES_MAX).then(|| gzip(json.as_bytes())).transpose()?;
+    let undated = file.published.is_none() && !file.version.is_empty();
     let stored = Stored {
         format: 1,
-        published: file.published,
+        published: file.published.or_else(|| undated.then(|| OffsetDateTime::now_utc().truncate_to_second())),
+        undated,
         kind: file.kind,
         group: file.group.clone(),
         description: file.description.chars().take(DESCRIPTION_CHARS_MAX).collect(),
@@ -151,9 +166,21 @@ pub(super) fn weight(file: &File) -> usize {
 }
 
 pub(super) fn gzip(content: &[u8]) -> Result<Vec<u8>> {
-    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(4));
-    encoder.write_all(content)?;
-    Ok(encoder.finish()?)
+    gzip_with(|writer| Ok(writer.write_all(content)?))
+}
+
+pub(super) type GzipWriter = std::io::BufWriter<flate2::write::GzEncoder<Vec<u8>>>;
+
+/// Compresses what `write` writes, which is never in memory as a whole.
+pub(super) fn gzip_with(write: impl FnOnce(&mut GzipWriter) -> Result<()>) -> Result<Vec<u8>> {
+    let mut writer = GzipWriter::new(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(4)));
+    write(&mut writer)?;
+    Ok(writer.into_inner().map_err(std::io::Error::from)?.finish()?)
+}
+
+/// The size of the content, with which gzip ends.
+pub(super) fn gunzipped_size(packed: &[u8]) -> u64 {
+    packed.last_chunk().map_or(0, |size| u32::from_le_bytes(*size).into())
 }
 
 pub(super) fn gunzip(packed: &[u8], bytes_max: usize) -> Result<Vec<u8>> {

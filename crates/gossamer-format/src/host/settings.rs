@@ -1,6 +1,7 @@
 //! The settings of a repository.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_sdk::files::calls::{Expected, Naming};
@@ -8,29 +9,45 @@ use gossamer_sdk::{Digest, RegistryClient};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::Shared;
 use super::row::{self, Row};
 use super::store::{Repository, part};
+use super::{Hosting, Shared};
 use crate::{Description, Error, Facts, File, Kind, Result, rules};
 
 /// The part, and its one file.
 const NAME: &str = "settings";
 /// Downloads share one reading for this long. A change waits as long, so that all instances then go by it.
-const LEASE: Duration = Duration::from_millis(200);
+pub(super) const LEASE: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Settings {
-    pub(super) upstream: Option<String>,
-    pub(super) reserved: Vec<String>,
-    pub(super) merged: Vec<String>,
-    pub(super) minimum_age_seconds: u32,
-    pub(super) age_exceptions: Vec<String>,
-    pub(super) refresh_seconds: u32,
-    pub(super) options: BTreeMap<String, String>,
+pub struct Settings {
+    pub upstream: Option<String>,
+    pub reserved: Vec<String>,
+    pub merged: Vec<String>,
+    pub minimum_age_seconds: u32,
+    pub age_exceptions: Vec<String>,
+    pub refresh_seconds: u32,
+    pub options: BTreeMap<String, String>,
+    // 0.2.0 refuses keys that it does not know, so the following are written only if they are used.
+    /// The upstream is not asked.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub offline: bool,
+    /// The upstream is not asked, and what is not stored does not exist. Snapshots have it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub frozen: bool,
+    /// An earlier upstream, whose stored files stay in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cache_of: Option<String>,
+    /// Names of files that need not match the upstream's checksum.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub checksum_exceptions: Vec<String>,
+    /// Patterns of plain files that are fetched again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changing: Vec<String>,
     /// Their manifest, if they are stored.
     #[serde(skip)]
-    pub(super) revision: Option<Digest>,
+    pub revision: Option<Digest>,
 }
 
 impl Default for Settings {
@@ -43,6 +60,11 @@ impl Default for Settings {
             age_exceptions: Vec::new(),
             refresh_seconds: 300,
             options: BTreeMap::new(),
+            offline: false,
+            frozen: false,
+            cache_of: None,
+            checksum_exceptions: Vec::new(),
+            changing: Vec::new(),
             revision: None,
         }
     }
@@ -50,8 +72,33 @@ impl Default for Settings {
 
 impl Settings {
     /// Refuses what would have no effect.
-    pub(super) fn checked(mut self, description: &Description) -> Result<Self, String> {
-        let Description { name, options, proxy, .. } = description;
+    pub(super) fn checked(mut self, host: &Shared) -> Result<Self, String> {
+        let Description { name, options, proxy, .. } = &host.description;
+        let has_packages = !matches!(host.hosting, Hosting::Files);
+        if has_packages && !self.changing.is_empty() {
+            return Err(format!(
+                "the format {name} knows which files change; only static takes that setting"
+            ));
+        }
+        let lists = [&self.merged, &self.age_exceptions, &self.checksum_exceptions];
+        if !has_packages && (self.minimum_age_seconds > 0 || lists.iter().any(|list| !list.is_empty())) {
+            return Err(
+                "plain files have no versions or checksums, so they take no minimum age, merge or exception"
+                    .into(),
+            );
+        }
+        rules::check_patterns("changing", &self.changing)?;
+        rules::check_patterns("checksum_exceptions", &self.checksum_exceptions)?;
+        if let Some(pattern) =
+            self.checksum_exceptions.iter().find(|name| name.contains(['*', '?']) || name.starts_with('/'))
+        {
+            return Err(format!(
+                "{pattern:?} in checksum_exceptions must be one file, as the error of its download names it"
+            ));
+        }
+        if self.upstream.is_none() && (self.offline || self.frozen || self.cache_of.is_some()) {
+            return Err("the settings offline, frozen and cache_of need an upstream".into());
+        }
         if !proxy && self != self.without_upstream() {
             return Err(format!("the format {name} cannot have an upstream, so it takes only options"));
         }
@@ -69,10 +116,16 @@ impl Settings {
         {
             return Err(format!("{name:?} has a version, but only whole packages are reserved or merged"));
         }
-        // As cargo's own settings have it.
-        let url = self.upstream.as_deref().map(|url| rules::upstream_url(url.trim_start_matches("sparse+")));
-        self.upstream = url.transpose()?.map(String::from);
+        for url in [&mut self.upstream, &mut self.cache_of].into_iter().flatten() {
+            // As cargo's own settings have it.
+            *url = rules::upstream_url(url.trim_start_matches("sparse+"))?.into();
+        }
+        self.cache_of.take_if(|url| self.upstream.as_ref() == Some(url));
         Ok(self)
+    }
+
+    pub(super) fn is_offline(&self) -> bool {
+        self.offline || self.frozen
     }
 
     pub(super) fn without_upstream(&self) -> Self {
@@ -83,6 +136,9 @@ impl Settings {
 impl Shared {
     /// Defaults are no substitute for settings that cannot be read: they reserve nothing.
     pub(super) async fn settings(&self, repository: &Repository) -> Result<Settings> {
+        if let Some(storage) = self.storage() {
+            return storage.settings(repository.as_str()).await;
+        }
         let Some(listed) = self.as_plugin.file(&part(repository, NAME)?, Naming::Sha256, NAME).await? else {
             return Ok(Settings::default());
         };
@@ -92,15 +148,15 @@ impl Shared {
         Ok(Settings { revision: Some(listed.manifest), ..settings.ok_or_else(unreadable)? })
     }
 
-    pub(super) async fn leased_settings(&self, repository: &Repository) -> Result<Settings> {
-        let (now, known) = (Instant::now(), self.cache.get::<(Instant, Settings)>(repository.as_str()));
+    pub(super) async fn leased_settings(&self, repository: &Repository) -> Result<Arc<Settings>> {
+        let (now, known) = (Instant::now(), self.cache.get::<(Instant, Arc<Settings>)>(repository.as_str()));
         if let Some(known) = known.filter(|known| now < known.0) {
             return Ok(known.1.clone());
         }
-        let settings = self.settings(repository).await?;
+        let settings = Arc::new(self.settings(repository).await?);
         self.cache.put(
             repository.as_str(),
-            serde_json::to_vec(&settings)?.len(),
+            serde_json::to_vec(&*settings)?.len(),
             (now + LEASE, settings.clone()),
         );
         Ok(settings)
@@ -109,6 +165,12 @@ impl Shared {
     /// The format's own settings, with their defaults.
     pub(super) fn options(&self, settings: &Settings) -> BTreeMap<String, String> {
         self.description.options.clone().into_iter().chain(settings.options.clone()).collect()
+    }
+
+    /// Has a snapshot serve what its source has fetched.
+    pub(super) async fn freeze(&self, source: &Repository, snapshot: &Repository) -> Result<()> {
+        let settings = Settings { frozen: true, offline: false, ..self.settings(source).await? };
+        self.store_settings(&self.as_plugin, snapshot, &settings, None).await
     }
 
     pub(super) async fn delete_settings(&self, repository: &Repository) -> Result<()> {

@@ -34,10 +34,6 @@ impl Layout for Parts {
     /// The longest name, so that every part exists for a valid repository.
     const METADATA: &'static str = "upstream.index";
     const RESERVED: &'static str = "it has no slash here, and \"api\" is reserved";
-
-    fn is_reserved(path: &str) -> bool {
-        path.contains('/')
-    }
 }
 
 pub(super) fn part(repository: &Repository, name: &str) -> Result<RepositoryName> {
@@ -66,7 +62,22 @@ impl Rows {
 
 impl Shared {
     pub(super) fn repository(&self, name: &str) -> Result<Repository> {
-        Repository::of_plugin(self.name, name).map_err(Error::invalid)
+        // An empty name is refused in the same words.
+        let is_nested = !self.is_embedded() && name.matches('/').count() > 2;
+        Repository::of_plugin(self.name, if is_nested { "" } else { name }).map_err(Error::invalid)
+    }
+
+    /// What was published of a package, or if that is empty of all.
+    pub(super) async fn own_rows(&self, repository: &Repository, package: &str) -> Result<Arc<Rows>> {
+        let Some(storage) = self.storage() else { return self.rows(repository.content(), package, "").await };
+        let files = storage.own_files(repository.as_str(), package).await?;
+        let digest = Digest::sha256(&serde_json::to_vec(&files)?);
+        let row = |file| Row { file, is_deleted: false, digest, manifest: digest, time: self.started };
+        Ok(Arc::new(Rows {
+            all: files.into_iter().map(row).collect(),
+            revision: digest,
+            fingerprint: digest,
+        }))
     }
 
     /// What users have published is read with their rights, and the rest with the plugin's.

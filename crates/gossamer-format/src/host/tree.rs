@@ -89,7 +89,7 @@ impl Shared {
             }
             if let Some(documents) = &state.unstored {
                 let document = documents.get(name).cloned().ok_or_else(|| Error::not_found(name))?;
-                return Arc::new(Rendered::new(document)).answer(&head.headers).await.map(Some);
+                return Rendered::new(document).answer(&head.headers).map(Some);
             }
             row = self.row(&part, name).await?;
         }

@@ -297,6 +297,9 @@ impl AnyLifecycle {
         for _ in 0..INDEX_WAITS_MAX {
             copied += self.copy_until_equal(source, target, brought).await?;
             if self.format.is_indexed(source, target).await? {
+                if self.copies_fetched {
+                    self.format.freeze_upstream(source, target).await?;
+                }
                 FROZEN.write(registry, &marks, &mark, Precondition::Nothing).await?;
                 let parts = parts_of(&self.context, target.as_str()).await?;
                 return self.format.settle(target, &parts).await.map(|()| copied);
@@ -470,7 +473,13 @@ impl AnyLifecycle {
         if is_attachment(entry) {
             return Role::Private;
         }
-        self.format.role(last(part), entry)
+        match last(part) {
+            "upstream.index" if self.copies_fetched => Role::Index,
+            name if self.copies_fetched && (name == "upstream" || name.ends_with(".upstream")) => {
+                Role::Content
+            }
+            name => self.format.role(name, entry),
+        }
     }
 }
 

@@ -17,6 +17,12 @@ pub(super) trait AnyHosted: Send + Sync {
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
+    fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>>;
+    fn freeze_upstream(
+        &self,
+        source: &AnyRepository,
+        copy: &AnyRepository,
+    ) -> BoxFuture<'_, Result<(), ApiError>>;
 
     fn select<'a>(
         &'a self,
@@ -92,6 +98,21 @@ impl<H: Hosted> AnyHosted for H {
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>> {
         let repository = repository.typed();
         Box::pin(async move { Hosted::ensure_hosted(self, &repository).await })
+    }
+
+    fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>> {
+        let repository = repository.typed();
+        Box::pin(async move { Hosted::has_upstream(self, &repository).await })
+    }
+
+    fn freeze_upstream(
+        &self,
+        source: &AnyRepository,
+        copy: &AnyRepository,
+    ) -> BoxFuture<'_, Result<(), ApiError>> {
+        let source = source.typed();
+        let copy = copy.typed();
+        Box::pin(async move { Hosted::freeze_upstream(self, &source, &copy).await })
     }
 
     fn select<'a>(

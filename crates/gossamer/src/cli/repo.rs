@@ -52,6 +52,9 @@ pub(crate) enum Repo {
         from: String,
         /// The new repository: `yum/stable-2026-q1`.
         to: String,
+        /// Also freeze what the repository has fetched from its upstream.
+        #[arg(long)]
+        fetched: bool,
     },
     /// Delete a snapshot with everything in it.
     DeleteSnapshot {
@@ -103,6 +106,21 @@ pub(crate) struct RepoSet {
     /// Use no upstream any longer.
     #[arg(long, conflicts_with = "upstream")]
     pub no_upstream: bool,
+    /// Keep what was fetched, because the new upstream is a mirror of the old one.
+    #[arg(long, requires = "upstream")]
+    pub keep_cache: bool,
+    /// Serve only what is stored, and do not ask the upstream.
+    #[arg(long, conflicts_with_all = ["online", "no_upstream", "remove"])]
+    pub offline: bool,
+    /// Ask the upstream again.
+    #[arg(long, conflicts_with = "remove")]
+    pub online: bool,
+    /// Accept this file of the upstream although its checksum there is wrong. May be repeated.
+    #[arg(long, value_name = "PATH", group = "lists")]
+    pub checksum_exception: Vec<String>,
+    /// For static: fetch the files again that match this pattern, such as `*/latest.json`. May be repeated.
+    #[arg(long, value_name = "PATTERN", group = "lists")]
+    pub changing: Vec<String>,
     /// Never ask the upstream for this name, or pattern such as `@acme/*`. May be repeated.
     #[arg(long, value_name = "NAME", group = "lists")]
     pub reserve: Vec<String>,
@@ -166,8 +184,10 @@ pub(crate) struct RepoAccess {
 impl RepoSet {
     /// Whether it names a setting that images do not have.
     pub(crate) fn is_about_packages(&self) -> bool {
-        let lists = [&self.reserve, &self.merge, &self.age_exception];
-        self.minimum_age.is_some() || lists.iter().any(|list| !list.is_empty())
+        let lists =
+            [&self.reserve, &self.merge, &self.age_exception, &self.checksum_exception, &self.changing];
+        let has_flag = self.keep_cache || self.offline || self.online;
+        has_flag || self.minimum_age.is_some() || lists.iter().any(|list| !list.is_empty())
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -48,9 +48,10 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             let attached = attached(&answer);
             (answer, format!("{done} {copied} files to {to}, which had {present} already.{attached}{lost}"))
         }
-        Repo::Snapshot { from, to } => {
+        Repo::Snapshot { from, to, fetched } => {
             let (from, to) = pair(api, from, to)?;
-            let answer = to.call(Method::POST, "/snapshot", json!({ "from": from.name })).await?;
+            let fields = with_flag(json!({ "from": from.name }), "fetched", *fetched);
+            let answer = to.call(Method::POST, "/snapshot", fields).await?;
             show_warning(&answer);
             (answer, format!("{to} is a snapshot of {from}."))
         }

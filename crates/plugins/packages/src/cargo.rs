@@ -89,6 +89,11 @@ impl Format for Cargo {
         true
     }
 
+    /// A lock file has the crates of all platforms.
+    fn locks_unfetched_versions(&self) -> bool {
+        true
+    }
+
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         Ok(vec![match View::deserialize(&index.view)? {
             View::Lines(name) => Document::text(index::lines(&name, &index.files)?),

@@ -43,7 +43,7 @@ impl Format for Go {
         description.pre_release_groups = vec!["pre-release".into(), "pseudo-version".into()];
         description.hidden_names =
             vec!["[^/]*/sumdb/[^@]*(?:/lookup/.*|/tile/[^@]*|/latest|/supported)".into()];
-        for extension in ["zip", "mod"] {
+        for extension in ["zip", "mod", "info"] {
             let [path, name] = ["/{module+}", "{module}"].map(|m| names::file(m, "{version}", extension));
             description.routes.push(Route::file(&path, &name).with("content_type", content_type(extension)));
         }
@@ -91,6 +91,10 @@ impl Format for Go {
             file
         });
         Ok(Upload::new(files.into()).reply(201, Document::text(go_sum)))
+    }
+
+    fn compares_uploads(&self) -> bool {
+        false
     }
 
     /// The view is the request's path.

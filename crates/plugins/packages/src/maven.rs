@@ -53,7 +53,7 @@ impl Format for Maven {
             return xml::parse(&xml::decode(body)?, "metadata").map(|_| Upload::default());
         }
         let Some((path, algorithm)) = split_checksum(&request.path) else {
-            return content::inspect(&Artifact::parse(&request.path)?, body);
+            return content::inspect(&Artifact::parse_upload(&request.path)?, body);
         };
         // It describes the client's copy of something that we derive.
         if path.ends_with(METADATA) || split_checksum(path).is_some() {
@@ -113,28 +113,31 @@ impl Format for Maven {
 
     fn upstream_file(&self, mut file: File, upstream: &Upstream) -> Result<File> {
         file.kind = Artifact::parse(&file.name)?.file().kind;
+        // The host downloads it for this, so a file that is missing costs one request.
+        upstream.get(head(&file.name))?;
         for (algorithm, _) in CHECKSUMS {
-            if let Some(found) = upstream.find(format!("{}.{algorithm}", escape::path(&file.name)))? {
+            let mut fetch = Fetch::from(format!("{}.{algorithm}", escape::path(&file.name)));
+            fetch.optional = true;
+            if let Some(found) = upstream.find(fetch)? {
                 let checksum = content::checksum(&xml::decode(&*found.content)?, algorithm)?;
                 file.checksums.insert(algorithm.into(), checksum);
                 return Ok(file);
             }
-            // Mostly the file is missing too, which saves asking for the other checksums.
-            upstream.get(head(&file.name))?;
         }
         file.facts = Facts::new(&json!({ "unverified": true }))?;
         Ok(file)
     }
 
     fn upstream_time(&self, file: &File, upstream: &Upstream) -> Result<Option<OffsetDateTime>> {
-        let pom = Artifact::parse(&file.name)?.directory.file_name(&file.version, ".pom");
-        Ok(upstream.find(head(&pom))?.and_then(|pom| pom.last_modified))
+        Ok(upstream.find(head(&file.name))?.and_then(|found| found.last_modified))
     }
 
     /// What has its checksum passes as it is: builds depend on old files that we would refuse as uploads.
     fn verify(&self, file: &File, body: &mut fs::File) -> Result<Option<Listing>> {
-        if file.facts.parse::<Value>()?.get("unverified").is_some() {
-            content::inspect(&Artifact::parse(&file.name)?, body)?;
+        if file.facts.parse::<Value>()?.get("unverified").is_some()
+            && let Ok(artifact) = Artifact::parse_upload(&file.name)
+        {
+            content::inspect(&artifact, body)?;
         }
         Ok(None)
     }

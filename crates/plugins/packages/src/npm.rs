@@ -69,6 +69,10 @@ impl Format for Npm {
         Ok(write(request, &body)?.reply(status, Document::json(&json!({"ok": true, "success": true}))))
     }
 
+    fn compares_uploads(&self) -> bool {
+        false
+    }
+
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         Ok(vec![packument::render(index, &View::deserialize(&index.view)?)?])
     }

@@ -3,6 +3,7 @@
 
 mod apt;
 mod cargo;
+mod editions;
 mod go;
 mod maven;
 mod npm;

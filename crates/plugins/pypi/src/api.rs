@@ -28,9 +28,6 @@ const LEGACY: &str = "/legacy";
 /// The suffix that refers to a repository's upstream.
 const UPSTREAM: &str = "/upstream";
 
-/// From a core with an admission policy.
-const ADMISSION: &str = "gossamer-admission";
-
 pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
     let paths = get(read).post(upload).patch(change).put(configure).delete(remove);
     Router::new().route("/artifacts/pypi/{*path}", paths).with_state(plugin)
@@ -65,24 +62,15 @@ async fn read(
     RawQuery(query): RawQuery,
     request: Parts,
 ) -> Result<Response, ApiError> {
-    let target: Target = path.parse()?;
-    if let Target::Project(place) | Target::File(place, _) = &target
-        && plugin.index.has(place).await?
-    {
-        return Err(ApiError::NotFound(path)); // a local project name never leads to another project's files
-    }
-    match target {
+    match path.parse()? {
         Target::Project(place) => {
-            plugin
-                .upstreams
-                .page(&place, PageFormat::wanted(&query.unwrap_or_default(), &request.headers))
-                .await
+            let format = PageFormat::wanted(&query.unwrap_or_default(), &request.headers);
+            plugin.upstreams.page(&place, format, request).await
         }
-        Target::File(place, name) => {
-            plugin.upstreams.file(&place, &name, &request, request.headers.contains_key(ADMISSION)).await
-        }
+        Target::File(place, name) => plugin.upstreams.file(&place, &name, request).await,
         Target::Upstream(repository) => {
-            Ok(Json(plugin.upstreams.setting(&repository).await?.document).into_response())
+            let none = || ApiError::NotFound(format!("an upstream of {repository}"));
+            Ok(Json(plugin.upstreams.settings(&repository).await?.upstream.ok_or_else(none)?).into_response())
         }
         Target::Repository(_) => Err(ApiError::NotFound(path)),
     }

@@ -34,22 +34,10 @@ pub(crate) enum ApiError {
     Full(ClientError),
     #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
     Unavailable(#[source] ClientError),
-    #[error("too many files are being fetched from upstreams, try again later")]
-    Busy,
-    #[error("the file is still being fetched, so the admission policy cannot judge it yet; try again")]
-    NotStoredYet,
-    /// The log has the reason.
-    #[error("the upstream index cannot be reached, or did not send what it announced")]
-    Upstream,
-    #[error("the upstream index refuses the request: {0}")]
-    Withheld(String),
     #[error("cannot read the stored upstream, so nothing is fetched until it is set again: {0}")]
     UnreadableSetting(String),
-    #[error("the upstream index is slow or busy; try again")]
-    UpstreamBusy,
-    /// Of work that several requests have waited for.
     #[error(transparent)]
-    Shared(#[from] std::sync::Arc<ApiError>),
+    Proxy(#[from] gossamer_format::Error),
     #[error("internal error")]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
@@ -70,9 +58,7 @@ impl ApiError {
             Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Busy | Self::NotStoredYet | Self::UpstreamBusy => StatusCode::SERVICE_UNAVAILABLE,
-            Self::Shared(error) => error.status(),
-            Self::Upstream | Self::Withheld(_) => StatusCode::BAD_GATEWAY,
+            Self::Proxy(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_GATEWAY),
             Self::UnreadableSetting(_) | Self::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
@@ -86,7 +72,12 @@ impl IntoResponse for ApiError {
         }
         let title = status.canonical_reason().unwrap_or_default();
         let problem = json!({ "status": status.as_u16(), "title": title, "detail": self.to_string() });
-        let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
+        let seconds = if let Self::Proxy(gossamer_format::Error::Limited { seconds }) = self {
+            Some(seconds)
+        } else {
+            (status == StatusCode::SERVICE_UNAVAILABLE).then_some(1)
+        };
+        let retry = seconds.map(|seconds| [(header::RETRY_AFTER, seconds)]);
         let mut response = (status, retry, Json(problem)).into_response();
         response.headers_mut().insert(header::CONTENT_TYPE, PROBLEM_TYPE);
         let reason: String = self
@@ -136,6 +127,12 @@ impl From<InvalidProject> for ApiError {
     }
 }
 
+impl From<ApiError> for gossamer_format::Error {
+    fn from(error: ApiError) -> Self {
+        Self::new(error.status().as_u16(), error)
+    }
+}
+
 /// For the calls below `/api/`, which answer as those of all plugins do.
 impl From<ApiError> for gossamer_sdk::beskar::ApiError {
     fn from(error: ApiError) -> Self {
@@ -149,13 +146,8 @@ impl From<ApiError> for gossamer_sdk::beskar::ApiError {
             }
             ApiError::Full(error) | ApiError::Unavailable(error) => error.into(),
             ApiError::UnreadableSetting(_) => Self::FailedPrecondition(error.to_string()),
-            ApiError::Busy
-            | ApiError::NotStoredYet
-            | ApiError::Upstream
-            | ApiError::Withheld(_)
-            | ApiError::UpstreamBusy
-            | ApiError::Shared(_)
-            | ApiError::Internal(_) => Self::internal(error),
+            ApiError::Proxy(error) => gossamer_format::embedded::in_api(error),
+            ApiError::Internal(_) => Self::internal(error),
         }
     }
 }

@@ -3,19 +3,23 @@
 use std::sync::Arc;
 
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role, parts};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Role, parts};
 use gossamer_sdk::{Context, RepositoryName, TagEntry};
 use pep440_rs::Version;
 
 use crate::file::{File, TITLE};
+use crate::filename::FileName;
 use crate::index::{Changed, Index, IndexError};
 use crate::names::{Format, Place, Repository};
-use crate::upstream;
+use crate::page;
+use crate::upstream::{self, Upstreams};
+use gossamer_format::embedded::in_api;
 
 #[derive(Debug)]
 pub(crate) struct Projects {
     pub(crate) context: Context,
     pub(crate) index: Arc<Index>,
+    pub(crate) upstreams: Arc<Upstreams>,
 }
 
 impl Hosted for Projects {
@@ -38,6 +42,14 @@ impl Hosted for Projects {
             refreshed.map_err(ApiError::internal)?;
         }
         Ok(())
+    }
+
+    async fn has_upstream(&self, repository: &Repository) -> Result<bool, ApiError> {
+        self.upstreams.proxy.has_upstream(repository.as_str()).await.map_err(in_api)
+    }
+
+    async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {
+        Ok(self.upstreams.freeze(source, copy).await?)
     }
 
     fn refused_keys(&self) -> &'static [&'static str] {
@@ -73,15 +85,38 @@ fn add(newest: &mut Newest<Version>, place: &Place, part: &RepositoryName, tagge
             .map(|file| (file.name.to_string(), file.name.version, file.yanked.is_some()))
     };
     let Some((name, version, is_yanked)) = found else { return };
-    let entry = Entry {
-        package: part.to_string(),
+    let entry =
+        Entry { package: part.to_string(), ..entry(newest.rule(), place, &name, &version, is_yanked) };
+    let name = if is_fetched { format!("{name} (fetched)") } else { name };
+    newest.add_entry(entry, version, Item { name, part: part.clone(), manifest: tagged.digest });
+}
+
+fn entry(rule: &KeepRule, place: &Place, name: &str, version: &Version, is_yanked: bool) -> Entry {
+    Entry {
         version: version.to_string(),
         // Installers avoid these, so they must not push out the last version that is installed by default.
         group: if is_yanked { "yanked" } else { "" }.to_owned(),
         is_pre_release: version.any_prerelease(),
-        is_protected: newest.rule().protects(place.project.as_str(), &[&version.to_string(), &name]),
+        is_protected: rule.protects(place.project.as_str(), &[&version.to_string(), name]),
         ..Entry::default()
-    };
-    let name = if is_fetched { format!("{name} (fetched)") } else { name };
-    newest.add_entry(entry, version, Item { name, part: part.clone(), manifest: tagged.digest });
+    }
+}
+
+/// Whether the rule would delete a new file at once, given those on its project's page.
+pub(crate) fn is_surplus(rule: &KeepRule, place: &Place, new: &FileName, listed: &[page::Entry]) -> bool {
+    let mut files: Vec<_> = listed
+        .iter()
+        .filter_map(|file| Some((file.version()?, file.filename.as_str(), file.yanked.reason().is_some())))
+        .collect();
+    // It stays or goes with the other files of its version.
+    if files.iter().any(|(version, ..)| *version == new.version) {
+        return false;
+    }
+    files.push((new.version.clone(), new.as_str(), false));
+    files.sort();
+    let entries = files
+        .iter()
+        .rev()
+        .map(|(version, name, is_yanked)| (entry(rule, place, name, version, *is_yanked), *name));
+    rule.surplus(entries).contains(&new.as_str())
 }

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::routing::{delete, get, post};
+use axum::routing::{delete, get};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_format::embedded::in_api;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
 use gossamer_sdk::{Precondition, RepositoryName};
@@ -84,17 +85,7 @@ pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
         .route(&path("settings"), get(settings).put(change))
         .route(&path("packages"), get(search).delete(remove))
         .route(&path("fetched"), delete(purge))
-        .route(&path("last-sync"), get(last_sync))
-        .route(&path("try-upstream"), post(try_upstream))
         .with_state(plugin)
-}
-
-async fn try_upstream(
-    State(plugin): Plugin,
-    Parameters(named, _): Parameters<Named>,
-) -> Result<Answer, ApiError> {
-    let (url, failure) = plugin.upstreams.try_once(&named.repository.parse()?).await?;
-    Ok(Answer(json!({ "url": url, "failure": failure })))
 }
 
 async fn settings(
@@ -104,29 +95,27 @@ async fn settings(
     Ok(stored_answer(&plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults))
 }
 
-async fn last_sync(
-    State(plugin): Plugin,
-    Parameters(named, _): Parameters<Named>,
-) -> Result<Answer, ApiError> {
-    let contact = plugin.upstreams.last_contact(&named.repository.parse()?).await?;
-    Ok(Answer(json!({ "sync_status": contact })))
-}
-
 async fn change(
     State(plugin): Plugin,
     Parameters(change, _): Parameters<Change>,
 ) -> Result<Answer, ApiError> {
     let (document, rules) = parse(change.settings).map_err(ApiError::InvalidArgument)?;
+    let rules = plugin.upstreams.checked(document.as_ref(), rules).map_err(ApiError::InvalidArgument)?;
     let outdated = || ApiError::Aborted("the settings have changed since that revision".to_owned());
     let expected = match change.revision.as_deref() {
         None => Precondition::Anything,
         Some("") => Precondition::Nothing,
         Some(revision) => Precondition::Only(revision.parse().map_err(|_| outdated())?),
     };
-    let repository = change.repository.parse()?;
+    let repository: Repository = change.repository.parse()?;
     if change.dry_run {
         if let Some(document) = &document {
-            plugin.upstreams.check_address(&repository, document, change.allow.as_deref()).await?;
+            let checked = plugin.upstreams.proxy.check_address(
+                repository.as_str(),
+                document.url.as_str(),
+                change.allow.as_deref(),
+            );
+            checked.await.map_err(in_api)?;
         }
         let revision = revision(&plugin.upstreams.settings(&repository).await?);
         if change.revision.is_some_and(|expected| expected != revision) {
@@ -143,7 +132,7 @@ async fn change(
 }
 
 fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {
-    for (key, empty) in [("merged", json!([])), ("options", json!({}))] {
+    for (key, empty) in [("changing", json!([])), ("options", json!({}))] {
         if settings.remove(key).is_some_and(|value| value != empty) {
             return Err(format!("pypi does not support the setting {key}"));
         }
@@ -155,12 +144,11 @@ fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), 
     };
     let rules: Rules =
         serde_json::from_value(settings.into()).map_err(|error| format!("settings: {error}"))?;
-    rules.check().map(|()| (document, rules))
+    Ok((document, rules))
 }
 
 fn stored_answer(stored: &Settings, has_defaults: bool) -> Answer {
-    let document = stored.upstream.as_ref().map(|(document, _)| document);
-    answer(shown(document, &stored.rules), revision(stored), has_defaults)
+    answer(shown(stored.upstream.as_ref(), &stored.rules), revision(stored), has_defaults)
 }
 
 fn answer(settings: Value, revision: String, has_defaults: bool) -> Answer {
@@ -224,15 +212,18 @@ async fn remove(
 async fn purge(State(plugin): Plugin, Parameters(purge, _): Parameters<Purge>) -> Result<Answer, ApiError> {
     let repository: Repository = purge.repository.parse()?;
     let parts = existing_parts(&plugin, &repository).await?;
-    let places = match purge.package {
-        Some(name) => vec![place(&repository, &name)?],
+    let named = purge.package.map(|name| place(&repository, &name)).transpose()?;
+    let places = match &named {
+        Some(place) => vec![place.clone()],
         None => parts.iter().filter_map(Place::of_upstream).collect(),
     };
-    let setting = plugin.upstreams.settings(&repository).await?.of_upstream();
+    let has_minimum_age = plugin.upstreams.settings(&repository).await?.rules.have_minimum_age();
     let mut deleted = 0;
     for place in places {
-        deleted += plugin.upstreams.purge(&place, setting.as_ref()).await?;
+        deleted += plugin.upstreams.stored.purge(&place, has_minimum_age).await?;
     }
+    let project = named.as_ref().map_or("", |place| place.project.as_str());
+    plugin.upstreams.proxy.purge_indexes(repository.as_str(), project).await.map_err(in_api)?;
     Ok(Answer(json!({ "deleted": deleted })))
 }
 
@@ -249,6 +240,7 @@ async fn delete_repository(
     }
     // First, or the list would be written again, and the deleted projects looked up at the upstream.
     plugin.context.registry.delete_repository(repository.content()).await?;
+    plugin.upstreams.proxy.settings_changed(repository.as_str()).await;
     delete_parts(&plugin.context, &repository).await?;
     Ok(Answer(json!({})))
 }

@@ -16,8 +16,6 @@ use crate::names::Project;
 /// Largest page, in bytes: some hundred thousand files.
 pub(crate) const PAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-const UNLISTED_MAX: usize = 20_000;
-
 /// The version of the API that the pages implement.
 const API_VERSION: &str = "1.1";
 
@@ -31,7 +29,7 @@ pub(crate) struct ProjectPage {
     #[serde(default)]
     versions: Vec<String>,
     files: Vec<Entry>,
-    /// Files that an upstream has ceased to list, for their dates and hashes. Stored, but not sent to clients.
+    /// Files that an upstream has ceased to list, for their dates. Only in pages that 0.2.0 has stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     unlisted: Vec<Entry>,
 }
@@ -71,7 +69,7 @@ pub(crate) struct Entry {
     pub(crate) size: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) upload_time: Option<String>,
-    /// When the upstream first listed a file that has no time of upload. Stored, but not sent to clients.
+    /// When the upstream first listed a file that has no time of upload. Only in pages that 0.2.0 has stored.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "time::serde::rfc3339::option")]
     pub(crate) first_seen: Option<OffsetDateTime>,
     /// Whether the file's metadata is available at its URL with `.metadata` appended, and the hashes of that metadata.
@@ -121,22 +119,6 @@ impl ProjectPage {
         let kept = self.files.iter().filter(|entry| !is_changed(&entry.filename)).cloned();
         let kept: Vec<_> = kept.collect();
         Self::new(project, kept.into_iter().chain(changed.into_values().flatten()))
-    }
-
-    /// The page with a date for each file that has none: what the page `before` has for the same content, or `now`.
-    pub(crate) fn sighted(mut self, before: Option<&Self>, now: OffsetDateTime) -> Self {
-        let known = before.into_iter().flat_map(Self::ever_listed);
-        let mut known: BTreeMap<_, _> = known.map(|entry| (&entry.filename, entry)).collect();
-        for entry in &mut self.files {
-            let same = known
-                .remove(&entry.filename)
-                .filter(|known| known.hashes.iter().all(|(name, hash)| entry.hashes.get(name) == Some(hash)));
-            if entry.published().is_none() {
-                entry.first_seen = same.and_then(|known| known.published()).or(Some(now));
-            }
-        }
-        self.unlisted = known.into_values().take(UNLISTED_MAX).cloned().collect();
-        self
     }
 
     /// The page for clients, with URLs of the files below its own.

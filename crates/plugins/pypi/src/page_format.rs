@@ -1,9 +1,9 @@
 //! The formats of a page, and which of them a client prefers, by the same rules as in the policy for local pages.
 
 use axum::http::{HeaderMap, header};
-use axum::response::{IntoResponse as _, Response};
+use gossamer_format::Document;
+use serde::{Deserialize, Serialize};
 
-use crate::error::ApiError;
 use crate::page::ProjectPage;
 
 pub(crate) const JSON_TYPE: &str = "application/vnd.pypi.simple.v1+json";
@@ -11,7 +11,7 @@ pub(crate) const HTML_TYPE: &str = "application/vnd.pypi.simple.v1+html";
 const PLAIN_TYPE: &str = "text/html";
 
 /// The format of a page and its media type.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PageFormat {
     Json,
     Html,
@@ -39,13 +39,13 @@ impl PageFormat {
         }
     }
 
-    pub(crate) fn answer(self, page: &ProjectPage) -> Result<Response, ApiError> {
+    pub(crate) fn document(self, page: &ProjectPage) -> serde_json::Result<Document> {
         let (kind, content) = match self {
-            Self::Json => (JSON_TYPE, serde_json::to_string(page).map_err(ApiError::internal)?),
+            Self::Json => (JSON_TYPE, serde_json::to_string(page)?),
             Self::Html => (HTML_TYPE, page.html()),
             Self::Plain => (PLAIN_TYPE, page.html()),
         };
-        Ok(([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-cache")], content).into_response())
+        Ok(Document::new(kind, content))
     }
 }
 

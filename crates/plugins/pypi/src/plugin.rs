@@ -44,18 +44,30 @@ impl Plugin for Pypi {
 
     async fn start(context: Context) -> Result<Self, PluginError> {
         let index = Arc::new(Index::new(context.registry.clone()));
-        let lifecycle =
-            Lifecycle::start(&context, Projects { context: context.clone(), index: Arc::clone(&index) });
-        let upstreams = Arc::new(Upstreams::open(&context)?);
+        let upstreams = Arc::new(Upstreams::open(&context, Arc::clone(&index))?);
+        let projects = Projects {
+            context: context.clone(),
+            index: Arc::clone(&index),
+            upstreams: Arc::clone(&upstreams),
+        };
+        let lifecycle = Lifecycle::start(&context, projects);
         Ok(Self { context, index, lifecycle, uploads: Semaphore::new(UPLOADS_MAX), upstreams })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        self.lifecycle.router().merge(management::router(Arc::clone(&self))).merge(api::router(self))
+        self.lifecycle
+            .router()
+            .merge(self.upstreams.proxy.router())
+            .merge(management::router(Arc::clone(&self)))
+            .merge(api::router(self))
     }
 
     fn findings(&self) -> Vec<Finding> {
-        self.upstreams.findings()
+        self.upstreams.proxy.findings()
+    }
+
+    async fn on_stop(&self, key: &str) {
+        self.upstreams.proxy.forget(key);
     }
 
     async fn on_start(&self, key: &str) {

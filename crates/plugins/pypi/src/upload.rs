@@ -5,6 +5,7 @@ mod form;
 use std::collections::BTreeSet;
 
 use axum::extract::Request;
+use gossamer_sdk::lifecycle::keep_rule;
 use gossamer_sdk::{Chain, ClientError, Precondition, Reference};
 use pep440_rs::Version;
 use time::OffsetDateTime;
@@ -13,6 +14,7 @@ use tracing::{info, warn};
 use crate::error::ApiError;
 use crate::file::{Blob, File};
 use crate::filename::FileName;
+use crate::hosted::is_surplus;
 use crate::index::Changed;
 use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
@@ -39,6 +41,9 @@ impl Pypi {
         let Spooled { file, size, digest, hashes: _ } = spooled;
         let content = Blob { digest, size };
         let present = self.find(&place, &name, &content).await?;
+        if present.is_none() {
+            self.require_retained(&place, &name).await?;
+        }
         let storing = async {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
             self.store(&place, Upload { name, content, file, inspected }).await
@@ -59,6 +64,23 @@ impl Pypi {
             (Err(error), _) => return Err(error),
         }
         Ok(())
+    }
+
+    /// Refuses an upload that would be acknowledged and then deleted.
+    async fn require_retained(&self, place: &Place, name: &FileName) -> Result<(), ApiError> {
+        let rule = keep_rule(&self.context.registry.as_plugin(), &place.repository).await;
+        let rule = rule.map_err(|error| gossamer_format::Error::new(503, error))?;
+        if rule.keeps_all()
+            || rule.has_time()
+            || !is_surplus(&rule, place, name, &self.index.files(place).await?)
+        {
+            return Ok(());
+        }
+        let FileName { project, version, .. } = name;
+        let count = rule.count(version.any_prerelease()).unwrap_or_default();
+        Err(ApiError::Conflict(format!(
+            "{project}@{version} is not among the {count} highest versions that the repository keeps: see `gossamer repo keep`"
+        )))
     }
 
     async fn is_whole(&self, place: &Place, file: &File) -> Result<bool, ApiError> {

@@ -2,6 +2,7 @@
 
 mod api;
 mod plugin;
+mod upstream;
 mod versions;
 
 pub use plugin::Static;

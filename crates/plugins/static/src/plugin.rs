@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use axum::Router;
+use axum::middleware::from_fn_with_state;
+use gossamer_format::embedded::Proxy;
 use gossamer_sdk::files::{FileFormat, Files};
 use gossamer_sdk::layout::{self, Layout};
 use gossamer_sdk::lifecycle::Lifecycle;
-use gossamer_sdk::{Context, Effect, Event, Plugin, PluginError, Policy, Retry};
+use gossamer_sdk::{Context, Effect, Event, Finding, Plugin, PluginError, Policy, Retry};
 
-use crate::api;
 use crate::versions::Versions;
+use crate::{api, upstream};
 
 /// The names and types of Beskar's static plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +24,7 @@ pub(crate) type Repository = layout::Repository<Format>;
 pub struct Static {
     files: Files<Format>,
     lifecycle: Arc<Lifecycle<Versions>>,
+    proxy: Proxy,
 }
 
 impl Layout for Format {
@@ -57,11 +60,18 @@ impl Plugin for Static {
 
     async fn start(context: Context) -> Result<Self, PluginError> {
         let files = Files::start(&context).await?;
-        Ok(Self { lifecycle: Lifecycle::start(&context, Versions(files.clone())), files })
+        let proxy = Proxy::start(&context, Arc::new(upstream::ByPath), None)?;
+        let versions = Versions { files: files.clone(), proxy: proxy.clone() };
+        Ok(Self { lifecycle: Lifecycle::start(&context, versions), files, proxy })
     }
 
     fn router(self: Arc<Self>) -> Router {
-        api::router(self.files.clone()).merge(self.lifecycle.router()).merge(self.files.router())
+        let files = self.files.router().route_layer(from_fn_with_state(self.proxy.clone(), upstream::serve));
+        api::router(self.files.clone()).merge(self.lifecycle.router()).merge(self.proxy.router()).merge(files)
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        self.proxy.findings()
     }
 
     async fn on_start(&self, key: &str) {

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use gossamer_format::embedded::{Proxy, in_api};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, Files};
 use gossamer_sdk::layout::Layout as _;
@@ -15,7 +16,10 @@ const COMPANIONS: [&str; 8] =
     [".asc", ".sig", ".minisig", ".sigstore.json", ".md5", ".sha1", ".sha256", ".sha512"];
 
 #[derive(Debug)]
-pub(crate) struct Versions(pub(crate) Files<Format>);
+pub(crate) struct Versions {
+    pub(crate) files: Files<Format>,
+    pub(crate) proxy: Proxy,
+}
 
 impl Hosted for Versions {
     type Layout = Format;
@@ -26,7 +30,15 @@ impl Hosted for Versions {
     }
 
     async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
-        self.0.recheck(repository).await
+        self.files.recheck(repository).await
+    }
+
+    async fn has_upstream(&self, repository: &Repository) -> Result<bool, ApiError> {
+        self.proxy.has_upstream(repository.as_str()).await.map_err(in_api)
+    }
+
+    async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {
+        self.proxy.freeze(source.as_str(), copy.as_str()).await.map_err(in_api)
     }
 
     fn refused_keys(&self) -> &'static [&'static str] {
@@ -34,6 +46,7 @@ impl Hosted for Versions {
     }
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Vec<u64>>) -> Result<(), ApiError> {
+        self.add_fetched(repository, newest).await?;
         // `1.2.26` is a version only if a file of its group has a number that cannot be a date.
         let mut versioned = HashSet::new();
         let look = |file: File| {
@@ -41,21 +54,46 @@ impl Hosted for Versions {
                 version(&file.name).filter(|(_, version)| !may_be_date(version)).map(|(group, _)| group),
             );
         };
-        self.0.each(repository, "", look).await?;
+        self.files.each(repository, "", look).await?;
         let add = |file: File| {
             let found = version(&file.name).filter(|(group, _)| versioned.contains(group));
             if file.is_known_by_name::<Format>() && (found.is_some() || newest.rule().has_time()) {
                 let mut entry = entry(&file.name, found.as_ref());
-                let base = file.name.rsplit('/').next().unwrap_or_default();
-                entry.is_protected =
-                    newest.rule().protects(&entry.package, &[&entry.version, &file.name, base]);
+                entry.is_protected = is_protected(newest, &entry, &file.name);
                 let item =
                     Item { name: file.name, part: repository.content().clone(), manifest: file.manifest };
                 newest.add_entry(entry, found.map(|(_, numbers)| numbers).unwrap_or_default(), item);
             }
         };
-        self.0.each(repository, "", add).await
+        self.files.each(repository, "", add).await
     }
+}
+
+impl Versions {
+    /// A count alone is for published versions.
+    async fn add_fetched(
+        &self,
+        repository: &Repository,
+        newest: &mut Newest<Vec<u64>>,
+    ) -> Result<(), ApiError> {
+        if !newest.rule().has_time() {
+            return Ok(());
+        }
+        for item in self.proxy.fetched_items(repository.as_str()).await.map_err(in_api)? {
+            let found = version(&item.name);
+            let mut entry = entry(&item.name, found.as_ref());
+            entry.is_protected = is_protected(newest, &entry, &item.name);
+            entry.group.push_str(" (fetched)");
+            let item = Item { name: format!("{} (fetched)", item.name), ..item };
+            newest.add_entry(entry, found.map(|(_, numbers)| numbers).unwrap_or_default(), item);
+        }
+        Ok(())
+    }
+}
+
+fn is_protected(newest: &Newest<Vec<u64>>, entry: &Entry, name: &str) -> bool {
+    let base = name.rsplit('/').next().unwrap_or_default();
+    newest.rule().protects(&entry.package, &[&entry.version, name, base])
 }
 
 /// A file without a version is the only version of itself. Files whose names agree up to the version are one package.

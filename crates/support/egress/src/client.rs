@@ -122,6 +122,17 @@ impl Client {
         }
     }
 
+    /// The same client, for servers that may be silent for this long.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_silence_max(self, silence_max: Duration) -> Self {
+        let Routes { guard, settings, .. } = self.routes;
+        Self {
+            routes: Routes::new(guard, settings, None, move || unlimited().read_timeout(silence_max)),
+            ..self
+        }
+    }
+
     /// With the guard and the settings of the environment.
     pub fn from_env() -> Result<Self, InvalidSettings> {
         let guard =

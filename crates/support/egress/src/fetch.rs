@@ -2,6 +2,7 @@
 
 mod resume;
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::BoxFuture;
@@ -12,7 +13,7 @@ use url::Url;
 use crate::client::built;
 use crate::rate_limits::RateLimits;
 use crate::retry::Transient;
-use crate::{Client, Fetch, Retries, SendError};
+use crate::{Client, Fetch, Retries, SendError, Status};
 
 /// Concurrent downloads of one sync. Upstreams refuse clients that open many more connections.
 pub const DOWNLOADS_MAX: usize = 8;
@@ -43,6 +44,17 @@ impl Client {
         request: RequestBuilder,
         how: Fetch,
     ) -> BoxFuture<'static, Result<Response, SendError>> {
+        self.fetch_observed(request, how, Arc::new(drop))
+    }
+
+    /// Like [`fetch`](Self::fetch). `on_failure` gets the reason of each attempt that is worth repeating, at once.
+    #[doc(hidden)]
+    pub fn fetch_observed(
+        &self,
+        request: RequestBuilder,
+        how: Fetch,
+        on_failure: Arc<dyn Fn(String) + Send + Sync>,
+    ) -> BoxFuture<'static, Result<Response, SendError>> {
         let client = self.clone();
         Box::pin(async move {
             let (http, request) = request.build_split();
@@ -56,7 +68,17 @@ impl Client {
                 let copy =
                     copy.ok_or_else(|| SendError::answer(request.url(), "a stream cannot be sent twice"));
                 let client = client.clone();
-                Box::pin(async move { client.send(copy?.headers(headers)).await })
+                let on_failure = Arc::clone(&on_failure);
+                Box::pin(async move {
+                    let result = client.send(copy?.headers(headers)).await;
+                    if transient(&result).is_some() {
+                        on_failure(match &result {
+                            Ok(answer) => format!("it has answered {}", Status::of(answer)),
+                            Err(error) => error.to_string(),
+                        });
+                    }
+                    result
+                })
             });
             Repeatable { method, url, how, attempt, limits, limit }.fetch().await
         })
@@ -78,11 +100,7 @@ impl Repeatable {
                 tokio::time::sleep(pause).await;
             }
             let result = (self.attempt)(headers.clone()).await;
-            let transient = match &result {
-                Ok(answer) => Transient::of(answer.status(), answer.headers(), SystemTime::now()),
-                Err(error) => error.may_pass().then_some(Transient::Failure),
-            };
-            let Some(transient) = transient else { return result };
+            let Some(transient) = transient(&result) else { return result };
             if let Transient::Deferral(pause) = transient {
                 self.limits.note(&self.limit, pause);
             }
@@ -110,6 +128,13 @@ pub async fn patiently<E, F: Future<Output = Result<Response, E>>>(
             Some(busy) if retries.wait_after(busy).await => {}
             Some(_) | None => return Ok(answer),
         }
+    }
+}
+
+fn transient(result: &Result<Response, SendError>) -> Option<Transient> {
+    match result {
+        Ok(answer) => Transient::of(answer.status(), answer.headers(), SystemTime::now()),
+        Err(error) => error.may_pass().then_some(Transient::Failure),
     }
 }
 

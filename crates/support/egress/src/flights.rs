@@ -61,6 +61,13 @@ impl<K: Eq + Hash, V: Clone> Flights<K, V> {
         Some(flight)
     }
 
+    /// The work for a key, if it is in flight or its result still holds.
+    #[doc(hidden)]
+    pub fn find(&self, key: &K) -> Option<Flight<V>> {
+        let all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        all.get(key).filter(|flight| flight.is_current(Instant::now())).cloned()
+    }
+
     /// Makes the next client start anew.
     pub fn forget(&self, key: &K) {
         self.all.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
@@ -80,6 +87,12 @@ impl<V: Clone> Flight<V> {
     pub async fn result(&mut self) -> Option<V> {
         let result = self.result.wait_for(Option::is_some).await.ok()?;
         result.as_ref().map(|(value, _)| value.clone())
+    }
+
+    /// The result so far.
+    #[doc(hidden)]
+    pub fn peek(&self) -> Option<V> {
+        self.result.borrow().as_ref().map(|(value, _)| value.clone())
     }
 
     /// The last result, once the work has ended.

@@ -33,6 +33,12 @@ impl Health {
     /// Records how a request has ended after all its attempts. That something does not exist is no failure.
     pub fn record(&self, kind: &str, failure: Option<String>) {
         self.count(if failure.is_some() { "failed" } else { "answered" }, 1);
+        self.note(kind, failure);
+    }
+
+    /// Like [`record`](Self::record), for what is not the end of a request.
+    #[doc(hidden)]
+    pub fn note(&self, kind: &str, failure: Option<String>) {
         let mut failures = self.current();
         failures.remove(kind);
         if let Some(reason) = failure.filter(|_| failures.len() < FAILURES_MAX) {

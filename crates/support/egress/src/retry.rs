@@ -55,6 +55,10 @@ impl Fetch {
         is_verified: false,
     };
 
+    /// For a server that is known to fail.
+    #[doc(hidden)]
+    pub const ONCE: Self = Self { failures_max: 0, deferrals_max: 0, ..Self::BRIEF };
+
     /// Says that the caller compares the content with a checksum. A download then continues even if the server cannot
     /// tell whether the content is still the same.
     #[must_use]

@@ -57,6 +57,12 @@ impl Spool {
         self.progress.borrow().written
     }
 
+    /// What is written, for a check before it is declared right.
+    #[doc(hidden)]
+    pub fn file(&self) -> io::Result<File> {
+        self.file.try_clone()
+    }
+
     /// Declares the content complete and right.
     pub fn finish(self) {
         self.progress.send_modify(|progress| progress.is_whole = true);

@@ -1,5 +1,6 @@
 //! apt with own suites, and with archives of reprepro, apt-ftparchive and dpkg-scanpackages as upstreams.
 
+use super::outages::assert_outlasted;
 use super::{World, blocks};
 
 const INDEX: &str = "dists/stable/main/binary-amd64";
@@ -160,4 +161,13 @@ fn flat_repositories_pass(world: &World) {
         url=${url%flat}bare; gossamer repo set apt/bare --upstream https://mirror.example.org/flat
         client "deb [trusted=yes] $url/bare ./"; apt-get download bare"#,
     );
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some((world, _)) = world() else { return };
+    world.sh("cp etc/keyrings/upstream.asc etc/trusted.gpg.d; mkdir -p www/debian/pool; (cd www/debian/pool; deb other 1); archive");
+    let build = r#"rm -f state/archives/*.deb root/other; client "deb $url trixie main"
+        apt-get install --yes --reinstall other; test -s root/other"#;
+    assert_outlasted(&world, "apt", "debian/", "", build);
 }

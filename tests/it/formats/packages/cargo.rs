@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::outages::assert_outlasted;
 use super::{World, blocks};
 
 const TEAM: &str = "/artifacts/cargo/team";
@@ -153,4 +154,14 @@ fn public_crates_are_fetched_also_in_an_outage(world: &World) {
     world.sh(&publish("acme_secret-9.0.0"));
     world.sh(&format!("rm www/down; {}", publish("unreserved-1.0.0")));
     assert!(!world.read("mirror.log").contains("acme"));
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some(world) = world() else { return };
+    source(&world, "built", "1.0.0", "[dependencies]\nother = { version = '1', registry = 'cache' }");
+    let build = "rm -rf .cargo/registry; cd built-1.0.0; rm -rf Cargo.lock target
+        export CARGO_REGISTRIES_CACHE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_CACHE_TOKEN=$TOKEN
+        CARGO_REGISTRIES_CACHE_CREDENTIAL_PROVIDER=cargo:token cargo build";
+    assert_outlasted(&world, "cargo", "index/", "", build);
 }

@@ -1,5 +1,6 @@
 //! The go command, with hosted modules, and with nginx as an upstream that has a checksum database.
 
+use super::outages::assert_outlasted;
 use super::{HOST, URL, World, blocks};
 
 const PSEUDO: &str = "v0.0.0-20200101000000-0123456789ab";
@@ -141,4 +142,15 @@ fn an_upstream_may_compress_and_lack_a_database(world: &World) {
         gossamer repo set go/plain --option sumdb=sum.example.org --option sumdb_url=https://mirror.example.org/go/sumdb/sum.example.org
         forget; GOPROXY=${REPO%team}plain go -C app get example.com/Public");
     assert!(world.read("app/go.mod").contains("example.com/Public v1.10.0"));
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some(world) = world() else { return };
+    // go asks for each prefix of a package's path, and needs 404 for those that are no module.
+    let build = format!(
+        "forget; cd app; export GOPROXY=$url; go get example.com/Public/sub@v1.9.0 example.com/untagged@{PSEUDO}
+        go build example.com/Public/sub"
+    );
+    assert_outlasted(&world, "go", "go/", "--option sumdb=sum.example.org", &build);
 }

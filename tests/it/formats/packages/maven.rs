@@ -2,6 +2,7 @@
 
 use gossamer_tests::tool;
 
+use super::outages::assert_outlasted;
 use super::{World, blocks};
 
 /// `get PATH`, `put PATH <CONTENT` and `pom GROUP ARTIFACT VERSION`; `deploy` puts such a POM in place.
@@ -112,4 +113,23 @@ fn rights_are_checked(world: &World) {
     world.refuses("get g/a/3/a-3.jar -T cut.jar -u bob:a-long-password", "403");
     world.refuses("curl -fi $REPO/com/acme/user/1/user-1.pom", "Basic realm");
     world.sh("get com/acme/user/1/user-1.jar -I | grep -i ^last-modified");
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some(world) = world_with_clients() else { return };
+    // Gradle probes for the jar of a dependency that is only a POM.
+    world.sh(
+        "mkdir -p www/maven2/g/all/1; pom g all 1 '<packaging>pom</packaging>' >www/maven2/g/all/1/all-1.pom",
+    );
+    world.write("settings.gradle", "");
+    world.write("src/main/java/App.java", "class App { org.junit.Test test; }");
+    world.write(
+        "build.gradle",
+        "apply plugin: 'java'
+        repositories { maven { url = System.getenv('url'); credentials { username = 'token'; password = System.getenv('TOKEN') } } }
+        dependencies { implementation 'junit:junit:4.13.2', 'g:all:1' }",
+    );
+    let build = "rm -rf build .gradle/caches/modules-2; url=$url gradle --quiet compileJava; test -s build/classes/java/main/App.class";
+    assert_outlasted(&world, "maven", "maven2/", "", build);
 }

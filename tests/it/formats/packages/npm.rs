@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use gossamer_tests::tool;
 use serde_json::{Value, json};
 
+use super::outages::assert_outlasted;
 use super::{World, blocks};
 
 const TEAM: &str = "https://registry.example.org/artifacts/npm/team";
@@ -173,4 +174,14 @@ fn logs_in(world: &World) {
     world.refuses(&format!("{token}; ask -/package/@acme/yarn/dist-tags/a -X PUT -d '\"1.0.0\"'"), "403");
     world.sh("npm logout");
     world.eventually(&format!("{token}; ask -/whoami 2>&1 | grep 401"));
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some(world) = world() else { return };
+    ["one", "two"].into_iter().for_each(|name| mirror(&world, name));
+    let build = r#"rm -rf app; package app app 1.0.0 '"dependencies": {"one": "^1", "two": "*"}, "optionalDependencies": {"absent": "1"}'
+        cd app; echo "${url#https:}/:_authToken=$TOKEN" >.npmrc; npm install --registry $url/ --cache cache
+        node -e 'require("one"); require("two")' | xargs | grep -x 'one 1.0.0 two 2.0.0'"#;
+    assert_outlasted(&world, "npm", "npm/", "", build);
 }

@@ -5,6 +5,7 @@ mod commands;
 use gossamer_tests::python::Distribution;
 use serde_json::json;
 
+use super::outages::assert_outlasted;
 use super::{URL, World};
 
 const OLD: &str = "other/other-1.0-py3-none-any.whl";
@@ -115,7 +116,7 @@ fn a_reserved_name_never_reaches_the_upstream_and_can_be_published_searched_and_
     world.sh("gossamer repo set pypi/team --reserve 'Acme_*'; : >mirror.log");
     assert_eq!([public, "acme-core/", "acme-new/"].map(|path| status(&world, path)), ["404"; 3]);
     for (options, cause) in [
-        ("--merge other", "does not support the setting merged"),
+        ("--merge other@1", "in merged"),
         ("--option a=b", "does not support the setting options"),
         ("--age-exception other==2.0", "NAME@VERSION"),
     ] {
@@ -149,4 +150,12 @@ fn a_reserved_name_never_reaches_the_upstream_and_can_be_published_searched_and_
     world.sh("gossamer package purge pypi/team acme-core");
     assert_eq!(status(&world, public), "200");
     world.eventually(&format!("grep -F {public} mirror.log"));
+}
+
+#[test]
+fn a_build_outlasts_its_upstream() {
+    let Some(world) = world() else { return };
+    let build = "rm -rf installed; pip install --no-cache-dir --retries 0 --index-url https://ada:$TOKEN@${url#https://}/simple other acme-core
+        grep 2.0 installed/other.py";
+    assert_outlasted(&world, "pypi", "", "", build);
 }

@@ -44,6 +44,14 @@ impl Modified {
         Some(Self { is_settled: Box::pin(self::stored(registry, trail)).await == Some(stored), ..modified })
     }
 
+    /// For a file that never changes.
+    pub(super) fn exactly(time: OffsetDateTime) -> Option<Self> {
+        Some(Self {
+            before: UNIX_EPOCH + Duration::from_secs(time.unix_timestamp().try_into().ok()?),
+            is_settled: true,
+        })
+    }
+
     fn at(stored: OffsetDateTime, now: SystemTime) -> Option<Self> {
         let before = UNIX_EPOCH + Duration::from_secs(u64::try_from(stored.unix_timestamp()).ok()? + 1);
         Some(Self { before, is_settled: before <= now })

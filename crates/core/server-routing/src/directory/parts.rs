@@ -40,12 +40,13 @@ impl Snapshot {
             }
             None => return None,
         };
-        Some(Part {
+        let part = Part {
             declared,
             repository: repository.parse().ok()?,
             name: name.to_owned(),
             is_ambiguous: !is_flat,
-        })
+        };
+        part.is_covered().then_some(part)
     }
 
     /// Whether `stored` is a part that has packages, settings or indexes, by what its plugin declares or presents.

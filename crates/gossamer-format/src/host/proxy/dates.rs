@@ -1,4 +1,4 @@
-//! From when a version counts as published if the upstream's index does not say so. Pure.
+//! From when a file counts as published if the upstream's index does not say so. Pure.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,8 @@ use time::OffsetDateTime;
 
 use crate::{File, Kind};
 
-/// The group of the empty files that record when a version outside any index was first asked for.
-pub(super) const SIGHTING: &str = "sighting";
-
-/// By package and version. None is ever removed, or a version that is missing from one answer would be young again.
+/// By file, and for instances of 0.2.0 also by version. None is ever removed, or a file that is missing from one answer
+/// would be young again.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Dates(BTreeMap<String, Date>);
 
@@ -20,14 +18,28 @@ struct Date {
     time: OffsetDateTime,
     #[serde(with = "time::serde::rfc3339")]
     seen: OffsetDateTime,
-    /// Whether the index was read before, without this version.
+    /// Whether the index was read before, without this file.
     is_late: bool,
     /// Whether the upstream may still tell an earlier time.
     is_open: bool,
 }
 
 impl Dates {
-    /// Notes the versions that are new and have no time that can be trusted.
+    pub(super) fn of_sightings(sightings: &[(File, OffsetDateTime)]) -> Self {
+        let date = |seen| Date { time: seen, seen, is_late: false, is_open: false };
+        Self(sightings.iter().map(|(file, seen)| (key(file), date(*seen))).collect())
+    }
+
+    /// Gives each file the date of its version, for an index of 0.2.0.
+    pub(super) fn copy_to_files(&mut self, files: &[File]) {
+        for file in files {
+            if let Some(date) = self.0.get(&version_key(file)).copied() {
+                self.0.entry(key(file)).or_insert(date);
+            }
+        }
+    }
+
+    /// Notes the files that are new and have no time that can be trusted.
     pub(super) fn see(&mut self, files: &[File], now: OffsetDateTime, is_late: bool, authors_choose: bool) {
         for file in files.iter().filter(|file| !file.version.is_empty() && file.kind != Kind::Pointer) {
             let time = match file.published {
@@ -38,19 +50,17 @@ impl Dates {
                 }
                 stated => stated.map(|stated| stated.min(now)),
             };
-            self.0.entry(key(file)).or_insert(Date {
-                time: time.unwrap_or(now),
-                seen: now,
-                is_late,
-                is_open: time.is_none(),
-            });
+            let date = Date { time: time.unwrap_or(now), seen: now, is_late, is_open: time.is_none() };
+            self.0.entry(key(file)).or_insert(date);
+            self.0.entry(version_key(file)).or_insert(date);
         }
     }
 
     /// Forgets what the upstream has stated, and keeps the sightings.
     pub(super) fn reopen(&mut self, authors_choose: bool) {
         for date in self.0.values_mut() {
-            (date.time, date.is_open) = (date.seen, !(authors_choose && date.is_late));
+            date.time = date.seen;
+            date.is_open = !(authors_choose && date.is_late);
         }
     }
 
@@ -58,14 +68,14 @@ impl Dates {
         self.0.get(&key(file)).is_some_and(|date| date.is_open)
     }
 
-    /// Whether the version may be of any age, for all that is known.
-    pub(super) fn is_unknown(&self, file: &File) -> bool {
-        self.0.get(&key(file)).is_some_and(|date| date.is_open && !date.is_late)
+    pub(super) fn is_late(&self, file: &File) -> bool {
+        self.0.get(&key(file)).is_some_and(|date| date.is_late)
     }
 
     pub(super) fn settle(&mut self, file: &File, stated: Option<OffsetDateTime>) {
         if let Some(date) = self.0.get_mut(&key(file)) {
-            (date.time, date.is_open) = (stated.map_or(date.time, |stated| stated.min(date.time)), false);
+            date.time = stated.map_or(date.time, |stated| stated.min(date.time));
+            date.is_open = false;
         }
     }
 
@@ -74,17 +84,46 @@ impl Dates {
     }
 }
 
-pub(super) fn key(file: &File) -> String {
-    format!("{} {}", file.package, file.version)
+/// Other content under the same name is another file.
+fn key(file: &File) -> String {
+    let checksum = file.checksums.values().next().map_or("", String::as_str);
+    format!("{} {} {checksum:.32}", file.version, file.name)
 }
 
-pub(super) fn is_sighting(file: &File) -> bool {
-    file.group == SIGHTING && file.size == Some(0)
+pub(super) fn version_key(file: &File) -> String {
+    format!("{} {}", file.package, file.version)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_without_a_time_dates_from_the_first_sighting_of_its_content() {
+        let day = |number| OffsetDateTime::UNIX_EPOCH + time::Duration::days(number);
+        let file = |name, hash: &str| File {
+            checksums: [("md5".into(), hash.into())].into(),
+            ..File::new(name, "p", "1")
+        };
+        let mut dates = Dates::default();
+        dates.see(&[file("same", "a"), file("changed", "b")], day(1), false, false);
+        dates.see(&[], day(2), true, false);
+        let files = [file("same", "a"), file("changed", "c"), file("added", "d")];
+        dates.see(&files, day(3), true, false);
+        assert_eq!(files.map(|file| dates.time(&file)), [1, 3, 3].map(|number| Some(day(number))));
+    }
+
+    #[test]
+    fn the_date_that_0_2_0_has_for_a_version_holds_for_its_files() {
+        let time = "1970-01-01T00:00:00Z";
+        let released =
+            serde_json::json!({ "p 1": { "time": time, "seen": time, "is_late": true, "is_open": false } });
+        let mut dates: Dates = serde_json::from_value(released).unwrap();
+        let files = [File::new("a", "p", "1")];
+        dates.copy_to_files(&files);
+        dates.see(&files, OffsetDateTime::now_utc(), true, true);
+        assert_eq!(dates.time(&files[0]), Some(OffsetDateTime::UNIX_EPOCH));
+    }
 
     #[test]
     fn a_version_is_no_younger_than_its_first_sighting_and_no_author_makes_a_late_one_older() {

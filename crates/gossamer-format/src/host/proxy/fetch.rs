@@ -1,189 +1,116 @@
-//! Sends requests to the upstream, and calls a function of the format until it has all that it asks for.
+//! Sends one request to the upstream, and says what its status means.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_egress::Status;
+use gossamer_egress::{Fetch, Status};
 use gossamer_sdk::Chain;
-use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
-use tokio::time::Instant;
+use reqwest::{Method, RequestBuilder, Response, header};
+use serde_json::Value;
+use time::OffsetDateTime;
+use tokio::time::{Instant, timeout};
 use url::Url;
 
-use super::{Inner, Remote};
+use super::Remote;
 use crate::host::answer::text;
-use crate::host::{functions, row};
-use crate::{Error, Fetch, Fetched, Format, Need, Result, Upstream};
+use crate::{Error, Result};
 
-pub(super) const DOCUMENT_BYTES_MAX: usize = 256 << 20;
-pub(super) const NEEDS_MAX: usize = 16;
-/// From the request to the last byte of a document.
-const ANSWER_MAX: Duration = Duration::from_secs(300);
-const SHARED_FOR: Duration = Duration::from_secs(60);
-
-/// What one function has got from the upstream.
-pub(super) struct Exchange {
-    pub(super) upstream: Upstream,
-    /// Each request, with the entity tag of its answer.
-    pub(super) requests: Vec<(Fetch, Option<String>)>,
-}
-
-/// The answer to a request for a document.
-#[derive(Clone, Default)]
-pub(super) struct Answer {
-    pub(super) fetched: Option<Fetched>,
-    pub(super) etag: Option<String>,
-    /// It still has the entity tag that the request has named, and may come without content.
-    pub(super) is_same: bool,
-}
-
-impl Exchange {
-    pub(super) fn add(&mut self, fetch: Fetch, answer: Answer) {
-        self.upstream.fetched.insert(fetch.url.clone(), answer.fetched);
-        self.requests.push((fetch, answer.etag));
-    }
-}
+/// The pause after a 429 that names none.
+const PAUSE_SECONDS: u32 = 5;
+/// Of the body of a refusal.
+const REFUSAL_BYTES_MAX: usize = 8 << 10;
+const REFUSAL_WAIT: Duration = Duration::from_secs(2);
+const REASON_CHARS_MAX: usize = 300;
 
 impl Remote {
-    pub(super) fn exchange(&self) -> Exchange {
-        let Inner { host, settings, url, .. } = &*self.0;
-        let upstream =
-            Upstream { url: url.to_string(), options: host.options(settings), ..Upstream::default() };
-        Exchange { upstream, requests: Vec::new() }
-    }
-
-    pub(super) async fn ask<T: Send + 'static>(
-        &self,
-        exchange: &mut Exchange,
-        function: impl Fn(&dyn Format, &Upstream) -> Result<T> + Send + Sync + 'static,
-    ) -> Result<T> {
-        let function = Arc::new(function);
-        for _ in 0..=NEEDS_MAX {
-            let (function, upstream) = (Arc::clone(&function), exchange.upstream.clone());
-            match self.0.host.call(move |format| function(format, &upstream)).await {
-                Err(Error::Needs(need)) => match *need {
-                    Need::Fetch(fetch) if fetch.post.is_none() => {
-                        let answer = self.document(&fetch, None).await?;
-                        exchange.add(fetch, answer);
-                    }
-                    Need::Public(names) => {
-                        let public = exchange.upstream.public.insert([].into());
-                        for name in names {
-                            public.extend(self.is_public(&name).await?.then_some(name));
-                        }
-                    }
-                    Need::Fetch(_) => {
-                        return Err(Error::internal("the format may POST only in a relay"));
-                    }
-                },
-                result => {
-                    return result
-                        .map_err(|error| if error.status() == 404 { error } else { unusable(error) });
-                }
-            }
-        }
-        Err(too_many_needs())
-    }
-
-    pub(super) async fn document(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
-        if !fetch.shared {
-            return self.read(fetch, etag).await;
-        }
-        let (cache, key) = (&self.0.host.cache, self.flight_key(&format!("{fetch:?}")));
-        let known = cache
-            .get::<(Instant, Answer)>(&key)
-            .filter(|known| known.0.elapsed() < SHARED_FOR.min(self.refresh()));
-        let known = match known {
-            Some(known) => known,
-            None => {
-                let answer = self.read(fetch, None).await?;
-                cache.put(
-                    &key,
-                    answer.fetched.as_ref().map_or(0, |one| one.content.len()),
-                    (Instant::now(), answer),
-                )
-            }
-        };
-        Ok(Answer { is_same: etag.is_some() && known.1.etag.as_deref() == etag, ..known.1.clone() })
-    }
-
-    async fn begin(&self, method: Method, fetch: &Fetch, etag: Option<&str>) -> Result<Option<Response>> {
-        let mut request = match &fetch.post {
-            Some(json) => self
-                .request(Method::POST, &fetch.url)?
-                .header(header::CONTENT_TYPE, "application/json")
-                .body(json.clone()),
-            None => self.request(method, &fetch.url)?,
-        };
-        for (name, value) in [
-            (header::ACCEPT, fetch.accept.as_deref()),
-            (header::IF_NONE_MATCH, etag),
-            (header::ACCEPT_ENCODING, Some("gzip")),
-        ] {
-            request = value.into_iter().fold(request, |request, value| request.header(&name, value));
-        }
-        self.send(request.timeout(ANSWER_MAX), false).await
-    }
-
-    async fn read(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
-        let is_refusal = |answer: &Response| matches!(answer.status().as_u16(), 400 | 401 | 403 | 405 | 501);
-        let mut answer = self.begin(if fetch.head { Method::HEAD } else { Method::GET }, fetch, etag).await?;
-        // The URL of a bucket is signed for one method.
-        if fetch.head && answer.as_ref().is_some_and(is_refusal) {
-            answer = self.begin(Method::GET, fetch, etag).await?;
-        }
-        let Some(answer) = answer.filter(|answer| !(fetch.optional && is_refusal(answer))) else {
-            return Ok(Answer::default());
-        };
-        if answer.status() == StatusCode::NOT_MODIFIED && etag.is_some() {
-            return Ok(Answer { is_same: true, ..Answer::default() });
-        }
-        let (headers, is_packed) =
-            (answer.headers().clone(), is_packed(require_ok(&answer)?)? && !fetch.head);
-        let mut content = bytes::Bytes::new();
-        if !fetch.head {
-            content =
-                gossamer_egress::read(answer, DOCUMENT_BYTES_MAX).await.map_err(|error| failed(&error))?;
-        }
-        if is_packed {
-            content = functions::blocking(move || row::gunzip(&content, DOCUMENT_BYTES_MAX))
-                .await
-                .map_err(unusable)?
-                .into();
-        }
-        let last_modified =
-            httpdate::parse_http_date(text(&headers, &header::LAST_MODIFIED)).ok().map(Into::into);
-        let etag = Some(text(&headers, &header::ETAG).to_owned()).filter(|etag| !etag.is_empty());
-        Ok(Answer { fetched: Some(Fetched { content, last_modified }), etag, is_same: false })
-    }
-
     pub(super) fn request(&self, method: Method, url: &str) -> Result<RequestBuilder> {
-        self.0.client.request(method, &resolve(&self.0.url, url)?).map_err(|error| failed(&error))
+        self.client.request(method, &resolve(&self.url, url)?).map_err(|error| failed(&error))
     }
 
-    /// None if the upstream has no such thing.
-    pub(super) async fn send(&self, request: RequestBuilder, has_checksum: bool) -> Result<Option<Response>> {
-        let Inner { client, url, .. } = &*self.0;
-        let how = if has_checksum {
-            gossamer_egress::Fetch::BRIEF.verified()
-        } else {
-            gossamer_egress::Fetch::BRIEF
-        };
-        let answer = client.fetch(request, how).await.map_err(|error| failed(&error))?;
-        if !has_checksum && url.scheme() == "https" && answer.url().scheme() != "https" {
+    /// Every request to the upstream passes here. The answer may have any status.
+    pub(super) async fn send(&self, request: RequestBuilder, has_checksum: bool) -> Result<Response> {
+        if self.settings.frozen {
+            return Err(Error::new(404, "it had not been fetched when this snapshot was taken"));
+        }
+        if self.settings.offline {
+            return Err(self.outage());
+        }
+        let now = Instant::now();
+        if let Some(pause) = self.state.borrow().pause(now) {
+            return Err(Error::Limited { seconds: pause.as_secs_f32().ceil() as u32 });
+        }
+        let how = if self.state.borrow().is_lasting(now) { Fetch::ONCE } else { Fetch::BRIEF };
+        let how = if has_checksum { how.verified() } else { how };
+        let this = self.clone();
+        let on_failure = Arc::new(move |reason| this.note_failure(reason));
+        self.client.fetch_observed(request, how, on_failure).await.map_err(|error| failed(&error))
+    }
+
+    /// The error for an answer other than 200. It is 404 if the upstream has no such thing.
+    pub(super) async fn refusal(&self, answer: Response) -> Error {
+        let status = Status::of(&answer);
+        let code = status.code().as_u16();
+        if code == 429 {
+            // The client itself observes a pause that the upstream has named.
+            let seconds = status.retry_after().filter(|seconds| *seconds > 0).unwrap_or_else(|| {
+                let until = Instant::now() + Duration::from_secs(PAUSE_SECONDS.into());
+                self.state.send_modify(|state| state.limit(until));
+                PAUSE_SECONDS
+            });
+            return Error::Limited { seconds };
+        }
+        let body = timeout(REFUSAL_WAIT, gossamer_egress::read(answer, REFUSAL_BYTES_MAX)).await;
+        let body = body.ok().and_then(Result::ok).unwrap_or_default();
+        let body = String::from_utf8_lossy(&body);
+        // A complaint about credentials may quote them.
+        let reason = reason(&body).filter(|_| !matches!(code, 400 | 401 | 407));
+        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+        // A bucket that may not be listed does not tell what it lacks from what is private.
+        let is_of_bucket =
+            code == 403 && body.contains("<Code>AccessDenied</Code>") && status.withheld().is_none();
+        if is_of_bucket || matches!(code, 404 | 410 | 451) {
+            self.note_answer();
+            return Error::new(404, format!("it does not exist: the upstream has answered {status}{reason}"));
+        }
+        Error::new(502, format!("the upstream has answered {status}{reason}"))
+    }
+
+    /// For an answer that no checksum vouches for.
+    pub(super) fn require_secure(&self, answered_by: &Url) -> Result<()> {
+        if self.url.scheme() == "https" && answered_by.scheme() != "https" {
             return Err(Error::new(
                 502,
                 "the upstream leads from https to http, where anyone could change its answer",
             ));
         }
-        Ok((!matches!(answer.status().as_u16(), 404 | 410 | 451)).then_some(answer))
+        Ok(())
     }
 }
 
-pub(super) fn require_ok(answer: &Response) -> Result<&Response> {
-    match answer.status() {
-        StatusCode::OK => Ok(answer),
-        _ => Err(Error::new(502, format!("the upstream has answered {}", Status::of(answer)))),
-    }
+/// What the body of a refusal says to people. Web pages are left out.
+fn reason(body: &str) -> Option<String> {
+    let json = serde_json::from_str::<Value>(body).ok();
+    let said = match &json {
+        Some(json) => {
+            let places = ["/error", "/message", "/detail", "/errors/0/detail", "/errors/0/message"];
+            places.iter().find_map(|place| json.pointer(place)?.as_str())?
+        }
+        None if body.trim_start().starts_with('<') || body.contains(char::REPLACEMENT_CHARACTER) => {
+            return None;
+        }
+        None => body,
+    };
+    let words = said.split(|letter: char| letter.is_whitespace() || letter.is_control());
+    let line = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    (!line.is_empty()).then(|| format!("{line:.REASON_CHARS_MAX$}"))
+}
+
+pub(super) fn last_modified(answer: &Response) -> Option<OffsetDateTime> {
+    httpdate::parse_http_date(text(answer.headers(), &header::LAST_MODIFIED)).ok().map(Into::into)
+}
+
+pub(super) fn etag(answer: &Response) -> Option<String> {
+    Some(text(answer.headers(), &header::ETAG).to_owned()).filter(|etag| !etag.is_empty())
 }
 
 pub(super) fn is_packed(answer: &Response) -> Result<bool> {
@@ -207,10 +134,6 @@ pub(super) fn unusable(error: Error) -> Error {
     } else {
         error
     }
-}
-
-pub(super) fn too_many_needs() -> Error {
-    Error::internal(format!("the format asks the upstream more than {NEEDS_MAX} times in one call"))
 }
 
 /// A relative URL is made of a client's path, which must not reach what else the upstream's credentials open.

@@ -1,320 +1,340 @@
-//! A file of the upstream: found, dated, verified and stored before a client gets any of it.
+//! A request for a file of the upstream: served from the registry, or found, dated, downloaded and stored first.
 
-use std::fs;
-use std::io::{Read as _, Seek as _};
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
-use gossamer_egress::SendError;
+use futures::FutureExt as _;
+use gossamer_egress::Reporter;
 use gossamer_sdk::files::calls::Expected;
-use gossamer_sdk::{Digest, RepositoryName, escape};
-use reqwest::Method;
-use time::OffsetDateTime;
+use gossamer_sdk::{Digest, RepositoryName};
+use reqwest::StatusCode;
 use tracing::info;
 
-use super::fetch::{failed, is_packed, require_ok, unusable};
-use super::{FETCHED, FETCHES_AT_ONCE, Inner, REVALIDATION_MAX, Remote, dates, slow};
-use crate::host::content::{self, FILE_BYTES_MAX};
-use crate::host::row::{self, Row};
-use crate::host::store::{hashed, part};
-use crate::{Content, Download, Error, Facts, File, Format, Kind, Listing, Result, Source, archive};
+use super::age::is_judged;
+use super::download::{Arriving, Received, Verified};
+use super::exchange::Exchange;
+use super::status::Topic;
+use super::stored_index::IndexName;
+use super::waiting::Fallback;
+use super::{FETCHES_AT_ONCE, Remote, misses, vanished};
+use crate::host::row::Row;
+use crate::host::scratch::Weighed;
+use crate::{Content, Download, Error, File, Format, Kind, Result, Source, rules};
 
-/// Larger facts are those of an index, which has them itself.
-const FACTS_BYTES_MAX: usize = 1024;
+/// How much longer clients wait once the upstream has shown that what is stored is outdated.
+const UPDATE_WAIT: Duration = Duration::from_secs(15);
+
+/// Where the content of a file is.
+pub(in crate::host) enum Found {
+    /// In this part.
+    Stored(RepositoryName, Box<Row>),
+    Arriving(Arriving),
+}
+
+/// The fetch of one file.
+struct Pull<'a> {
+    remote: &'a Remote,
+    reporter: &'a Reporter<Result<Option<Arriving>>>,
+    download: Download,
+    /// Its entry in a listing.
+    listed: Option<File>,
+    stored: Option<Row>,
+}
+
+/// What the upstream calls the stored content of a file that changes.
+struct Etag(String);
+
+impl Weighed for Etag {
+    fn bytes(&self) -> usize {
+        self.0.len()
+    }
+}
+
+// === impl Remote ===
 
 impl Remote {
-    pub(in crate::host) async fn file(&self, download: &Download) -> Result<(RepositoryName, Row)> {
-        let ((), kept) = futures::try_join!(
-            self.require_public(&download.package, &download.version),
-            self.kept(&download.name)
-        )?;
-        let row = match kept {
-            Some(kept) if kept.file.kind != Kind::Mutable => kept,
-            kept => self.current(download, kept).await?,
-        };
-        if !self.is_checked(&download.package, &row.file.package) {
-            self.require_public(&row.file.package, &row.file.version).await?;
+    pub(in crate::host) async fn file(&self, download: &Download) -> Result<Found> {
+        let Download { name, package, version, .. } = download;
+        let ((), mut stored) =
+            futures::try_join!(self.require_public(package, version), self.fetched_file(package, name))?;
+        if stored.as_ref().is_none_or(|row| self.may_change(&row.file)) {
+            if let Some(arriving) = self.make_current(download, stored).await? {
+                return Ok(Found::Arriving(arriving));
+            }
+            stored = self.fetched_file(package, name).await?;
         }
-        self.require_age(&row.file, OffsetDateTime::now_utc())?;
-        Ok((part(&self.0.repository, FETCHED)?, row))
+        let Some(mut row) = stored else {
+            self.outdate_answers();
+            return Err(Error::new(503, format!("{name} has just been deleted; try again")));
+        };
+        self.require_public_file(download, &row.file).await?;
+        self.date_stored(&mut row, download).await;
+        self.require_age(&row.file)?;
+        Ok(Found::Stored(self.fetched_part(package)?, Box::new(row)))
     }
 
     /// Stores the content of a fetched file that the registry has lost. The upstream must still have the same bytes.
     pub(in crate::host) async fn fetch_again(&self, download: &Download, digest: Digest) -> Result<()> {
-        let flights = &self.0.host.proxy.files;
+        let download = download.clone();
         let what = format!("lost {digest}");
-        let mut flight = self.join(flights, &what, |this| {
-            let download = download.clone();
-            async move { this.pull_again(&download, digest).await.map(|()| ((), Duration::ZERO)) }.boxed()
-        })?;
-        let result = flight.result().await.unwrap_or_else(|| Err(slow()));
-        flights.forget(&self.flight_key(&what));
-        result
-    }
-
-    async fn pull_again(&self, download: &Download, digest: Digest) -> Result<()> {
-        let Inner { host, repository, .. } = &*self.0;
-        let _permit = host.permits.acquire(format!("files {repository}"), FETCHES_AT_ONCE).await;
-        let is_listed = matches!(download.source, Source::Listing);
-        let listed = if is_listed { self.listed(&download.name).await? } else { None };
-        let mut file = self.locate(download, listed).await?;
-        file.checksums.insert("sha256".to_owned(), digest.hex());
-        let (file, body, _) = self.download(file).await?;
-        content::push(&host.as_plugin, &part(repository, FETCHED)?, &file, &Arc::new(body)).await
-    }
-
-    async fn kept(&self, name: &str) -> Result<Option<Row>> {
-        let Inner { host, repository, prefix, .. } = &*self.0;
-        host.row(&part(repository, FETCHED)?, &format!("{prefix}{name}")).await
-    }
-
-    /// A file that is not stored, or may have changed.
-    async fn current(&self, download: &Download, mut kept: Option<Row>) -> Result<Row> {
-        let (name, mut listed) = (&download.name, None);
-        if matches!(download.source, Source::Listing) {
-            listed = self.listed(name).await?;
-        }
-        // An outdated one is of no use in an outage: it contradicts the index that clients have.
-        if let Some(listed) = &listed
-            && let Some(kept) = kept.take().filter(|kept| kept.file.group == listed.group)
-        {
-            return Ok(kept);
-        }
-        let (flights, what) =
-            (&self.0.host.proxy.files, format!("{name} {:?}", listed.as_ref().map(|file| &file.group)));
-        let mut flight = self.join(flights, &what, |this| {
-            let download = download.clone();
-            async move { this.pull(&download, listed).await.map(|validity| ((), validity)) }.boxed()
-        })?;
-        let result =
-            if kept.is_some() { flight.result_within(REVALIDATION_MAX).await } else { flight.result().await };
-        match (result.unwrap_or_else(|| Err(slow())), kept) {
-            (Err(error), Some(kept)) if error.status() != 404 => Ok(kept),
-            (Err(error), _) => {
-                // Clients try again at once, and have nothing else.
-                if error.status() != 404 {
-                    flights.forget(&self.flight_key(&what));
-                }
-                match &download.fallback {
-                    Some(other) if self.kept(other).await?.is_some() => Err(Error::not_found(name)),
-                    Some(_) | None => Err(error),
-                }
+        let fetching = self.obtain(&self.host.proxy.files, &what, Fallback::Nothing, move |this, _| {
+            async move {
+                let _permit = this.permit("lost files", FETCHES_AT_ONCE).await;
+                let (mut file, received) = this.locate(&download, this.listed_for(&download).await?).await?;
+                file.checksums.insert("sha256".to_owned(), digest.hex());
+                let received = match received {
+                    Some(received) => received,
+                    None => this.download(&file).await?,
+                };
+                this.push(&this.verify(file, received).await?).await?;
+                Ok((None, Duration::ZERO))
             }
-            (Ok(()), _) => self.kept(name).await?.ok_or_else(|| {
-                flights.forget(&self.flight_key(&what));
-                Error::new(503, format!("{name} has just been deleted; try again"))
-            }),
-        }
+            .boxed()
+        });
+        fetching.await.map(drop).inspect_err(|_| self.host.proxy.files.forget(&self.key(&what)))
     }
 
-    /// Returns for how long the stored file is current.
-    async fn pull(&self, download: &Download, listed: Option<File>) -> Result<Duration> {
-        let Inner { host, repository, .. } = &*self.0;
-        let name = &download.name;
-        let _permit = host.permits.acquire(format!("files {repository}"), FETCHES_AT_ONCE).await;
-        // Another request's fetch may have ended since this one has looked.
-        if self.kept(name).await?.is_some_and(|kept| kept.file.kind != Kind::Mutable) {
-            return Ok(Duration::ZERO);
+    fn may_change(&self, file: &File) -> bool {
+        file.kind == Kind::Mutable
+            || self.settings.changing.iter().any(|pattern| rules::matches(pattern, &file.name))
+    }
+
+    async fn listed_for(&self, download: &Download) -> Result<Option<File>> {
+        if matches!(download.source, Source::Listing) { self.listed(&download.name).await } else { Ok(None) }
+    }
+
+    /// Returns None once the registry has the best that can be had.
+    async fn make_current(&self, download: &Download, stored: Option<Row>) -> Result<Option<Arriving>> {
+        let listed = self.listed_for(download).await?;
+        let content = listed.as_ref().map(|file| &file.group);
+        if content.is_some() && content == stored.as_ref().map(|row| &row.file.group) {
+            return Ok(None);
         }
-        let is_listed_index = listed.as_ref().is_some_and(|file| file.kind == Kind::Mutable);
-        let validity = if listed.is_some() { Duration::ZERO } else { self.refresh() };
-        let failure = |error: &Error| {
-            if error.status() >= 500 {
-                self.record("files", name, Some(error));
-            }
+        let what = format!("{} {}", download.name, content.map_or("", String::as_str));
+        // A file that contradicts its listing is of no use to a client.
+        let has_stored = stored.is_some() && listed.is_none();
+        let notes_misses = !has_stored && !matches!(download.source, Source::Index(_));
+        let was_missing = notes_misses && self.is_missing(&what).await?;
+        let fallback = if has_stored {
+            Fallback::Stored
+        } else if was_missing || self.has_substitute(download).await? {
+            Fallback::Guess
+        } else {
+            Fallback::Nothing
         };
-        let file = self.locate(download, listed).await.inspect_err(failure)?;
-        self.require_age(&file, OffsetDateTime::now_utc())?;
-        let mut fetched = self.download(file).await;
-        if let Some(other) = &download.fallback
-            && fetched.as_ref().is_err_and(|error| error.status() == 404)
-            && self.kept(name).await?.is_some()
-            && self.open(&File::new(other, "", "")).await.is_err()
-        {
-            fetched = Err(super::vanished());
+
+        let flights = &self.host.proxy.files;
+        // What arrives unstored is not for a client whose download a policy must judge.
+        let flight = format!("{what} {} {}", download.package, is_judged());
+        let download = download.clone();
+        let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
+            async move {
+                let _permit = remote.permit(&format!("files {fallback:?}"), FETCHES_AT_ONCE).await;
+                let stored = remote.fetched_file(&download.package, &download.name).await?;
+                let result = Pull { remote, reporter, download, listed, stored }.run().await;
+                if notes_misses {
+                    remote.note_presence(&what, was_missing, result.as_ref().err()).await;
+                }
+                result
+            }
+            .boxed()
+        });
+        match (result.await, fallback) {
+            (Err(error), _) if error.is_miss() => Err(error),
+            (Err(_), Fallback::Stored) => Ok(None),
+            (Err(error), Fallback::Guess) => Err(misses::as_before(error)),
+            (Err(error), Fallback::Nothing) => {
+                // Clients try again at once, and have nothing else.
+                flights.forget(&self.key(&flight));
+                Err(error)
+            }
+            (Ok(arriving), _) => Ok(arriving),
         }
-        self.record("files", name, fetched.as_ref().err());
-        if is_listed_index && fetched.as_ref().is_err_and(|error| error.status() != 404) {
-            host.proxy.revalidate(); // the upstream has probably changed since its listing was fetched
-        }
-        let (file, body, listing) = fetched?;
-        let validity = if file.kind == Kind::Mutable { validity } else { Duration::ZERO };
-        let kept = self.keep(file, body, listing).await;
-        // That a policy refuses a package is no fault.
-        let is_fault = |error: &&Error| error.status() != 403 || error.is_of_quota();
-        self.record("storage", name, kept.as_ref().err().filter(is_fault));
-        kept.map(|()| validity)
     }
 
-    /// All that the upstream says of a file.
-    async fn locate(&self, download: &Download, listed: Option<File>) -> Result<File> {
+    /// Whether the file is stored that clients ask for after a 404.
+    async fn has_substitute(&self, download: &Download) -> Result<bool> {
+        let Some(other) = &download.fallback else { return Ok(false) };
+        Ok(self.fetched_file(&download.package, other).await?.is_some())
+    }
+
+    /// All that the upstream says of a file, and its content if that has come on the way.
+    async fn locate(&self, download: &Download, listed: Option<File>) -> Result<(File, Option<Received>)> {
         let Download { name, package, version, source, .. } = download;
-        let unlisted = Source::Path { index: None };
-        let source = if matches!(source, Source::Listing) && listed.is_none() { &unlisted } else { source };
-        let (mut file, index) = match source {
-            Source::Index(index) => {
-                let is_wanted = |file: &File| file.name == *name && file.kind != Kind::Pointer;
-                let found = self.index_with(index, package, is_wanted).await?;
-                let file = found.index.files.iter().find(|file| is_wanted(file)).cloned();
-                (
-                    file.ok_or_else(|| found.failure.clone().unwrap_or_else(|| Error::not_found(name)))?,
-                    Some(found),
-                )
+        let is_excepted = self.settings.checksum_exceptions.contains(name);
+        let mut exchange = Exchange::default();
+        let mut file = match (source, listed) {
+            (_, Some(listed)) => listed,
+            (Source::Local, None) => return Err(Error::not_found(name)),
+            (Source::Index(index), None) => {
+                let listed = self.find_listed(&IndexName::new(index, package), name).await?;
+                listed.ok_or_else(|| Error::not_found(name))?.file
             }
-            Source::Path { index } => {
+            (Source::Path { .. } | Source::Listing, None) => {
                 let asked = File::new(name, package, version);
+                exchange.wanted = Some(asked.clone());
                 let find =
                     move |format: &dyn Format, upstream: &_| format.upstream_file(asked.clone(), upstream);
-                let file = self.ask(&mut self.exchange(), find).await?;
-                let index = match index {
-                    // Only an index can show that a version is younger than its author says.
-                    Some(index)
-                        if self.has_minimum_age(&file) && self.0.host.description.authors_choose_times =>
-                    {
-                        match self.index_with(index, package, |other| other.version == file.version).await {
-                            Err(error) if error.status() == 404 => None,
-                            found => Some(found?),
-                        }
-                    }
-                    Some(index) => self.last(index).await?,
-                    None => None,
-                };
-                (file, index)
+                match self.ask(&mut exchange, find).await {
+                    // The file is there, and its checksum cannot even be read.
+                    Err(_) if is_excepted && exchange.received.is_some() => File::new(name, package, version),
+                    found => found?.0,
+                }
             }
-            Source::Listing | Source::Local => (listed.ok_or_else(|| Error::not_found(name))?, None),
         };
-        if !self.is_checked(package, &file.package) {
-            self.require_public(&file.package, &file.version).await?;
+        self.require_public_file(download, &file).await?;
+        file.name.clone_from(name);
+        file.content = Content::Body;
+        if is_excepted {
+            file.checksums.clear();
+            file.size = None;
         }
-        (file.name, file.content) = (name.clone(), Content::Body);
-        if !file.version.is_empty() {
-            file.published =
-                Some(self.published(&file, index.as_ref().map(|found| &found.index.dates)).await?);
-        }
-        Ok(file)
+        let received = exchange.received.filter(|_| file.url.is_none());
+        Ok((file, received))
     }
 
-    async fn published(&self, file: &File, dates: Option<&dates::Dates>) -> Result<OffsetDateTime> {
-        let now = OffsetDateTime::now_utc().truncate_to_second();
-        let seen = dates.and_then(|dates| dates.time(file));
-        let stated = match seen.or(file.published) {
-            Some(time) if !dates.is_some_and(|dates| dates.is_open(file)) => Some(time),
-            Some(_) | None => self.stated_time(&File { published: None, ..file.clone() }).await?,
-        };
-        match stated.filter(|stated| *stated <= now).into_iter().chain(seen).min() {
-            Some(time) => Ok(time),
-            None => self.sighting(file, now).await,
-        }
-    }
-
-    /// When the version was first asked for while the upstream had it.
-    async fn sighting(&self, file: &File, now: OffsetDateTime) -> Result<OffsetDateTime> {
-        let Inner { host, repository, prefix, .. } = &*self.0;
-        let name = format!("{prefix}sightings/{}", hashed(&dates::key(file)));
-        if let Some(time) = host.row(repository.metadata(), &name).await?.and_then(|row| row.file.published) {
-            return Ok(time);
-        }
-        self.open(file).await?;
-        let sighting = File {
-            published: Some(now),
-            group: dates::SIGHTING.into(),
-            ..File::new(name, &file.package, "")
-        };
-        let mut put = row::put(&row::of_content(sighting, b""))?;
-        put.expected = Some(Expected::AbsentOrSame);
-        host.as_plugin.commit_files(repository.metadata(), &host.commit("index")?.with(put)).await?;
-        Ok(now)
-    }
-
-    async fn open(&self, file: &File) -> Result<reqwest::Response> {
-        let url =
-            file.url.clone().unwrap_or_else(|| escape::path(&file.name).to_string().replace("%40", "@"));
-        let answer = self.send(self.request(Method::GET, &url)?, !file.checksums.is_empty()).await?;
-        let answer = answer.ok_or_else(|| Error::not_found(&file.name))?;
-        require_ok(&answer)?;
-        Ok(answer)
-    }
-
-    async fn download(&self, mut file: File) -> Result<(File, fs::File, Option<Listing>)> {
-        let host = &self.0.host;
-        let answer = self.open(&file).await?;
-        let (url, is_packed) = (answer.url().clone(), is_packed(&answer)?);
-        let chunks = answer.bytes_stream().map_err(|error| failed(&SendError::lost(&url, &error)));
-        let bytes_max = file.size.filter(|_| !is_packed).unwrap_or(u64::MAX).min(FILE_BYTES_MAX);
-        let mut body =
-            content::spool(&host.context.directory, chunks.boxed(), bytes_max).await.map_err(unusable)?;
-        let (algorithms, directory) = (host.description.checksums.clone(), host.context.directory.clone());
-        let verified = host.call(move |format| {
-            if is_packed {
-                body = decoded(&file, body, &directory)?;
-            }
-            if file.checksums.is_empty() && !file.name.ends_with(".html") && is_web_page(&body)? {
-                return Err(Error::invalid(format!("it has sent a web page for {}", file.name)));
-            }
-            content::measure(&mut file, &body, &algorithms)?;
-            body.rewind()?;
-            let listing = format.verify(&file, &mut body)?;
-            Ok((file, body, listing))
-        });
-        verified.await.map_err(unusable)
-    }
-
-    async fn keep(&self, mut file: File, body: fs::File, listing: Option<Listing>) -> Result<()> {
-        let Inner { host, repository, prefix, .. } = &*self.0;
-        let is_same = |kept: Row| kept.file.checksums == file.checksums && kept.file.group == file.group;
-        if file.kind == Kind::Mutable && self.kept(&file.name).await?.is_some_and(is_same) {
+    /// A request does not always tell the package and the version of its file.
+    async fn require_public_file(&self, download: &Download, file: &File) -> Result<()> {
+        if self.is_checked(&download.package, &file.package) {
             return Ok(());
         }
-        // First, so that a client finds all that it has been told of.
-        if let Some(listing) = listing {
-            self.store_listing(listing).await?;
+        self.require_public(&file.package, &file.version).await
+    }
+}
+
+// === impl Pull ===
+
+impl Pull<'_> {
+    /// Also returns for how long the upstream need not be asked again.
+    async fn run(self) -> Result<(Option<Arriving>, Duration)> {
+        let Self { remote, download, .. } = &self;
+        // Another request's fetch may have ended since this one has looked.
+        if self.stored.as_ref().is_some_and(|row| !remote.may_change(&row.file)) {
+            return Ok((None, Duration::ZERO));
         }
-        if file.facts.as_str().len() > FACTS_BYTES_MAX {
-            file.facts = Facts::default();
+        let fetched = self.fetch().await;
+        // That the repository's own rules refuse a file says nothing about the upstream.
+        if !fetched.as_ref().is_err_and(|error| matches!(error.status(), 403 | 404)) {
+            remote.record(Topic::Files, &download.name, fetched.as_ref().err());
         }
-        let part = part(repository, FETCHED)?;
-        let mut put = row::put(&File { name: format!("{prefix}{}", file.name), ..file.clone() })?;
-        put.expected = (file.kind != Kind::Mutable).then_some(Expected::AbsentOrSame);
-        content::push(&host.as_plugin, &part, &file, &Arc::new(body)).await?;
-        match host.as_plugin.commit_files(&part, &host.commit(FETCHED)?.with(put)).await {
-            Err(error) if error.unmet().is_none() => return Err(error.into()),
-            Err(_) => {} // another instance was first, and its bytes stay
-            Ok(_) => {
-                info!(%repository, file = file.name, size = file.size, "Downloaded a file from its upstream")
+        let is_listed_index = self.listed.as_ref().is_some_and(|file| file.kind == Kind::Mutable);
+        if is_listed_index && remote.is_up() && fetched.as_ref().is_err_and(|error| !error.is_miss()) {
+            remote.outdate_answers(); // the upstream has probably changed since its listing was fetched
+        }
+        let Some((verified, arriving)) = fetched? else { return Ok((None, remote.refresh())) };
+        let is_refreshed = remote.may_change(&verified.file) && self.listed.is_none();
+        let arriving =
+            arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !is_judged());
+        match (self.store(verified).await, arriving) {
+            (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
+            // A full disk stops only writes.
+            (Err(error), Some(arriving))
+                if matches!(error.status(), 503 | 507) || remote.host.is_embedded() =>
+            {
+                Ok((Some(arriving), Duration::ZERO))
             }
+            (Err(error), _) => Err(error),
         }
+    }
+
+    /// None if the upstream still has what is stored.
+    async fn fetch(&self) -> Result<Option<(Verified, Option<Arriving>)>> {
+        let Self { remote, download, .. } = self;
+        let (mut file, mut received) = remote.locate(download, self.listed.clone()).await?;
+        let needs_date = remote.needs_date(&file);
+        if needs_date {
+            let published =
+                remote.published(&file, download, Exchange::after(&file, received.as_ref())).await?;
+            file.published = match published {
+                Some(published) => Some(published),
+                None => Some(remote.sighting(&file, self.stored.is_some(), received.is_some()).await?),
+            };
+            remote.require_age(&file)?;
+        }
+        if received.is_none() {
+            received = self.receive(&file).await?;
+        }
+        let Some(received) = received else { return Ok(None) };
+        if !needs_date && !file.version.is_empty() {
+            let exchange = Exchange::after(&file, Some(&received)).closed();
+            file.published = remote.published(&file, download, exchange).await.unwrap_or_default();
+        }
+        let has_content = self.stored.as_ref().is_some_and(|row| row.file.size != Some(0));
+        if has_content && received.size() == 0 && file.checksums.is_empty() {
+            return Err(Error::new(502, "the upstream has sent an empty file in place of the stored one"));
+        }
+        let etag = received.etag.clone().filter(|_| remote.may_change(&file));
+        let arriving = received.arriving(Some(received.size()));
+        let verified = remote.verify(file, received).await?;
+        if let Some(etag) = etag {
+            remote.host.scratch.put(&self.etag_key(&verified.file), Etag(etag));
+        }
+        Ok(Some((verified, arriving)))
+    }
+
+    /// None if the upstream still has what is stored.
+    async fn receive(&self, file: &File) -> Result<Option<Received>> {
+        let remote = self.remote;
+        let stored = self.stored.as_ref().filter(|_| self.listed.is_none());
+        let etag = stored.and_then(|row| remote.host.scratch.get::<Etag>(&self.etag_key(&row.file)));
+        let answer = match remote.open(file, etag.as_ref().map(|etag| etag.0.as_str())).await {
+            Err(error) if error.is_miss() && stored.is_some() && !self.has_moved().await => {
+                return Err(vanished());
+            }
+            answer => answer?,
+        };
+        if answer.status() == StatusCode::NOT_MODIFIED {
+            remote.note_answer();
+            return Ok(None);
+        }
+        // The clients of pypi and static give up on silence, and do not all follow redirects.
+        let is_passed_on = remote.host.is_embedded() && self.stored.is_none() && !is_judged();
+        let pass_on = |arriving| {
+            if is_passed_on {
+                self.reporter.report(Ok(Some(arriving)));
+            }
+        };
+        remote.receive(file, answer, pass_on).await.map(Some)
+    }
+
+    /// Whether the upstream has the file that clients ask for after a 404.
+    async fn has_moved(&self) -> bool {
+        let Some(other) = &self.download.fallback else { return false };
+        self.remote.open(&File::new(other, "", ""), None).await.is_ok()
+    }
+
+    fn etag_key(&self, file: &File) -> String {
+        self.remote.key(&format!("{} {}", file.name, file.checksum("sha256")))
+    }
+
+    async fn store(&self, mut verified: Verified) -> Result<()> {
+        let remote = self.remote;
+        if let Some(listing) = verified.listing.as_ref().filter(|_| self.listed.is_none()) {
+            verified.file.group = listing.group();
+        }
+        let file = verified.file.clone();
+        let is_same = |row: &Row| row.file.checksums == file.checksums && row.file.group == file.group;
+        if self.stored.as_ref().is_some_and(is_same) {
+            return Ok(());
+        }
+        self.reporter.extend(UPDATE_WAIT);
+        let stored = if verified.listing.is_some() {
+            let edition = remote.complete_edition(verified).await;
+            let edition =
+                edition.inspect_err(|error| remote.record(Topic::Files, &file.name, Some(error)))?;
+            remote.store_edition(edition).await
+        } else {
+            let expected =
+                (self.stored.is_none() && file.kind != Kind::Mutable).then_some(Expected::AbsentOrSame);
+            match remote.push(&verified).await {
+                Ok(()) => remote.put_fetched(vec![(verified.file, expected)]).await,
+                failed => failed,
+            }
+        };
+        // That a policy refuses a package is no fault.
+        let is_fault = |error: &&Error| error.status() != 403 || error.is_of_quota();
+        remote.record(Topic::Storage, &file.name, stored.as_ref().err().filter(is_fault));
+        stored?;
+        info!(repository = %remote.repository, file = file.name, size = file.size, "Downloaded a file from its upstream");
         Ok(())
     }
-}
-
-/// A body with `Content-Encoding: gzip`. Some servers say that of a file that is compressed by itself.
-fn decoded(file: &File, mut body: fs::File, directory: &Path) -> Result<fs::File> {
-    let is_the_file = if file.checksums.is_empty() {
-        file.name.ends_with("gz")
-    } else {
-        content::measure(&mut file.clone(), &body, &[]).is_ok()
-    };
-    if is_the_file {
-        return Ok(body);
-    }
-    let (mut plain, size) = (tempfile::tempfile_in(directory)?, body.metadata()?.len());
-    body.rewind()?;
-    archive::decompress(&mut body, size, &mut |unpacked| {
-        let size = std::io::copy(&mut unpacked.take(FILE_BYTES_MAX + 1), &mut plain)?;
-        if size > FILE_BYTES_MAX { Err(content::too_long(FILE_BYTES_MAX)) } else { Ok(()) }
-    })?;
-    Ok(plain)
-}
-
-/// Such as that of a proxy which wants a login.
-fn is_web_page(mut body: &fs::File) -> Result<bool> {
-    let mut beginning = Vec::new();
-    body.rewind()?;
-    body.take(256).read_to_end(&mut beginning)?;
-    let text = String::from_utf8_lossy(&beginning).to_lowercase();
-    Ok(["<!doctype html", "<html"]
-        .iter()
-        .any(|start| text.trim_start_matches('\u{feff}').trim_start().starts_with(start)))
 }

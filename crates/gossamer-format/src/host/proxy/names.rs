@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 
-use super::{Inner, Remote};
+use super::Remote;
 use crate::host::store::query;
 use crate::{Error, Result, rules};
 
@@ -12,13 +12,13 @@ const SEGMENTS_MAX: usize = 32;
 impl Remote {
     /// The names that hide a package if they are local. None if it is hidden anyway.
     fn hiding<'a>(&self, package: &'a str) -> Option<Vec<&'a str>> {
-        let Inner { host, settings, .. } = &*self.0;
         if package.is_empty() {
             return Some(Vec::new());
         }
-        let ends = package.match_indices('/').filter(|_| host.description.nests_names).map(|(end, _)| end);
+        let ends =
+            package.match_indices('/').filter(|_| self.host.description.nests_names).map(|(end, _)| end);
         let mut names: Vec<_> = ends.filter_map(|end| package.get(..end)).chain([package]).collect();
-        if names.len() > SEGMENTS_MAX || rules::is_reserved(&settings.reserved, package) {
+        if names.len() > SEGMENTS_MAX || rules::is_reserved(&self.settings.reserved, package) {
             return None;
         }
         names.retain(|name| !name.is_empty() && !self.is_merged(name) && !self.is_merged(package));
@@ -26,7 +26,7 @@ impl Remote {
     }
 
     fn is_merged(&self, package: &str) -> bool {
-        self.0.settings.merged.iter().any(|pattern| rules::matches(&self.0.host.spelled(pattern), package))
+        self.settings.merged.iter().any(|pattern| rules::matches(&self.host.spelled(pattern), package))
     }
 
     /// Whether one local file would hide all that the upstream has of it.
@@ -40,25 +40,31 @@ impl Remote {
     }
 
     pub(super) async fn is_public(&self, package: &str) -> Result<bool> {
-        let Inner { host, repository, .. } = &*self.0;
         let Some(names) = self.hiding(package) else { return Ok(false) };
-        let lists = names.into_iter().map(|name| Ok(host.peek(repository.content(), query(name, "")?)));
-        let lists = lists.collect::<Result<Vec<_>>>()?;
-        Ok(try_join_all(lists).await?.iter().all(|(_, is_local)| !is_local))
+        let found = try_join_all(names.into_iter().map(|name| self.is_local(name))).await?;
+        Ok(!found.contains(&true))
+    }
+
+    async fn is_local(&self, package: &str) -> Result<bool> {
+        match self.host.storage() {
+            Some(storage) => storage.is_local(self.repository.as_str(), package).await,
+            None => Ok(self.host.peek(self.repository.content(), query(package, "")?).await?.1),
+        }
     }
 
     /// Of a merged package, a local version gains no file from the upstream.
     pub(super) async fn require_public(&self, package: &str, version: &str) -> Result<()> {
-        let Inner { host, repository, .. } = &*self.0;
-        let is_local_version = !package.is_empty()
-            && self.is_merged(package)
-            && host
-                .rows(repository.content(), package, "")
-                .await?
-                .all
-                .iter()
-                .any(|row| row.file.version == version);
-        if is_local_version || !self.is_public(package).await? { Err(hidden(package)) } else { Ok(()) }
+        if !package.is_empty() && self.is_merged(package) {
+            let own = self.host.own_rows(&self.repository, package).await?;
+            if own.all.iter().any(|row| self.is_same_version(&row.file.version, version)) {
+                return Err(hidden(package));
+            }
+        }
+        if self.is_public(package).await? { Ok(()) } else { Err(hidden(package)) }
+    }
+
+    pub(super) fn is_same_version(&self, one: &str, other: &str) -> bool {
+        one == other || self.host.storage().is_some_and(|storage| storage.is_same_version(one, other))
     }
 
     /// Whether what was checked of a request holds for the file that it has led to.

@@ -1,94 +1,190 @@
 //! What an upstream adds to an index, without local names and young versions.
 
-use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
+use std::collections::{HashMap, HashSet};
 
+use gossamer_sdk::Digest;
 use time::OffsetDateTime;
 
-use super::indexes::{Found, UpstreamIndex};
-use super::{FETCHED, Inner, Remote, names};
-use crate::host::store::{Rows, part};
+use super::dating::{self, Age};
+use super::stored_index::{IndexName, UpstreamIndex};
+use super::waiting::{FAILED_FOR, Fallback};
+use super::{Remote, age, names};
+use crate::host::memory::Memory;
+use crate::host::store::Rows;
 use crate::{Error, File, Kind, Lookup, Result};
 
+/// What the upstream has for a lookup. It is cheap to find out.
+pub(in crate::host) enum Supply {
+    /// With the reason.
+    Nothing(Option<Error>),
+    Index(Digest),
+    /// The stored files, in place of an index that cannot be had.
+    Fetched(Vec<File>),
+}
+
+/// What clients may see of a [`Supply`].
 #[derive(Default)]
 pub(in crate::host) struct Offer {
-    found: Option<Found>,
-    /// For each of its files.
-    is_shown: Vec<bool>,
-    /// What a client is told if nothing is left.
-    refusal: Option<Error>,
+    pub(in crate::host) files: Vec<File>,
+    /// When it may change although the supply does not.
+    pub(in crate::host) expires: Option<OffsetDateTime>,
+    /// What a client is told if no version is left. Without it, an empty index is an answer.
+    if_empty: Option<Error>,
+    /// Set if the version that the client asks about is withheld.
+    of_version: Option<Error>,
+    memory: Option<Memory>,
+}
+
+impl Supply {
+    /// Differs for supplies that do.
+    pub(in crate::host) fn state(&self) -> String {
+        match self {
+            Self::Nothing(reason) => format!("{reason:?}"),
+            Self::Index(digest) => digest.to_string(),
+            Self::Fetched(files) => crate::host::store::hashed(&format!("{files:?}")),
+        }
+    }
 }
 
 impl Offer {
-    pub(in crate::host) fn files(&self) -> impl Iterator<Item = &File> {
-        let all = self.found.iter().flat_map(|found| &found.index.files);
-        all.zip(&self.is_shown).filter(|(_, is_shown)| **is_shown).map(|(file, _)| file)
+    pub(in crate::host) fn nothing(reason: Error) -> Self {
+        Self { if_empty: Some(reason), ..Self::default() }
     }
 
-    /// With the same settings and local files, versions only appear as time passes, so their number tells which.
-    pub(in crate::host) fn state(&self) -> String {
-        format!("{:?} {}", self.found.as_ref().map(|found| found.digest), self.files().count())
+    /// What the client gets in place of an index.
+    pub(in crate::host) fn refusal(&self, may_be_empty: bool) -> Option<Error> {
+        let is_enough = may_be_empty || self.files.iter().any(is_version);
+        self.of_version.clone().or_else(|| self.if_empty.clone().filter(|_| !is_enough))
     }
 
-    /// An index that is empty at the upstream, as that of a Go module without tags, is empty here.
-    pub(in crate::host) fn require_any(&self, package: &str) -> Result<()> {
-        match &self.refusal {
-            Some(refusal)
-                if self.files().all(|file| file.version.is_empty() || file.kind == Kind::Pointer) =>
-            {
-                Err(refusal.clone())
-            }
-            None if self.found.is_none() => Err(Error::not_found(package)),
-            Some(_) | None => Ok(()),
-        }
+    fn expire_at(&mut self, time: OffsetDateTime) {
+        self.expires = Some(self.expires.map_or(time, |other| other.min(time)));
     }
 }
 
 impl Remote {
     /// `own` has the rows of the lookup's package, or of all.
-    pub(in crate::host) async fn offer(&self, lookup: &Lookup, own: &Rows) -> Result<Offer> {
-        let Lookup { package, upstream: Some(name), .. } = lookup else { return Ok(Offer::default()) };
-        let local: BTreeSet<_> = own.all.iter().map(|row| row.file.package.as_str()).collect();
-        let is_public = |package: &str| self.is_public_among(package, |name| local.contains(name));
-        if !is_public(package) || (self.0.host.description.nests_names && !self.is_public(package).await?) {
-            return Ok(Offer { refusal: Some(names::hidden(package)), ..Offer::default() });
-        }
-        let found = tokio::time::timeout(super::INDEX_WAIT, self.index(name, package)).await;
-        let found = match found.unwrap_or_else(|_| Err(super::slow())) {
-            Err(error) if error.status() == 404 && !package.is_empty() => return Ok(Offer::default()),
-            Err(error) if error.status() == 404 => {
-                return Err(Error::new(502, "the upstream has no index; check its URL"));
-            }
-            Err(error) if lookup.or_fetched => self.fetched(package).await?.ok_or(error)?,
-            found => found?,
+    pub(in crate::host) async fn supply(&self, lookup: &Lookup, own: &Rows) -> Result<Supply> {
+        let Lookup { package, upstream: Some(name), .. } = lookup else { return Ok(Supply::Nothing(None)) };
+        let is_public = if self.host.description.nests_names || self.host.is_embedded() {
+            self.is_public(package).await?
+        } else {
+            self.is_public_among(package, |_| !own.all.is_empty())
         };
-        let versions: BTreeSet<_> =
-            own.all.iter().map(|row| (&row.file.package, &row.file.version)).collect();
-        let (now, mut public, mut offer) = (OffsetDateTime::now_utc(), HashMap::new(), Offer::default());
-        for file in &found.index.files {
-            let is_free = *public.entry(&file.package).or_insert_with(|| is_public(&file.package))
-                && !versions.contains(&(&file.package, &file.version));
-            let refusal = self.require_age(file, now).err().filter(|_| is_free);
-            offer.is_shown.push(is_free && refusal.is_none());
-            match refusal {
-                Some(refusal) if lookup.version.as_ref() == Some(&file.version) => return Err(refusal),
-                refusal => offer.refusal = offer.refusal.or(refusal),
-            }
+        if !is_public {
+            return Ok(Supply::Nothing(Some(names::hidden(package))));
         }
-        Ok(Offer { found: Some(found), ..offer })
+        let name = IndexName::new(name, package);
+        let mut fetched = Vec::new();
+        if lookup.or_fetched && self.latest(&name).is_none() {
+            fetched = self.fetched_files(package).await?;
+            fetched.retain(is_version);
+        }
+        match self.index(&name, if fetched.is_empty() { Fallback::Nothing } else { Fallback::Guess }).await {
+            Ok(digest) => Ok(Supply::Index(digest)),
+            Err(error) if error.is_miss() && package.is_empty() && !self.settings.frozen => {
+                Err(Error::new(502, "the upstream has no index; check its URL"))
+            }
+            Err(error) if error.is_miss() => {
+                Ok(Supply::Nothing(Some(Error::new(404, format!("{package}: {error}")))))
+            }
+            Err(error) if fetched.is_empty() => Err(error),
+            Err(_) => Ok(Supply::Fetched(fetched)),
+        }
     }
 
-    async fn fetched(&self, package: &str) -> Result<Option<Found>> {
-        let Inner { host, repository, prefix, .. } = &*self.0;
-        let rows = host.rows(&part(repository, FETCHED)?, package, prefix).await?;
-        let mut index = UpstreamIndex::default();
-        for file in rows.files().filter(|file| !file.version.is_empty()) {
-            index.files.push(File { name: file.name.replacen(prefix, "", 1), ..file.clone() });
+    pub(in crate::host) async fn offer(&self, supply: Supply, lookup: &Lookup, own: &Rows) -> Result<Offer> {
+        let mut offer = Offer::default();
+        let mut index = match supply {
+            Supply::Nothing(reason) => {
+                return Ok(Offer::nothing(reason.unwrap_or_else(|| Error::not_found(&lookup.package))));
+            }
+            Supply::Fetched(files) => UpstreamIndex { files, ..UpstreamIndex::default() },
+            Supply::Index(digest) => self.dated_index(digest, lookup, &mut offer).await?,
+        };
+        self.hide_local(&mut index.files, own);
+        if self.settings.frozen && !self.host.format.locks_unfetched_versions() {
+            hide_unfetched(&mut index.files, &self.fetched_files(&lookup.package).await?);
         }
-        Ok((!index.files.is_empty()).then(|| Found {
-            digest: rows.fingerprint,
-            index: Arc::new(index),
-            failure: None,
-        }))
+        if self.settings.minimum_age_seconds > 0 {
+            self.hide_young(&mut index, lookup, &mut offer);
+        }
+        Ok(Offer { files: index.files, ..offer })
     }
+
+    /// The index with the dates that a client needs. If some are still open, it is sorted.
+    async fn dated_index(&self, digest: Digest, lookup: &Lookup, offer: &mut Offer) -> Result<UpstreamIndex> {
+        let (memory, index) = self.load_index(digest).await?;
+        let ages = self.ages(&index);
+        if !ages.iter().any(|age| age.is_open()) {
+            offer.memory = Some(memory);
+            return Ok(index);
+        }
+        let fallback = if has_old(&index.files, &ages) { Fallback::Stored } else { Fallback::Nothing };
+        drop((index, memory));
+        let name = IndexName::new(lookup.upstream.as_deref().unwrap_or_default(), &lookup.package);
+        let dated = self.date(&name, digest, fallback).await;
+        let (memory, index) = self.load_index(self.latest(&name).unwrap_or(digest)).await?;
+        // Old versions must not pass for young ones.
+        if !has_old(&index.files, &self.ages(&index)) {
+            dated?;
+        }
+        offer.memory = Some(memory);
+        // So that the search goes on, if it has ended early.
+        offer.expire_at(OffsetDateTime::now_utc() + FAILED_FOR);
+        self.sorted(index).await
+    }
+
+    fn hide_local(&self, files: &mut Vec<File>, own: &Rows) {
+        let mut local = HashMap::<_, HashSet<_>>::new();
+        for file in own.all.iter().map(|row| &row.file) {
+            local.entry(file.package.as_str()).or_default().insert(file.version.as_str());
+        }
+        let mut public = HashMap::new();
+        files.retain(|File { package, version, .. }| {
+            let is_public = || self.is_public_among(package, |name| local.contains_key(name));
+            let mut own_versions = local.get(package.as_str()).into_iter().flatten();
+            *public.entry(package.clone()).or_insert_with(is_public)
+                && !own_versions.any(|own| self.is_same_version(own, version))
+        });
+    }
+
+    fn hide_young(&self, index: &mut UpstreamIndex, lookup: &Lookup, offer: &mut Offer) {
+        let now = OffsetDateTime::now_utc();
+        let mut superseded = dating::superseded(&index.files, &self.ages(index)).into_iter();
+        index.files.retain_mut(|file| {
+            if superseded.next() == Some(true) {
+                file.published = None;
+                return true;
+            }
+            let Some(until) = self.withheld_until(file, now) else { return true };
+            offer.expire_at(until);
+            if lookup.version.as_ref() == Some(&file.version) {
+                offer.of_version = Some(age::withheld(file, until));
+            }
+            // Python's installers ask other indexes after an empty page, and give up after 403.
+            if !self.host.is_embedded() {
+                offer.if_empty.get_or_insert_with(|| age::withheld(file, until));
+            }
+            false
+        });
+    }
+}
+
+fn is_version(file: &File) -> bool {
+    !file.version.is_empty() && file.kind != Kind::Pointer
+}
+
+fn has_old(files: &[File], ages: &[Age]) -> bool {
+    files.iter().zip(ages).any(|(file, age)| *age == Age::Old && is_version(file))
+}
+
+/// So that clients of a snapshot choose among what it has. An entry without a URL stands for its whole version.
+fn hide_unfetched(files: &mut Vec<File>, fetched: &[File]) {
+    let names: HashSet<_> = fetched.iter().map(|file| &file.name).collect();
+    let versions: HashSet<_> = fetched.iter().map(|file| (&file.package, &file.version)).collect();
+    files.retain(|file| {
+        let has_version = file.url.is_none() && versions.contains(&(&file.package, &file.version));
+        !is_version(file) || has_version || names.contains(&file.name)
+    });
 }

@@ -9,7 +9,8 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::budget::{Budget, Reservation};
 
-use super::fetch::{NEEDS_MAX, too_many_needs};
+use super::exchange::{NEEDS_MAX, too_many_needs};
+use super::status::Topic;
 use crate::host::store::Repository;
 use crate::host::{Shared, content, functions, row};
 use crate::{Document, Error, Need, Request, Result, Upstream, json};
@@ -38,7 +39,7 @@ impl Shared {
     ) -> Result<Document> {
         let _permit = self.permits.acquire(format!("relays {repository}"), super::FETCHES_AT_ONCE).await;
         let body = Arc::new(self.receive(&request, body).await?);
-        let settings = self.settings(repository).await?;
+        let settings = self.leased_settings(repository).await?;
         let url = settings.upstream.clone().unwrap_or_default();
         let mut upstream = Upstream { url, options: self.options(&settings), ..Upstream::default() };
         let remote = self.remote(repository, settings).await?;
@@ -50,9 +51,13 @@ impl Shared {
             };
             match (need, &remote) {
                 (Need::Fetch(fetch), Some(remote)) => {
-                    let answer = remote.document(&fetch, None).await;
-                    remote.record("relays", &request.path, answer.as_ref().err());
-                    upstream.fetched.insert(fetch.url, answer?.fetched);
+                    let asking = async {
+                        let answer = remote.document(&fetch, None).await;
+                        remote.record(Topic::Relays, &request.path, answer.as_ref().err());
+                        answer
+                    };
+                    let answer = remote.unless_failing(asking).await?;
+                    upstream.fetched.insert(fetch.url, functions::blocking(move || answer.load()).await?);
                 }
                 (Need::Public(mut names), Some(remote)) => {
                     let catalog = self.catalog(repository).await?;

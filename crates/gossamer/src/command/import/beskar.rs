@@ -244,7 +244,10 @@ pub(super) fn is_state(repository: &str, tag: &str) -> bool {
         repository.starts_with("artifacts/pypi/") && (tag == "simple" || repository.ends_with(".upstream"));
     // Such as apt's `Release`. Its format renders it again if it does not fit the files.
     let is_index = repository.starts_with("artifacts/apt/") && repository.ends_with("/index");
-    is_page || is_index || (is_setting(repository, tag) && tag == "sync")
+    is_page
+        || is_index
+        || (repository.starts_with("artifacts/") && repository.ends_with("/upstream.index"))
+        || (is_setting(repository, tag) && tag == "sync")
 }
 
 /// Settings that a repository has here stay.

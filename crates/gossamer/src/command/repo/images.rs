@@ -28,7 +28,7 @@ pub(super) async fn run(command: &Repo, api: &Api) -> anyhow::Result<Option<Done
         let answer = send(api, api.request(Method::POST, "/api/v1/images/promote").json(&fields)).await?;
         return Ok(answer.map(|answer| promoted(answer, to, *dry_run)));
     }
-    if let Repo::Snapshot { from, to } = command
+    if let Repo::Snapshot { from, to, .. } = command
         && let Some((from, to)) = image(from).zip(image(to))
     {
         let fields = json!({ "from": from, "repository": to });

@@ -114,10 +114,10 @@ async fn set_in_format(repository: &Managed<'_>, change: &RepoSet) -> anyhow::Re
 /// The settings of an answer with the change.
 pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
     let stored = answer.get("settings").unwrap_or(&Value::Null);
-    let mut new = Settings::new();
-    if change.no_upstream || change.upstream.is_some() {
-        new.insert("upstream".to_owned(), json!(change.upstream));
-    }
+    let mut new = stored.as_object().cloned().unwrap_or_default();
+    // A resource has the URL beside its settings.
+    let url = stored.get("upstream").or(answer.pointer("/upstream/url")).and_then(Value::as_str);
+    change_upstream(&mut new, url, change)?;
     for (key, given) in [("minimum_age_seconds", &change.minimum_age), ("refresh_seconds", &change.refresh)] {
         if let Some(given) = given {
             let seconds = if given == "0" { 0 } else { duration::seconds(given)? };
@@ -125,8 +125,13 @@ pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settin
             new.insert(key.to_owned(), seconds.into());
         }
     }
-    let lists =
-        [("reserved", &change.reserve), ("merged", &change.merge), ("age_exceptions", &change.age_exception)];
+    let lists = [
+        ("reserved", &change.reserve),
+        ("merged", &change.merge),
+        ("age_exceptions", &change.age_exception),
+        ("checksum_exceptions", &change.checksum_exception),
+        ("changing", &change.changing),
+    ];
     for (key, names) in lists.into_iter().filter(|(_, names)| !names.is_empty()) {
         new.insert(key.to_owned(), changed_list(stored, key, names, change.remove)?.into());
     }
@@ -134,7 +139,29 @@ pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settin
         let options = stored.get("options").and_then(Value::as_object).cloned().unwrap_or_default();
         new.insert("options".to_owned(), changed_options(options, change, |text| text.into())?.into());
     }
-    Ok(stored.as_object().cloned().into_iter().flatten().chain(new).collect())
+    Ok(new)
+}
+
+/// Keys that are not in use are left out, because an older plugin would refuse them.
+fn change_upstream(settings: &mut Settings, old_url: Option<&str>, change: &RepoSet) -> anyhow::Result<()> {
+    if change.offline {
+        settings.insert("offline".to_owned(), true.into());
+    } else if change.online || change.no_upstream {
+        settings.remove("offline");
+    }
+    if !change.no_upstream && change.upstream.is_none() {
+        return Ok(());
+    }
+    settings.insert("upstream".to_owned(), json!(change.upstream));
+    let [old, new] = [old_url, change.upstream.as_deref()]
+        .map(|url| url.map(|url| url.trim_start_matches("sparse+").trim_end_matches('/')));
+    if change.keep_cache {
+        let old_url = old_url.context("the repository has no upstream whose cache it could keep")?;
+        settings.entry("cache_of").or_insert(old_url.into());
+    } else if old != new {
+        settings.remove("cache_of");
+    }
+    Ok(())
 }
 
 pub(super) fn changed_list(

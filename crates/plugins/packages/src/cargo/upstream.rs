@@ -32,14 +32,20 @@ pub(super) fn files(name: Name<'_>, upstream: &Upstream) -> Result<Vec<File>> {
     let failure = |reason: &str| Error::new(502, format!("the upstream's index of {name} {reason}"));
     // Of two lines for a version, cargo takes the last.
     let mut files = BTreeMap::new();
-    let lines = (1_u64..).zip(text.split(|byte| *byte == b'\n'));
-    for (number, line) in lines.filter(|(_, line)| !line.trim_ascii().is_empty()) {
-        let file = configuration.file(line).filter(|file| file.package == name.package());
-        let file =
-            file.ok_or_else(|| failure(&format!("has no version of it with a checksum in line {number}")))?;
-        files.insert(file.version.clone(), file);
+    for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty()) {
+        match configuration.file(line).filter(|file| file.package == name.package()) {
+            Some(file) => drop(files.insert(file.version.clone(), file)),
+            None if !line.ends_with(b"\n") && serde_json::from_slice::<Value>(line).is_err() => {
+                return Err(failure("is cut off, or no index"));
+            }
+            None => {} // cargo skips such a line, too
+        }
     }
-    if files.is_empty() { Err(failure("is empty")) } else { Ok(files.into_values().collect()) }
+    if files.is_empty() {
+        Err(failure("has no version of it with a checksum"))
+    } else {
+        Ok(files.into_values().collect())
+    }
 }
 
 /// When the web API says that a version was published. Few registries have these calls, so other answers are no failure.

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read as _};
 
-use gossamer_format::{Error, Facts, File, Result, Upstream};
+use gossamer_format::{Error, Facts, Fetch, File, Kind, Result, Upstream};
 use time::OffsetDateTime;
 
 use super::content::{self, Info, SMALL_BYTES_MAX, require};
@@ -17,13 +17,13 @@ pub(super) fn index(path: &str, upstream: &Upstream) -> Result<Vec<File>> {
         return Ok(vec![resolved(path, &module, answer)?]);
     }
     let (text, mut files) = (String::from_utf8_lossy(answer).replace('\u{feff}', ""), Vec::new());
-    for version in text.lines().filter_map(|line| line.split_whitespace().next()) {
-        // Some proxies also list tags that go cannot use, such as v1.2.
-        let is_tag = matches!(version.as_bytes(), [b'v', b'0'..=b'9', ..] | [b'0'..=b'9', b'.', ..]);
-        require(is_tag, path, "is no list of versions")?;
-        if names::check_version(&module, version).is_ok() {
-            files.push(File::new(names::file(&module, version, "info"), &module, version));
-        }
+    let versions = text.lines().filter_map(|line| line.split_whitespace().next());
+    // Some proxies also list tags that go cannot use, such as v1.2.
+    let is_tag = |word: &str| matches!(word.as_bytes(), [b'v', b'0'..=b'9', ..] | [b'0'..=b'9', b'.', ..]);
+    let is_list = text.trim().is_empty() || (versions.clone().any(is_tag) && !text.contains('<'));
+    require(is_list, path, "is no list of versions")?;
+    for version in versions.filter(|version| names::check_version(&module, version).is_ok()) {
+        files.push(File::new(names::file(&module, version, "info"), &module, version));
     }
     if files.iter().all(|file| names::pseudo(&file.version).is_some()) {
         let latest = upstream.find(names::url(&path.replace("@v/list", "@latest")))?;
@@ -36,6 +36,7 @@ fn resolved(path: &str, module: &str, answer: &[u8]) -> Result<File> {
     let info: Info = serde_json::from_slice(answer)?;
     names::check_version(module, &info.version)?;
     let mut file = File::new(path, module, &info.version);
+    file.kind = Kind::Mutable;
     file.facts = Facts::new(&info)?;
     Ok(file)
 }
@@ -46,10 +47,17 @@ pub(super) fn time(file: &File, upstream: &Upstream) -> Result<Option<OffsetDate
         return Ok(None);
     }
     let path = names::file(&file.package, &file.version, "info");
-    let Some(answer) = upstream.find(names::url(&path))? else { return Ok(None) };
+    let Some(answer) = upstream.find(shared(names::url(&path)))? else { return Ok(None) };
     // Go writes the year 1 for a time that it does not know.
     let commit = serde_json::from_slice::<Info>(&answer.content)?.time.filter(|time| time.year() > 1970);
     Ok(commit.max(answer.last_modified.filter(|_| source == "upstream")))
+}
+
+/// For what each file of a version needs.
+pub(super) fn shared(url: String) -> Fetch {
+    let mut fetch = Fetch::from(url);
+    fetch.shared = true;
+    fetch
 }
 
 /// The file's facts are its hash in the checksum database, if it has one.

@@ -57,7 +57,7 @@ pub(super) fn locate(mut file: File, upstream: &Upstream) -> Result<File> {
 pub(super) fn add_hash(mut file: File, upstream: &Upstream) -> Result<File> {
     let lookup = names::encode(&format!("lookup/{}@{}", file.package, file.version));
     if let Some((_, url)) = address(&lookup, upstream).filter(|_| !file.name.ends_with(".info"))
-        && let Some(answer) = upstream.find(url)?
+        && let Some(answer) = upstream.find(super::proxy::shared(url))?
     {
         let suffix = if file.name.ends_with(".mod") { "/go.mod" } else { "" };
         let start = format!("{} {}{suffix} h1:", file.package, file.version);

@@ -49,14 +49,20 @@ impl<'a> Directory<'a> {
     }
 
     pub(super) fn file_name(&self, version: &str, suffix: &str) -> String {
-        format!("{}/{}/{}-{version}{suffix}", self.path, version::base(version), self.artifact_id)
+        let base = self.version.map_or_else(|| version::base(version), str::to_owned);
+        format!("{}/{base}/{}-{version}{suffix}", self.path, self.artifact_id)
     }
 }
 
 impl<'a> Artifact<'a> {
     pub(super) fn parse(path: &'a str) -> Result<Self> {
-        let layout = "GROUP/WITH/SLASHES/ARTIFACT/VERSION/ARTIFACT-VERSION[-CLASSIFIER].EXTENSION";
-        Self::split(path).ok_or_else(|| Error::invalid(format!("{path:?} is not {layout}")))
+        Self::split(path).ok_or_else(|| invalid(path))
+    }
+
+    /// Builds that are named by a commit have no order, so only an upstream may have them.
+    pub(super) fn parse_upload(path: &'a str) -> Result<Self> {
+        let is_ordered = |it: &Self| it.directory.version == Some(&version::base(it.version));
+        Self::split(path).filter(is_ordered).ok_or_else(|| invalid(path))
     }
 
     fn split(path: &'a str) -> Option<Self> {
@@ -64,9 +70,12 @@ impl<'a> Artifact<'a> {
         let (name, base) = (parts.next().filter(|name| is_segment(name))?, parts.next()?);
         let directory = Directory::new(parts.next().filter(|path| path.contains('/'))?, Some(base))?;
         let rest = name.strip_prefix(directory.artifact_id)?.strip_prefix('-')?;
-        let after_build = || Some(Build::split(rest.strip_prefix(base.strip_suffix(SNAPSHOT)?)?)?.1);
-        let suffix = rest.strip_prefix(base).or_else(after_build)?;
-        let version = rest.strip_suffix(suffix).filter(|version| version::base(version) == base)?;
+        let build = base.strip_suffix(SNAPSHOT).and_then(|stem| rest.strip_prefix(stem));
+        let fits =
+            |suffix: &&str| rest.strip_suffix(suffix).is_some_and(|version| version::base(version) == base);
+        let suffix = rest.strip_prefix(base).or_else(|| Some(Build::split(build?)?.1)).filter(fits);
+        let suffix = suffix.or_else(|| version::after_commit(build?))?;
+        let version = rest.strip_suffix(suffix)?;
         // A dot before a digit belongs to a classifier such as `jdk1.8`.
         let mut dots = suffix.match_indices('.').filter_map(|(at, _)| suffix.split_at_checked(at + 1));
         let (before, extension) =
@@ -79,7 +88,7 @@ impl<'a> Artifact<'a> {
     pub(super) fn file(&self) -> File {
         let mut file = File::new(self.path, self.directory.package(), self.version);
         file.kind = if self.version.ends_with(SNAPSHOT) { Kind::Mutable } else { Kind::Immutable };
-        file.group = version::retention_group(self.version);
+        file.group = version::retention_group(self.directory.version.unwrap_or(self.version));
         file
     }
 }
@@ -92,6 +101,11 @@ pub(super) fn split_checksum(path: &str) -> Option<(&str, &str)> {
 /// Where the prefixes of a group's plugins are kept. No client can write there.
 pub(super) fn plugins(group_path: &str) -> String {
     format!(".plugins/{group_path}/.prefixes/")
+}
+
+fn invalid(path: &str) -> Error {
+    let layout = "GROUP/WITH/SLASHES/ARTIFACT/VERSION/ARTIFACT-VERSION[-CLASSIFIER].EXTENSION";
+    Error::invalid(format!("{path:?} is not {layout}"))
 }
 
 fn is_segment(text: &str) -> bool {

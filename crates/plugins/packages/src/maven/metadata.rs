@@ -72,14 +72,16 @@ fn versions(artifacts: &[(Artifact, Entry)]) -> String {
 fn builds(mut artifacts: Vec<(Artifact, Entry)>) -> String {
     artifacts.sort_by(|(_, left), (_, right)| left.updated.cmp(&right.updated));
     let (mut newest, mut build, mut updated) = (BTreeMap::new(), None, "");
-    for &(Artifact { classifier, extension, version, .. }, ref entry) in &artifacts {
-        (build, updated) = (Build::of(version), entry.updated.as_deref().unwrap_or_default());
+    for &(Artifact { classifier, extension, version, directory, .. }, ref entry) in &artifacts {
+        let stem = directory.version.and_then(|base| base.strip_suffix(SNAPSHOT));
+        build = stem.and_then(|stem| version.strip_prefix(stem)?.rsplit_once('-'));
+        updated = entry.updated.as_deref().unwrap_or_default();
         let fields =
             [("classifier", classifier), ("extension", extension), ("value", version), ("updated", updated)];
         newest.extend((!entry.unlisted).then_some(((classifier, extension), fields)));
     }
-    let (timestamp, number) = build.map(|(it, _)| (it.timestamp, it.number.to_string())).unwrap_or_default();
-    let snapshot = element("snapshot", &[("timestamp", &timestamp), ("buildNumber", &number)], "");
+    let (timestamp, number) = build.unwrap_or_default();
+    let snapshot = element("snapshot", &[("timestamp", timestamp), ("buildNumber", number)], "");
     let files = String::from_iter(newest.values().map(|fields| element("snapshotVersion", fields, "")));
     let files = element("snapshotVersions", &[], &files);
     element("versioning", &[("lastUpdated", updated)], &(snapshot + &files))

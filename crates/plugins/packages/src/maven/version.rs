@@ -40,6 +40,17 @@ impl Build {
     }
 }
 
+/// What follows a build that is named by its commit: `5be1c07a94-1`, or after `git describe`, `v1.2-g5be1c07-3`.
+pub(super) fn after_commit(text: &str) -> Option<&str> {
+    text.match_indices('-').find_map(|(hyphen, _)| {
+        let (before, number) = (text.get(..hyphen)?, text.get(hyphen + 1..)?);
+        let commit = before.rsplit('-').next()?.trim_start_matches('g');
+        let is_commit = commit.len() >= 7 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let rest = number.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        (is_commit && rest != number && rest.starts_with(['.', '-'])).then_some(rest)
+    })
+}
+
 /// With `SNAPSHOT` in place of a build.
 pub(super) fn base(version: &str) -> String {
     Build::of(version).map_or_else(|| version.into(), |(_, stem)| format!("{stem}{SNAPSHOT}"))

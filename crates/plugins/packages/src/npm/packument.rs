@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use gossamer_format::{Document, Error, File, Index, Kind, Result};
 use semver::Version;
 use serde::{Deserialize, Serialize};
-use serde_json::{json, value::RawValue};
+use serde_json::json;
 use time::macros::format_description;
 
 use super::{edit, manifest::Object, names};
@@ -30,7 +30,7 @@ pub(super) enum View {
 
 pub(super) fn render(index: &Index, view: &View) -> Result<Document> {
     let content = match view {
-        View::Full | View::Abbreviated => serde_json::to_vec(&packument(index, *view == View::Full)?)?,
+        View::Full | View::Abbreviated => packument(index, *view == View::Full)?,
         View::Tags => serde_json::to_vec(&tags(&index.files))?,
         View::Version(wanted) => serde_json::to_vec(&version(find(&index.files, wanted)?, &index.url)?)?,
         View::Search => {
@@ -41,15 +41,10 @@ pub(super) fn render(index: &Index, view: &View) -> Result<Document> {
     Ok(Document::new(if *view == View::Abbreviated { ABBREVIATED } else { "application/json" }, content))
 }
 
-fn packument(Index { files, url, .. }: &Index, is_full: bool) -> Result<Object> {
+fn packument(Index { files, url, .. }: &Index, is_full: bool) -> Result<Vec<u8>> {
     let latest = find(files, "latest")?;
-    let (mut versions, mut times) = (Vec::new(), BTreeMap::new());
-    for file in names::tarballs(files) {
-        let object = version(file, url)?;
-        let object = if is_full { object } else { object.only(INSTALL_FIELDS) };
-        versions.push(format!("{}:{}", json!(file.version), serde_json::to_string(&object)?));
-        times.extend(time(file).map(|time| (file.version.as_str(), time)));
-    }
+    let mut times: BTreeMap<_, _> =
+        names::tarballs(files).filter_map(|file| Some((file.version.as_str(), time(file)?))).collect();
     let span = [("created", times.values().min().cloned()), ("modified", times.values().max().cloned())];
     times.extend(span.into_iter().filter_map(|(key, time)| Some((key, time?))));
     let mut document = Object::default();
@@ -63,9 +58,19 @@ fn packument(Index { files, url, .. }: &Index, is_full: bool) -> Result<Object> 
     }
     document.set("name", &latest.package)?;
     document.set("dist-tags", tags(files))?;
-    // A map would put 1.10.0 before 1.9.0.
-    document.0.insert("versions".into(), RawValue::from_string(format!("{{{}}}", versions.join(",")))?);
-    Ok(document)
+    // The versions are appended one by one: a map would copy them all, and put 1.10.0 before 1.9.0.
+    let mut text = serde_json::to_vec(&document)?;
+    text.pop();
+    text.extend(br#","versions":{"#);
+    for (position, file) in names::tarballs(files).enumerate() {
+        let object = version(file, url)?;
+        text.extend((position > 0).then_some(b','));
+        serde_json::to_writer(&mut text, &file.version)?;
+        text.push(b':');
+        serde_json::to_writer(&mut text, &if is_full { object } else { object.only(INSTALL_FIELDS) })?;
+    }
+    text.extend(b"}}");
+    Ok(text)
 }
 
 /// Those of the listed versions. `latest` falls back to the highest release that is not above it.

@@ -1,27 +1,34 @@
 //! Reads what an upstream sends.
 
-use std::{fs, io::BufReader, io::Read as _};
+use std::{collections::BTreeMap, fs, io::BufReader, io::Read as _};
 
 use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, archive};
+use serde_json::value::RawValue;
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 use super::{manifest::Object, names};
+
+type Members<'a> = BTreeMap<String, &'a RawValue>;
 
 pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
     let mut fetch = Fetch::from(package.replace('/', "%2F"));
     fetch.accept = Some("application/json".into()); // the abbreviated packument has no times
     let text = String::from_utf8_lossy(&upstream.get(fetch)?.content);
-    let packument: Object = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    // The versions are nearly all of it, and are not copied.
+    let mut members: Members<'_> = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    let versions =
+        members.remove("versions").and_then(|raw| serde_json::from_str::<Members<'_>>(raw.get()).ok());
+    let packument = Object(members.into_iter().map(|(key, raw)| (key, raw.to_owned())).collect());
     let (times, tags): (Object, Object) = (packument.get("time"), packument.get("dist-tags"));
-    let versions = match packument.get::<Option<Object>>("versions") {
+    let versions = match versions {
         Some(versions) if packument.text("name") == package => versions,
         None if times.0.contains_key("unpublished") => return Err(Error::not_found(package)),
         Some(_) | None => return Err(Error::new(502, format!("the answer is no packument of {package}"))),
     };
-    let pointers = tags.0.keys().filter(|tag| versions.0.contains_key(&tags.text(tag)));
+    let pointers = tags.0.keys().filter(|tag| versions.contains_key(&tags.text(tag)));
     let mut files = Vec::from_iter(pointers.flat_map(|tag| names::pointer(package, tag, &tags.text(tag))));
-    for (version, object) in versions.0.into_iter().filter(|(version, _)| names::is_word(version)) {
-        let mut object: Object = serde_json::from_str(object.get())?;
+    for (version, object) in versions.into_iter().filter(|(version, _)| names::is_word(version)) {
+        let Ok(mut object) = serde_json::from_str::<Object>(object.get()) else { continue };
         object.0.remove("readme");
         if version == tags.text("latest") {
             object.fit_readme(&packument.text("readme"))?;
@@ -32,7 +39,8 @@ pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
         (file.checksums, file.facts) = (object.checksums(), Facts::new(&object)?);
         files.push(file);
     }
-    Ok(files)
+    // Tags alone are an empty index.
+    Ok(if names::tarballs(&files).next().is_some() { files } else { Vec::new() })
 }
 
 /// Without a checksum, only the content tells a file from an error page.

@@ -6,7 +6,7 @@ use gossamer_test_stores::Upstream;
 use gossamer_test_stores::packages::{endless_zip, go_zip, zip};
 use serde_json::json;
 
-use super::{DAY, Instance, aged};
+use super::{DAY, Instance, aged, as_time_passes};
 use crate::Go;
 
 const OLD: Duration = Duration::from_secs(9 * DAY.as_secs());
@@ -132,4 +132,41 @@ async fn a_wrong_answer_is_not_kept() {
     for file in ["v1.0.0.info", "v1.0.0.mod", "v1.0.0.zip"] {
         go.get(&format!("team/example.com/bad/@v/{file}")).await.ok();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_list_is_dated_from_the_top_and_the_rest_in_the_background() {
+    let (go, upstream) = with_upstream().await;
+    go.set("team", json!({ "minimum_age_seconds": DAY.as_secs(), "refresh_seconds": 3600 })).await;
+    let mut list = String::new();
+    for minor in 0..40 {
+        let age = if [7, 39].contains(&minor) { Duration::ZERO } else { OLD };
+        offer(&upstream, "example.com/sdk", &format!("v1.{minor}.0"), age);
+        list += &format!("v1.{minor}.0\n");
+    }
+    upstream.put("example.com/sdk/@v/list", list);
+    upstream.put("example.com/sdk/@v/v1.38.0.info", "broken");
+    let get = async |rest: &str| go.get(&format!("team/example.com/sdk/{rest}")).await;
+    assert_eq!(get("@latest").await.json()["Version"], "v1.37.0");
+    assert_eq!(upstream.requests().len(), 4);
+    get("@v/v1.7.0.mod").await.is_refused(403, "minimum age");
+    get("@v/v1.6.0.mod").await.ok();
+    as_time_passes(async { while get("@v/list").await.text().contains("v1.7.0") {} }).await;
+    assert_eq!(get("@v/list").await.text().lines().count(), 37);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_file_is_dated_only_once_a_minimum_age_needs_it() {
+    let (go, upstream) = with_upstream().await;
+    offer(&upstream, "example.com/a", "v1.0.0", OLD);
+    offer(&upstream, "example.com/a", "v1.1.0", Duration::ZERO);
+    let get = async |version: &str| go.get(&format!("team/example.com/a/@v/{version}.zip")).await;
+    get("v1.0.0").await.ok();
+    get("v1.1.0").await.ok();
+    super::assert_never_asked(&upstream, &[".info", "list"]);
+    go.set("team", json!({ "minimum_age_seconds": DAY.as_secs() })).await;
+    get("v1.0.0").await.ok();
+    get("v1.1.0").await.is_refused(403, "minimum age");
+    go.set("team", json!({ "offline": true })).await;
+    get("v1.0.0").await.ok();
 }

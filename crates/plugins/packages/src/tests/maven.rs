@@ -263,3 +263,58 @@ async fn releases_and_builds_have_a_number_each() {
     let by_time = json!({ "keep": { "unused_for": "1d" } });
     maven.call("PUT", "retention", "team", by_time).await.is_refused(400, "needs cores of 0.3.0");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_upstream_gets_the_requests_that_maven_would_send_and_each_file_has_its_own_date() {
+    let (maven, upstream) = with_upstream().await;
+    offer(&upstream, "a", "1", Some(OLD));
+    offer(&upstream, "a", "2", Some(OLD));
+    maven.get("team/g/a/1/a-1.pom").await.ok();
+    maven.get("team/g/a/1/a-1.jar").await.is_refused(404, "");
+    maven.set("team", json!({ "minimum_age_seconds": DAY.as_secs() })).await;
+    for path in ["1/a-1.pom", "2/a-2.pom", "2/a-2.pom.sha1"] {
+        maven.get(&format!("team/g/a/{path}")).await.ok();
+    }
+    assert_eq!(upstream.requests().len(), 5);
+
+    upstream.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
+    upstream.put_reply("g/a/2/a-2-linux.jar", aged(jar(), Duration::ZERO));
+    maven.get("team/g/a/2/a-2-linux.jar").await.is_refused(403, "minimum age");
+    upstream.go_down();
+    maven.get("team/g/a/1/a-1.jar").await.is_refused(404, "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wrong_checksum_is_excepted_for_one_file() {
+    let (maven, upstream) = with_upstream().await;
+    for (version, stated) in [("1", checksum("sha1", "other")), ("2", "no checksum".to_owned())] {
+        offer(&upstream, "a", version, None);
+        let path = format!("g/a/{version}/a-{version}.pom");
+        upstream.put(&format!("{path}.sha1"), stated);
+        maven.get(&format!("team/{path}")).await.is_refused(502, "");
+        maven.set("team", json!({ "checksum_exceptions": [path] })).await;
+        assert_checksum(&maven, &format!("team/{path}"), "sha1").await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_with_builds_that_are_named_by_commits_is_an_upstream() {
+    let (maven, upstream) = with_upstream().await;
+    upstream.handle(|asked, usual| if asked.path.contains(".sha") { Reply::status(403) } else { usual });
+    for (stem, build) in [("main-", "5be1c07a94"), ("-", "v1.2-g5be1c07"), ("a~b-1-", "1234567890")] {
+        let directory = format!("g/a/{stem}SNAPSHOT");
+        let snapshot =
+            format!("<snapshot><timestamp>{build}</timestamp><buildNumber>3</buildNumber></snapshot>");
+        upstream.put(
+            &format!("{directory}/maven-metadata.xml"),
+            format!("<metadata><versioning>{snapshot}</versioning></metadata>"),
+        );
+        assert_eq!(listed(&maven, &format!("team/{directory}"), "timestamp").await, build);
+        let path = format!("{directory}/a-{stem}{build}-3-sources.jar");
+        upstream.put(&path, jar());
+        upstream.put(&format!("{path}.md5"), checksum("md5", jar()));
+        maven.get(&format!("team/{path}")).await.ok();
+        maven.put(&format!("own/{path}"), jar()).await.is_refused(400, "ARTIFACT-VERSION");
+    }
+}

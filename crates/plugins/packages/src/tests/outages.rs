@@ -9,7 +9,8 @@ use serde_json::json;
 use tokio::time::advance;
 
 use super::npm::{offer, public, versions, with_upstream};
-use super::{DAY, as_time_passes, checksum};
+use super::{DAY, Instance, as_time_passes, checksum};
+use crate::Npm;
 
 const TWO_VERSIONS: [(&str, Duration); 2] = [("1.0.0", DAY), ("2.0.0", DAY)];
 
@@ -91,16 +92,31 @@ async fn a_client_is_redirected_while_a_slow_download_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hanging_upstream_delays_a_stored_index_by_3_seconds_and_another_by_25() {
+async fn a_hanging_upstream_delays_a_stored_index_by_3_seconds_and_no_further_one() {
     let (npm, upstream) = with_upstream().await;
-    offer(&upstream, "stored", &TWO_VERSIONS);
-    npm.get("team/stored").await.ok();
+    for name in ["stored", "next"] {
+        offer(&upstream, name, &TWO_VERSIONS);
+        npm.get(&format!("team/{name}")).await.ok();
+    }
     upstream.handle(|_, usual| usual.hang());
     assert_eq!(
         after_waiting(3, &upstream, "stored", versions(&npm, "team/stored")).await,
         ["1.0.0", "2.0.0"]
     );
-    after_waiting(25, &upstream, "cold", npm.get("team/cold")).await.is_refused(503, "the upstream is slow");
+    assert_eq!(versions(&npm, "team/next").await, ["1.0.0", "2.0.0"]);
+    assert_eq!(upstream.count("next"), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upstream_may_take_a_minute_for_an_index_that_is_not_stored() {
+    let (npm, upstream) = with_upstream().await;
+    npm.set("team", json!({ "refresh_seconds": 300 })).await;
+    offer(&upstream, "cold", &TWO_VERSIONS);
+    upstream.handle(|_, usual| usual.hang());
+    assert_eq!(after_waiting(60, &upstream, "cold", npm.get("team/cold")).await.status, 307);
+    upstream.recover();
+    assert_eq!(versions(&npm, "team/cold?waited=1").await, ["1.0.0", "2.0.0"]);
+    assert_eq!(upstream.count("cold"), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -148,7 +164,7 @@ async fn an_index_stays_true_to_what_was_fetched_until_a_purge() {
 #[tokio::test(start_paused = true)]
 async fn only_not_found_is_a_miss() {
     let (npm, upstream) = with_upstream().await;
-    for (theirs, ours) in [(404, 404), (410, 404), (451, 404), (401, 502), (429, 502)] {
+    for (theirs, ours) in [(404, 404), (410, 404), (451, 404), (401, 502), (403, 502), (429, 429)] {
         upstream.put_reply("new", Reply::status(theirs));
         as_time_passes(npm.get("team/new")).await.is_refused(ours, "");
     }
@@ -167,4 +183,136 @@ async fn a_miss_is_remembered_until_the_refresh_and_for_30_seconds_at_most() {
         advance(Duration::from_millis(1)).await;
         npm.get(&path).await.ok();
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn in_an_outage_no_time_passes_even_at_a_new_instance_and_one_probe_ends_it() {
+    let (npm, upstream) = with_upstream().await;
+    let names = ["a", "b", "c"];
+    for name in names {
+        offer(&upstream, name, &TWO_VERSIONS);
+        npm.get(&format!("team/{name}")).await.ok();
+    }
+    npm.get("team/absent").await.is_refused(404, "");
+    let npm = Instance::start_on::<Npm>(&npm.registry).await;
+    let state =
+        async || npm.call("GET", "last-sync", "team", json!({})).await.json()["sync_status"]["state"].take();
+    upstream.handle(|_, _| Reply::status(503));
+    upstream.take_requests();
+    let began = tokio::time::Instant::now();
+    for name in names {
+        assert_eq!(versions(&npm, &format!("team/{name}")).await, ["1.0.0", "2.0.0"]);
+    }
+    npm.get("team/absent").await.is_refused(404, "when the upstream last answered");
+    npm.send("POST", "team/-/npm/v1/security/advisories/bulk", &[], r#"{"a":["1.0.0"]}"#)
+        .await
+        .is_refused(503, "failing");
+    assert_eq!((began.elapsed(), upstream.requests().len()), (Duration::ZERO, 1));
+    assert_eq!(state().await, "failing");
+    assert!(npm.findings().await.contains("503"));
+
+    upstream.handle(|asked, usual| if asked.path == "a" { usual.hang() } else { usual });
+    advance(Duration::from_secs(2)).await;
+    offer(&upstream, "absent", &TWO_VERSIONS);
+    npm.get("team/b").await.ok();
+    while state().await != "up" {
+        tokio::task::yield_now().await;
+    }
+    npm.get("team/absent").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_offline_repository_asks_nothing_and_a_mirror_gets_the_cache_only_on_request() {
+    let (npm, upstream) = with_upstream().await;
+    offer(&upstream, "a", &TWO_VERSIONS);
+    npm.get("team/a/-/a-1.0.0.tgz").await.ok();
+    npm.get("team/absent").await.is_refused(404, "");
+    let mirror = Upstream::start();
+    npm.set("team", json!({ "upstream": mirror.url(""), "offline": true })).await;
+    npm.get("team/a").await.is_refused(503, "offline");
+    npm.set("team", json!({ "cache_of": upstream.url("") })).await;
+    upstream.take_requests();
+    assert_eq!(versions(&npm, "team/a").await, ["1.0.0", "2.0.0"]);
+    npm.get("team/a/-/a-1.0.0.tgz").await.ok();
+    npm.get("team/a/-/a-2.0.0.tgz").await.is_refused(503, "--online");
+    npm.get("team/absent").await.is_refused(404, "");
+    assert!(mirror.requests().is_empty() && npm.findings().await == "[]");
+
+    npm.set("team", json!({ "frozen": true })).await;
+    assert_eq!(versions(&npm, "team/a").await, ["1.0.0"]);
+    npm.get("team/b").await.is_refused(404, "snapshot");
+
+    offer(&mirror, "a", &TWO_VERSIONS);
+    npm.set("team", json!({ "offline": false, "frozen": false })).await;
+    npm.get("team/a/-/a-2.0.0.tgz").await.ok();
+    assert!(upstream.requests().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_index_replaces_nothing_and_a_bad_version_is_left_out() {
+    let (npm, upstream) = with_upstream().await;
+    let mut packument = offer(&upstream, "a", &TWO_VERSIONS);
+    packument["versions"]["3.0.0"] = json!("no object");
+    for listed in [packument["versions"].take(), json!({}), json!({ "2.0.0": 7 })] {
+        packument["versions"] = listed;
+        upstream.put("a", packument.to_string());
+        assert_eq!(versions(&npm, "team/a").await, ["1.0.0", "2.0.0"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rate_limit_reaches_the_client_and_holds_further_requests_back() {
+    for (limit, seconds) in
+        [(Reply::status(429).header("retry-after", "120"), 118..=120), (Reply::status(429), 4..=5)]
+    {
+        let (npm, upstream) = with_upstream().await;
+        upstream.put_reply("first", limit);
+        for answer in [as_time_passes(npm.get("team/first")).await, npm.get("team/next").await] {
+            answer.is_refused(429, "");
+            assert!(seconds.contains(&answer.header("retry-after").parse::<u32>().unwrap()));
+        }
+        assert_eq!(upstream.count("next"), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reason_of_the_upstream_reaches_the_client_unless_it_is_about_a_login() {
+    let (npm, upstream) = with_upstream().await;
+    for (theirs, body, ours, is_shown) in [
+        (403, "it is\nblocked\n", 502, true),
+        (410, r#"{"error": "it is blocked"}"#, 404, true),
+        (401, "it is blocked", 502, false),
+        (403, "<Error><Code>AccessDenied</Code>it is blocked</Error>", 404, false),
+        (403, "<Error><Code>ExpiredToken</Code></Error>", 502, false),
+    ] {
+        upstream.put_reply(&format!("a{}", body.len()), Reply::status(theirs).body(body));
+        let answer = npm.get(&format!("team/a{}", body.len())).await;
+        answer.is_refused(ours, &theirs.to_string());
+        assert_eq!(answer.header("gossamer-reason").contains("it is blocked"), is_shown, "{body}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetched_version_that_is_taken_down_is_reported_until_it_returns_or_is_purged() {
+    let (npm, upstream) = with_upstream().await;
+    let withdrawn = async |npm: &Instance, offered: &[(&str, Duration)]| {
+        offer(&upstream, "a", offered);
+        npm.get("team/a").await.ok();
+        let is_reported = npm.findings().await.contains("npm/team: a@1.0.0");
+        let status = npm.call("GET", "last-sync", "team", json!({})).await.json();
+        assert_eq!(
+            status["sync_status"]["withdrawn"],
+            if is_reported { json!(["a@1.0.0"]) } else { json!([]) }
+        );
+        is_reported
+    };
+    assert!(!withdrawn(&npm, &TWO_VERSIONS).await);
+    npm.get("team/a/-/a-1.0.0.tgz").await.ok();
+    assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
+    assert!(!withdrawn(&npm, &TWO_VERSIONS).await);
+    assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
+    let npm = Instance::start_on::<Npm>(&npm.registry).await;
+    assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
+    npm.purge("team", "a").await;
+    assert!(!withdrawn(&npm, &[("3.0.0", DAY)]).await);
 }

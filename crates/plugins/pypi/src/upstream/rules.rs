@@ -1,12 +1,11 @@
 //! Which projects and files may come from a repository's upstream. Pure.
 
-use std::time::Duration;
-
-use gossamer_format::rules::{check_patterns, is_reserved, matches, split_version, withheld_until};
+use gossamer_format::embedded::Settings;
+use gossamer_format::rules::{check_patterns, split_version};
 use pep440_rs::Version;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
 
+use super::Document;
 use crate::names::Project;
 
 /// PyPI tells its clients the same.
@@ -20,6 +19,17 @@ pub(crate) struct Rules {
     minimum_age_seconds: u32,
     age_exceptions: Vec<String>,
     refresh_seconds: u32,
+    // 0.2.0 does not know the following, so they are written only if they are used.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) merged: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) offline: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) frozen: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) cache_of: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    checksum_exceptions: Vec<String>,
 }
 
 impl Default for Rules {
@@ -29,6 +39,11 @@ impl Default for Rules {
             minimum_age_seconds: 0,
             age_exceptions: Vec::new(),
             refresh_seconds: REFRESH_SECONDS,
+            merged: Vec::new(),
+            offline: false,
+            frozen: false,
+            cache_of: None,
+            checksum_exceptions: Vec::new(),
         }
     }
 }
@@ -36,10 +51,12 @@ impl Default for Rules {
 impl Rules {
     /// Refuses patterns that could never match, such as the requirement `demo==1.0`.
     pub(crate) fn check(&self) -> Result<(), String> {
-        check_patterns("reserved", &self.reserved)?;
         check_patterns("age_exceptions", &self.age_exceptions)?;
-        if let Some(invalid) = self.reserved.iter().find(|pattern| !is_name_pattern(pattern)) {
-            return Err(format!("{invalid:?} in reserved is no project's name or pattern, such as acme-*"));
+        for (key, patterns) in [("reserved", &self.reserved), ("merged", &self.merged)] {
+            check_patterns(key, patterns)?;
+            if let Some(invalid) = patterns.iter().find(|pattern| !is_name_pattern(pattern)) {
+                return Err(format!("{invalid:?} in {key} is no project's name or pattern, such as acme-*"));
+            }
         }
         let is_version = |text: &str| text.contains(['*', '?', '[']) || text.parse::<Version>().is_ok();
         for exception in &self.age_exceptions {
@@ -51,45 +68,37 @@ impl Rules {
         Ok(())
     }
 
-    /// Whether anything may be withheld.
+    /// Whether the policy cannot tell by itself which fetched file to serve.
     pub(super) fn restrict(&self) -> bool {
-        self.have_minimum_age() || !self.reserved.is_empty()
+        self.have_minimum_age()
+            || !self.reserved.is_empty()
+            || !self.merged.is_empty()
+            || self.cache_of.is_some()
     }
 
-    pub(super) fn have_minimum_age(&self) -> bool {
+    pub(crate) fn have_minimum_age(&self) -> bool {
         self.minimum_age_seconds > 0
     }
 
-    /// How long a page is used before the upstream is asked again.
-    pub(super) fn refresh(&self) -> Duration {
-        Duration::from_secs(self.refresh_seconds.into())
-    }
-
-    pub(super) fn reserve(&self, project: &Project) -> bool {
-        let patterns: Vec<_> = self.reserved.iter().map(|pattern| normalised(pattern)).collect();
-        is_reserved(&patterns, project.as_str())
-    }
-
-    /// When a file that is too young `now` will be old enough. One without a date counts as new.
-    pub(super) fn withhold_until(
-        &self,
-        project: &Project,
-        version: Option<&Version>,
-        published: Option<OffsetDateTime>,
-        now: OffsetDateTime,
-    ) -> Option<OffsetDateTime> {
-        let until = withheld_until(published.unwrap_or(now), self.minimum_age_seconds, now)?;
-        let names_version = |pattern: &str| {
-            version.is_some_and(|version| match pattern.parse::<Version>() {
-                Ok(exact) => exact == *version,
-                Err(_) => matches(pattern, &version.to_string()),
-            })
+    /// With the names of projects as pages spell them.
+    pub(crate) fn for_proxy(&self, upstream: Option<&Document>) -> Settings {
+        let exception = |text: &String| match split_version(text) {
+            (names, Some(versions)) => format!("{}@{versions}", normalised(names)),
+            (names, None) => normalised(names),
         };
-        let is_excepted =
-            self.age_exceptions.iter().map(|text| split_version(text)).any(|(names, versions)| {
-                matches(&normalised(names), project.as_str()) && versions.is_none_or(names_version)
-            });
-        (!is_excepted).then_some(until)
+        Settings {
+            upstream: upstream.map(|document| document.url.to_string()),
+            reserved: self.reserved.iter().map(|pattern| normalised(pattern)).collect(),
+            merged: self.merged.iter().map(|pattern| normalised(pattern)).collect(),
+            minimum_age_seconds: self.minimum_age_seconds,
+            age_exceptions: self.age_exceptions.iter().map(exception).collect(),
+            refresh_seconds: self.refresh_seconds,
+            offline: self.offline,
+            frozen: self.frozen,
+            cache_of: self.cache_of.clone(),
+            checksum_exceptions: self.checksum_exceptions.clone(),
+            ..Settings::default()
+        }
     }
 }
 

@@ -5,7 +5,6 @@ use time::macros::datetime;
 use url::Url;
 
 use super::setting::Document;
-use super::wanted;
 use crate::page::ProjectPage;
 
 /// As written by PyPI and others, with null fields, a file that has only an MD5, and one whose name leaves its directory.
@@ -38,6 +37,10 @@ fn long(text: &str) -> String {
 fn read(text: &str) -> ProjectPage {
     let base: Url = "https://example.org/simple/demo/".parse().unwrap();
     super::foreign::parse(long(text).as_bytes(), &base, &"demo".parse().unwrap()).unwrap()
+}
+
+fn wanted(page: &ProjectPage, name: &str) -> Option<gossamer_format::File> {
+    super::format::files("demo", page.files()).unwrap().into_iter().find(|file| file.name == name)
 }
 
 #[test]
@@ -74,12 +77,16 @@ fn a_file_is_asked_for_where_its_page_says() {
     ] {
         let found = wanted(&read(page), name).unwrap();
         assert_eq!(
-            (found.url.as_str(), found.checksum.map(|checksum| checksum.to_string()), found.size),
+            (
+                &*found.url.unwrap(),
+                found.checksums.iter().next().map(|(kind, hex)| format!("{kind}:{hex}")),
+                found.size
+            ),
             (url, checksum.map(long), size)
         );
     }
-    assert_eq!(wanted(&read(PAGE), "demo-1.1.tar.gz.metadata"), None);
-    assert_eq!(wanted(&read(PAGE), "demo-2.0.tar.gz"), None);
+    assert!(wanted(&read(PAGE), "demo-1.1.tar.gz.metadata").is_none());
+    assert!(wanted(&read(PAGE), "demo-2.0.tar.gz").is_none());
 }
 
 #[test]
@@ -93,8 +100,7 @@ fn the_attributes_of_a_link_are_read() {
 #[test]
 fn an_upstream_is_a_plain_url() {
     let parse = |url: &str| Document::parse(format!("{{\"url\":\"{url}\"}}").as_bytes());
-    let page = parse("https://pypi.org/simple").unwrap().page(&"demo-app".parse().unwrap()).unwrap();
-    assert_eq!(page.as_str(), "https://pypi.org/simple/demo-app/");
+    assert_eq!(parse("https://index.example/simple").unwrap().url.as_str(), "https://index.example/simple/");
     for url in ["ftp://x/", "simple/", "https://u:p@x/", "https://x/?a=b", "https://x/#a", "file:///etc/"] {
         assert!(parse(url).is_err(), "{url}");
     }
@@ -118,15 +124,12 @@ fn rules_name_projects_and_versions_in_any_spelling() {
     let exceptions = ["My_.App@1.0.0", "my-app@2.*", "other*"];
     let rules =
         rules(json!({ "reserved": ["My__*"], "minimum_age_seconds": 60, "age_exceptions": exceptions }));
-    let (project, now) = ("my.app".parse().unwrap(), datetime!(2026-01-01 0:01 UTC));
-    assert!(rules.check().is_ok() && rules.reserve(&project) && !rules.reserve(&"myapp".parse().unwrap()));
-    let is_withheld = |version: &str, published| {
-        rules.withhold_until(&project, version.parse().ok().as_ref(), published, now).is_some()
-    };
-    assert!(["1", "1.0", "2.1"].iter().all(|version| !is_withheld(version, None)));
-    assert!(["1.0.1", "1.0rc1", "20.1", "none"].iter().all(|version| is_withheld(version, None)));
-    assert!(is_withheld("3", Some(datetime!(2026-01-01 0:00:01 UTC))));
-    assert!(!is_withheld("3", Some(datetime!(2026-01-01 0:00 UTC))));
+    assert!(rules.check().is_ok());
+    let settings = rules.for_proxy(None);
+    assert_eq!(settings.reserved, ["my-*"]);
+    assert_eq!(settings.age_exceptions, ["my-app@1.0.0", "my-app@2.*", "other*"]);
+    assert!(["1", "1.0"].iter().all(|version| super::is_same_version("1.0.0", version)));
+    assert!(["1.0.1", "1.0rc1", "none"].iter().all(|version| !super::is_same_version("1.0.0", version)));
 }
 
 #[test]
@@ -139,16 +142,14 @@ fn a_pattern_that_cannot_match_is_refused() {
 }
 
 #[test]
-fn a_file_without_a_time_dates_from_the_first_sighting_of_its_content() {
-    let (first, later) = (datetime!(2026-01-01 0:00 UTC), datetime!(2026-02-01 0:00 UTC));
-    let before = read("<a href=demo-1.zip#sha256=aa><a href=demo-2.zip#sha256=cc>").sighted(None, first);
-    let page = read(
-        "<a href=demo-1.zip#sha256=aa><a href=demo-2.zip#sha256=dd><a href=demo-3.zip data-upload-time=soon>
-        <a href=demo-4.zip data-upload-time=2026-01-01T00:00:00>",
-    );
-    let incomplete = read("<a href=demo-0.zip>").sighted(Some(&before), later);
-    let page = page.sighted(Some(&incomplete), later);
-    let dates: Vec<_> = page.files().iter().map(|entry| entry.published().unwrap()).collect();
-    assert_eq!(dates, [first, later, later, first]);
+fn a_page_of_0_2_0_keeps_its_first_sightings() {
+    let entry = |name: &str| json!({ "filename": name, "url": "https://a.example/a", "hashes": {}, "first-seen": "2026-01-01T00:00:00Z" });
+    let page = json!({ "name": "demo", "files": [entry("demo-1.zip")], "unlisted": [entry("demo-2.zip")] });
+    let page: ProjectPage = serde_json::from_value(page).unwrap();
+    let index = super::storage::released("demo", &page).unwrap();
+    let first = datetime!(2026-01-01 0:00 UTC);
+    let sightings: Vec<_> =
+        index.sightings.iter().map(|(file, seen)| (file.version.as_str(), *seen)).collect();
+    assert_eq!((index.files.len(), sightings), (1, vec![("1", first), ("2", first)]));
     assert!(!serde_json::to_string(&page.relative()).unwrap().contains("first-seen"));
 }

@@ -121,7 +121,8 @@ fn download(Use { repository, file, .. }: &Use) -> Option<String> {
         return Some(format!("/{owner}/simple/{project}/{file}"));
     }
     let (_, name) = file.split_once('/').filter(|_| part == "upstream")?;
-    Some(format!("/{owner}/{name}"))
+    let separator = if owner.starts_with("artifacts/static/") { "/file/" } else { "/" };
+    Some(format!("/{owner}{separator}{name}"))
 }
 
 fn failed(error: Error) -> Problem {

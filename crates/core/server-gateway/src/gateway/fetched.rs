@@ -1,0 +1,178 @@
+//! Serves a file that a format has fetched from its upstream, without its plugin.
+//!
+//! This refuses nothing. Whatever might be withheld, might have changed or is not understood is left to the plugin.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+
+use gossamer_oci::files::{Naming, Query};
+use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
+use gossamer_policy::parts::Part;
+use gossamer_policy::routes::{FileRoute, TITLE};
+use gossamer_policy::{Answer, ArtifactReference, Decision, FoundBlob, Lookup, Selector, Trail};
+use gossamer_server_routing::directory::{Route, Snapshot};
+use gossamer_wildcard::{Syntax, is_reserved};
+use http::request::Parts;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use time::{Duration, OffsetDateTime};
+
+use super::{Gateway, access};
+use crate::admission::Admission;
+
+const FACTS: &str = "dev.gossamer.file.facts";
+const PACKAGE: &str = "dev.gossamer.file.package";
+
+/// The settings that withhold nothing. An unknown one may be a later release's guard.
+const HARMLESS: [&str; 7] =
+    ["merged", "age_exceptions", "refresh_seconds", "options", "offline", "frozen", "checksum_exceptions"];
+
+/// A decision for the file's blob, as if the policy had found it.
+pub(super) struct StoredFile {
+    pub(super) trail: Trail,
+    pub(super) published: Option<OffsetDateTime>,
+}
+
+/// The facts of a file, as the host of formats writes them.
+#[derive(Deserialize)]
+struct Facts<T> {
+    format: u32,
+    kind: String,
+    #[serde(with = "time::serde::rfc3339::option")]
+    published: Option<OffsetDateTime>,
+    /// Whether `published` is only the time of the download.
+    #[serde(default)]
+    undated: bool,
+    facts: T,
+}
+
+#[derive(Deserialize)]
+struct Settings {
+    upstream: String,
+    cache_of: Option<String>,
+    reserved: Vec<String>,
+    #[serde(default)]
+    changing: Vec<String>,
+    minimum_age_seconds: u32,
+    #[serde(flatten)]
+    others: BTreeMap<String, IgnoredAny>,
+}
+
+impl Gateway {
+    /// For a request that a route `file` has not found among the repository's own.
+    pub(super) async fn stored_file(
+        &self,
+        snapshot: &Snapshot,
+        route: &Route,
+        head: &Parts,
+        trail: &Trail,
+    ) -> Option<StoredFile> {
+        let FileRoute { part: own, name, content_type } = route.policy.file_route(&trail.input)?;
+        let fetched: RepositoryName =
+            format!("{}/upstream", own.as_str().strip_suffix("/files")?).parse().ok()?;
+        let part = snapshot.part(&fetched).filter(Part::is_fetched)?;
+        let (stored, place) = part.settings()?;
+        let (_, Facts::<Settings> { facts: settings, .. }) = self.file(&stored, place.tag.clone()).await?;
+        let title = settings.stored_name(name.as_str());
+        let tag = Naming::Sha256.tag(&title);
+        let (layer, facts) = self.file::<IgnoredAny>(&fetched, tag.clone()).await?;
+        let package = layer.annotations.get(PACKAGE)?;
+        let needs_date = facts.undated && Admission::for_pulls(head, access::principal(head).ok()?).is_some();
+        let is_free = settings.release(name.as_str(), package, &facts, OffsetDateTime::now_utc());
+        if needs_date || !is_free || self.may_be_local(&own, package).await? {
+            return None;
+        }
+
+        let lookup = Lookup::BlobDigest {
+            reference: ArtifactReference { repository: fetched.clone(), reference: tag.into() },
+            selector: Selector::Annotation { key: TITLE.to_owned(), value: title },
+        };
+        let found = FoundBlob { digest: layer.digest, media_type: layer.media_type.clone() };
+        let decision = Decision::Blob {
+            repository: fetched,
+            digest: layer.digest,
+            media_type: Some(content_type.unwrap_or(layer.media_type)),
+            cache_control: Some("no-cache".to_owned()),
+        };
+        let trail =
+            Trail { lookups: [(lookup, Answer::BlobDigest(Some(found)))].into(), decision, ..trail.clone() };
+        access::check_decision(&self.access, head, &route.plugin, &trail).await.ok()?;
+        Some(StoredFile { trail, published: facts.published })
+    }
+
+    async fn file<T: DeserializeOwned>(
+        &self,
+        part: &RepositoryName,
+        tag: Tag,
+    ) -> Option<(Descriptor, Facts<T>)> {
+        let stored = self.registry.manifest(part, &tag.into()).await.ok()?;
+        let layer = stored.manifest.layers().first()?;
+        let facts: Facts<T> = serde_json::from_str(layer.annotations.get(FACTS)?).ok()?;
+        (facts.format == 1).then(|| (layer.clone(), facts))
+    }
+
+    /// Whether the package is or was published here. In some formats, `a/b` also hides `a/b/c`.
+    async fn may_be_local(&self, own: &RepositoryName, package: &str) -> Option<bool> {
+        let parents = package.match_indices('/').filter_map(|(end, _)| package.get(..end));
+        for name in parents.chain([package]) {
+            let mut query = Query::default();
+            query.package = Some(name.parse().ok()?);
+            query.limit = Some(NonZeroUsize::MIN);
+            if !self.registry.files(own, &query).await.ok()?.files.is_empty() {
+                return Some(true);
+            }
+        }
+        Some(false)
+    }
+}
+
+impl Settings {
+    fn stored_name(&self, name: &str) -> String {
+        let url = self.cache_of.as_ref().unwrap_or(&self.upstream);
+        format!("{:.16}/{name}", Digest::sha256(url.as_bytes()).hex())
+    }
+
+    /// Whether it is certain that they let a file pass as it is stored. Pure.
+    fn release(&self, name: &str, package: &str, file: &Facts<IgnoredAny>, now: OffsetDateTime) -> bool {
+        let age = Duration::seconds(self.minimum_age_seconds.into());
+        let is_old = age.is_zero() || file.published.is_some_and(|published| now - published >= age);
+        let may_change = file.kind != "immutable"
+            || self.changing.iter().any(|pattern| Syntax::Package.matches(pattern, name));
+        let are_understood = self.others.keys().all(|key| HARMLESS.contains(&key.as_str()));
+        are_understood && is_old && !may_change && !is_reserved(&self.reserved, package)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn any_doubt_leaves_a_file_to_the_plugin() {
+        let now = OffsetDateTime::UNIX_EPOCH + Duration::MINUTE;
+        for (kind, key, value, is_released) in [
+            ("immutable", "offline", json!(true), true),
+            ("mutable", "offline", json!(true), false),
+            ("immutable", "minimum_age_seconds", json!(60), true),
+            ("immutable", "minimum_age_seconds", json!(61), false),
+            ("immutable", "reserved", json!(["@Acme"]), false),
+            ("immutable", "changing", json!(["*.tgz"]), false),
+            ("immutable", "a_later_guard", json!(true), false),
+        ] {
+            let mut settings =
+                json!({ "upstream": "https://a.example/", "reserved": [], "minimum_age_seconds": 0 });
+            settings[key] = value;
+            let settings: Settings = serde_json::from_value(settings).unwrap();
+            let file =
+                json!({ "format": 1, "kind": kind, "published": "1970-01-01T00:00:00Z", "facts": null });
+            let file = serde_json::from_value(file).unwrap();
+            assert_eq!(
+                settings.release("@acme/ui/-/ui-1.tgz", "@acme/ui", &file, now),
+                is_released,
+                "{kind} {key}"
+            );
+        }
+    }
+}

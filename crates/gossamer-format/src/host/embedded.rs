@@ -1,0 +1,193 @@
+//! The host's proxy inside a plugin that takes its uploads itself: pypi and static.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::request::Parts;
+use axum::response::Response;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use gossamer_egress::Client;
+use gossamer_sdk::lifecycle::Item;
+use gossamer_sdk::{Context, Finding, PluginError, RepositoryName, TaskScope};
+use time::OffsetDateTime;
+use tokio::time::timeout;
+
+pub use super::lifecycle::in_api;
+use super::origin::{self, CallOrigin};
+use super::proxy::FETCHED;
+use super::requests::{RENDERING_MAX, late};
+pub use super::row::Row;
+use super::settings::LEASE;
+pub use super::settings::Settings;
+use super::store::{part, query};
+use super::{Hosting, Shared, answer, api};
+use crate::{Download, Error, File, Format, Kind, Lookup, Result};
+
+/// Where a plugin has its packages, its settings and its fetched files, if not where the host would.
+pub trait Storage: Send + Sync + 'static {
+    fn settings<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Settings>>;
+
+    /// Whether a package is or was published here.
+    fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>>;
+
+    fn own_files<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<Vec<File>>>;
+
+    /// Whether what a user has typed is another spelling of a version.
+    fn is_same_version(&self, typed: &str, version: &str) -> bool;
+
+    fn fetched_part(&self, of: Cached<'_>) -> Result<RepositoryName>;
+
+    fn fetched_file<'a>(&'a self, of: Cached<'a>, name: &'a str) -> BoxFuture<'a, Result<Option<Row>>>;
+
+    fn fetched_files<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Vec<File>>>;
+
+    /// The part has the content already.
+    fn put_fetched<'a>(&'a self, of: Cached<'a>, file: &'a File) -> BoxFuture<'a, Result<()>>;
+
+    /// The index as a release with a proxy of its own has stored it.
+    fn released_index<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Option<ReleasedIndex>>>;
+}
+
+/// One package of one upstream in one repository.
+#[derive(Clone, Copy, Debug)]
+pub struct Cached<'a> {
+    pub repository: &'a str,
+    pub upstream: &'a str,
+    pub package: &'a str,
+}
+
+#[derive(Debug)]
+pub struct ReleasedIndex {
+    pub files: Vec<File>,
+    /// When the files without a time were first listed, also those that no longer are.
+    pub sightings: Vec<(File, OffsetDateTime)>,
+}
+
+/// What a client asks for.
+#[derive(Debug)]
+pub enum Wanted {
+    Index(Lookup),
+    File(Download),
+}
+
+/// Repositories have their long names here. Cheap to clone.
+#[derive(Clone)]
+pub struct Proxy(Arc<Shared>);
+
+impl Proxy {
+    /// Without a storage, it is for plain files.
+    pub fn start(
+        context: &Context,
+        format: Arc<dyn Format>,
+        storage: Option<Arc<dyn Storage>>,
+    ) -> Result<Self, PluginError> {
+        let hosting = storage.map_or(Hosting::Files, Hosting::Plugin);
+        Ok(Self(Shared::new(context, format, hosting, Client::from_env()?)))
+    }
+
+    /// The calls `last-sync` and `try-upstream`, and for plain files `settings` and `fetched`.
+    pub fn router(&self) -> Router {
+        let mut router = api::upstream_router(self.0.name);
+        if self.0.storage().is_none() {
+            router = router.merge(api::settings_router(self.0.name));
+        }
+        router.with_state(Arc::clone(&self.0))
+    }
+
+    pub fn findings(&self) -> Vec<Finding> {
+        self.0.proxy.findings()
+    }
+
+    /// Answers with an index or a file. After `wait` the answer is 503, and the work goes on.
+    pub async fn answer(
+        &self,
+        repository: &str,
+        wanted: Wanted,
+        head: Parts,
+        wait: Duration,
+    ) -> Result<Response> {
+        let host = Arc::clone(&self.0);
+        let repository = host.repository(repository)?;
+        let head = Arc::new(head);
+        let called_for = Some(CallOrigin::Request(Arc::clone(&head)));
+        let work = async move {
+            match wanted {
+                Wanted::Index(lookup) => host.index(&repository, &lookup, "").await?.answer(&head.headers),
+                Wanted::File(download) => host.send_file(&repository, &download, &head).await,
+            }
+        };
+        let mut work = origin::scope(called_for, work).boxed();
+        if let Ok(answer) = timeout(wait, &mut work).await {
+            return answer;
+        }
+        self.0.context.spawn(TaskScope::current().run(timeout(RENDERING_MAX, work)).map(drop));
+        Err(late())
+    }
+
+    pub async fn has_upstream(&self, repository: &str) -> Result<bool> {
+        // A name may be too long for the proxy's parts.
+        let Ok(repository) = self.0.repository(repository) else { return Ok(false) };
+        match self.0.settings(&repository).await {
+            Err(error) if error.is_of_older_cores() => Ok(false),
+            settings => Ok(settings?.upstream.is_some()),
+        }
+    }
+
+    pub fn checked(&self, settings: Settings) -> Result<Settings, String> {
+        settings.checked(&self.0)
+    }
+
+    /// `allow` takes the place of the repository's stored leave to reach private networks.
+    pub async fn check_address(&self, repository: &str, url: &str, allow: Option<&[String]>) -> Result<()> {
+        self.0.proxy.check_address(repository, url, allow).await
+    }
+
+    /// For a repository that was deleted, or has another owner.
+    pub fn forget(&self, repository: &str) {
+        self.0.proxy.forget(repository);
+    }
+
+    /// Returns once all instances go by the settings that the plugin has just stored.
+    pub async fn settings_changed(&self, repository: &str) {
+        tokio::time::sleep(LEASE).await;
+        self.forget(repository);
+    }
+
+    /// Deletes the indexes of a package, or if that is empty of all.
+    pub async fn purge_indexes(&self, repository: &str, package: &str) -> Result<()> {
+        self.0.purge_indexes(&self.0.repository(repository)?, package).await
+    }
+
+    /// Has a snapshot of plain files serve what its source has fetched.
+    pub async fn freeze(&self, source: &str, snapshot: &str) -> Result<()> {
+        self.0.freeze(&self.0.repository(source)?, &self.0.repository(snapshot)?).await
+    }
+
+    /// The fetched plain files that a clean-up may delete. Those that change are indexes, and stay for an outage.
+    pub async fn fetched_items(&self, repository: &str) -> Result<Vec<Item>> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(Vec::new()) };
+        let part = part(&repository, FETCHED)?;
+        let mut items = Vec::new();
+        let mut visit = |Row { file, manifest, .. }| {
+            if let Some((_, name)) = file.name.split_once('/').filter(|_| file.kind != Kind::Mutable) {
+                items.push(Item { name: name.to_owned(), part: part.clone(), manifest });
+            }
+        };
+        self.0.each_row(&part, query("", "")?, &mut visit).await?;
+        Ok(items)
+    }
+}
+
+impl fmt::Debug for Proxy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Proxy").field(&self.0.name).finish()
+    }
+}
+
+/// The answer for an error, as plain text.
+pub fn refusal(error: &Error) -> Response {
+    answer::refusal(error, None)
+}

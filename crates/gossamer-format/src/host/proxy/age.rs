@@ -1,0 +1,168 @@
+//! When one file was published, and whether the minimum age withholds it. A request is spent on that only if a minimum
+//! age or an admission policy needs it.
+
+use gossamer_sdk::files::calls::Expected;
+use time::OffsetDateTime;
+
+use super::exchange::Exchange;
+use super::status::Topic;
+use super::stored_index::{IndexName, Listed, version_key};
+use super::{Remote, dates, reconcile};
+use crate::host::origin::CallOrigin;
+use crate::host::row::Row;
+use crate::host::store::hashed;
+use crate::{Download, Error, File, Kind, Result, Source, rules};
+
+/// The group of the empty files that record when a version outside any index was first asked for.
+const SIGHTING: &str = "sighting";
+
+impl Remote {
+    /// The one place that withholds a version, from indexes and from downloads.
+    pub(super) fn withheld_until(&self, file: &File, now: OffsetDateTime) -> Option<OffsetDateTime> {
+        let until =
+            rules::withheld_until(file.published.unwrap_or(now), self.settings.minimum_age_seconds, now);
+        until.filter(|_| self.has_minimum_age(file))
+    }
+
+    pub(super) fn require_age(&self, file: &File) -> Result<()> {
+        self.withheld_until(file, OffsetDateTime::now_utc())
+            .map_or(Ok(()), |until| Err(withheld(file, until)))
+    }
+
+    pub(super) fn needs_date(&self, file: &File) -> bool {
+        self.has_minimum_age(file) || (!file.version.is_empty() && is_judged())
+    }
+
+    fn has_minimum_age(&self, file: &File) -> bool {
+        self.settings.minimum_age_seconds > 0
+            && !file.version.is_empty()
+            && file.kind != Kind::Pointer
+            && !self.settings.age_exceptions.iter().any(|pattern| self.host.is_named(pattern, file))
+    }
+
+    /// By the file's entry in its index, else by what the upstream says of the file, else by its version's entry. With a
+    /// closed exchange, it fails if it would take a request.
+    pub(super) async fn published(
+        &self,
+        file: &File,
+        download: &Download,
+        mut exchange: Exchange,
+    ) -> Result<Option<OffsetDateTime>> {
+        let may_ask = !exchange.is_closed;
+        // Only an index can show that a version is younger than its author says.
+        let entry = if self.host.description.authors_choose_times {
+            self.entry(download, &version_key(file), may_ask && self.has_minimum_age(file)).await?
+        } else {
+            let entry = self.entry(download, &file.name, false).await?;
+            let is_replaced = file.kind == Kind::Mutable && !matches!(download.source, Source::Index(_));
+            entry.filter(|entry| !is_replaced && !reconcile::differ(&entry.file, file))
+        };
+        let seen = entry.as_ref().and_then(|entry| entry.file.published);
+        if entry.is_some_and(|entry| !entry.is_open) {
+            return Ok(seen);
+        }
+        let stated = match file.published {
+            Some(stated) if !matches!(download.source, Source::Index(_)) => Some(stated),
+            Some(_) | None => self.stated_time(file, &mut exchange).await?,
+        };
+        let stated = stated.filter(|stated| *stated <= OffsetDateTime::now_utc());
+        if let Some(earliest) = stated.into_iter().chain(seen).min() {
+            return Ok(Some(earliest));
+        }
+        Ok(self.entry(download, &version_key(file), may_ask).await?.and_then(|entry| entry.file.published))
+    }
+
+    /// Unless it `may_ask` the upstream, it looks only into what is stored.
+    async fn entry(&self, download: &Download, key: &str, may_ask: bool) -> Result<Option<Listed>> {
+        let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else {
+            return Ok(None);
+        };
+        let name = IndexName::new(name, &download.package);
+        if may_ask {
+            return match self.find_listed(&name, key).await {
+                Err(error) if error.is_miss() || !self.host.description.authors_choose_times => Ok(None),
+                found => found,
+            };
+        }
+        let digest = match self.latest(&name) {
+            Some(digest) => Some(digest),
+            None => self.stored_index(&name).await?,
+        };
+        let Some(digest) = digest else { return Ok(None) };
+        self.find_in(digest, key).await
+    }
+
+    pub(super) async fn stated_time(
+        &self,
+        file: &File,
+        exchange: &mut Exchange,
+    ) -> Result<Option<OffsetDateTime>> {
+        let asked = File { published: None, ..file.clone() };
+        match self.ask(exchange, move |format, upstream| format.upstream_time(&asked, upstream)).await {
+            Ok((stated, _)) => Ok(stated),
+            Err(error) if error.is_miss() => Ok(None),
+            // For an admission policy, the first sighting will do.
+            Err(_) if !exchange.is_closed && !self.has_minimum_age(file) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// When the version was first asked for while the upstream had it. Content that `replaces` other has its own.
+    pub(super) async fn sighting(
+        &self,
+        file: &File,
+        replaces: bool,
+        is_known_to_exist: bool,
+    ) -> Result<OffsetDateTime> {
+        let content = file.checksums.values().next().filter(|_| replaces).map_or("", String::as_str);
+        let name = format!("sightings/{}", hashed(&(dates::version_key(file) + content)));
+        if let Some(time) = self.find_record(&name).await?.and_then(|row| row.file.published) {
+            return Ok(time);
+        }
+        if !is_known_to_exist {
+            self.open(file, None).await?;
+        }
+        let now = OffsetDateTime::now_utc().truncate_to_second();
+        let record =
+            File { published: Some(now), group: SIGHTING.into(), ..File::new(name, &file.package, "") };
+        self.put_record(record, "".into()).await.map(|()| now)
+    }
+
+    /// Dates a file that was stored when nothing needed that. Without an answer, the time of its download counts.
+    pub(super) async fn date_stored(&self, row: &mut Row, download: &Download) {
+        let file = &row.file;
+        let recorded = file.published.unwrap_or(row.time);
+        // An index may state a time only later.
+        let may_be_older = matches!(download.source, Source::Index(_)) && self.require_age(file).is_err();
+        let is_old = self.require_age(&File { published: Some(recorded), ..file.clone() }).is_ok();
+        let is_due = file.published.is_none() && self.needs_date(file) && (!is_old || is_judged());
+        if !may_be_older && !is_due {
+            row.file.published = Some(recorded);
+            return;
+        }
+        let mut found = self.published(file, download, Exchange::default().closed()).await;
+        if is_due && !matches!(found, Ok(Some(_))) {
+            found = self.unless_failing(self.published(file, download, Exchange::default())).await;
+        }
+        row.file.published = found.clone().ok().flatten().into_iter().chain([recorded]).min();
+        // Reports and signatures refer to the manifests that pypi has stored.
+        if is_due && found.is_ok() && !self.host.is_embedded() && !self.settings.frozen {
+            let stored =
+                self.put_fetched(vec![(row.file.clone(), Some(Expected::Manifest(row.manifest)))]).await;
+            self.record(Topic::Storage, &row.file.name, stored.as_ref().err());
+        }
+    }
+}
+
+/// Whether the core of the current request has an admission policy.
+pub(super) fn is_judged() -> bool {
+    matches!(CallOrigin::current(), Some(CallOrigin::Request(head)) if head.headers.contains_key("gossamer-admission"))
+}
+
+pub(super) fn withheld(file: &File, until: OffsetDateTime) -> Error {
+    Error::new(403, rules::withholding(&file.package, &file.version, until))
+}
+
+pub(super) fn is_sighting(file: &File) -> bool {
+    file.group == SIGHTING && file.size == Some(0)
+}

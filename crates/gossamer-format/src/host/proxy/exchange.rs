@@ -1,0 +1,296 @@
+//! Calls a function of the format until it has all the documents that it asks the upstream for.
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_egress::SendError;
+use reqwest::{Method, Response, StatusCode, header};
+use tokio::time::Instant;
+
+use super::Remote;
+use super::download::Received;
+use super::fetch::{self, failed, is_packed, unusable};
+use crate::host::content;
+use crate::host::functions::blocking;
+use crate::host::memory::Memory;
+use crate::host::scratch::{Buffer, SMALL_BYTES_MAX, Weighed};
+use crate::{Error, Fetch, Fetched, File, Format, Need, Result, Upstream, escape};
+
+pub(super) const DOCUMENT_BYTES_MAX: usize = 256 << 20;
+pub(super) const NEEDS_MAX: usize = 16;
+/// From the request to the last byte of a document.
+const ANSWER_MAX: Duration = Duration::from_secs(300);
+const SHARED_FOR: Duration = Duration::from_secs(60);
+
+/// What the format has got from the upstream for one index or file.
+#[derive(Default)]
+pub(super) struct Exchange {
+    /// Each request, with the entity tag of its answer.
+    pub(super) requests: Vec<(Fetch, Option<String>)>,
+    /// If so, a function that needs a further request fails with that need.
+    pub(super) is_closed: bool,
+    /// The file that will be downloaded. If the format asks for its HEAD, the download takes the place of that.
+    pub(super) wanted: Option<File>,
+    pub(super) received: Option<Received>,
+    /// The size of what the caller will parse while it has the function's result.
+    pub(super) size_besides: u64,
+    answers: BTreeMap<String, Answer>,
+    /// Answers for HEAD that cost no request.
+    heads: BTreeMap<String, Answer>,
+}
+
+/// The answer to a request for a document.
+#[derive(Clone)]
+pub(super) enum Answer {
+    /// `head` has no content, which may be large.
+    Found {
+        head: Fetched,
+        content: Buffer,
+        etag: Option<String>,
+    },
+    /// It still has the entity tag that the request has named.
+    Same,
+    Missing(Error),
+}
+
+/// A document that many calls need, with the time of its request.
+struct SharedAnswer(Instant, Answer);
+
+impl Exchange {
+    pub(super) fn add(&mut self, fetch: Fetch, answer: Answer) {
+        self.requests.push((fetch.clone(), answer.etag().map(str::to_owned)));
+        self.answers.insert(fetch.url, answer);
+    }
+
+    /// A new exchange that knows only what a download has told of its file's time.
+    pub(super) fn after(file: &File, received: Option<&Received>) -> Self {
+        let mut exchange = Self::default();
+        // Some servers state the time only for HEAD.
+        if let Some(received) = received.filter(|received| received.last_modified.is_some()) {
+            exchange.heads.insert(escape::path(&file.name).to_string(), Answer::head_of(received));
+        }
+        exchange
+    }
+
+    pub(super) fn closed(self) -> Self {
+        Self { is_closed: true, ..self }
+    }
+
+    /// The upstream's own words, if the format has given up after a miss.
+    fn last_miss(&self) -> Option<Error> {
+        match self.answers.get(&self.requests.last()?.0.url)? {
+            Answer::Missing(error) => Some(error.clone()),
+            Answer::Found { .. } | Answer::Same => None,
+        }
+    }
+}
+
+impl Answer {
+    fn head_of(received: &Received) -> Self {
+        let head = Fetched { last_modified: received.last_modified, ..Fetched::default() };
+        Self::Found { head, content: Buffer::Memory("".into()), etag: None }
+    }
+
+    /// As a format gets it. Blocks.
+    pub(super) fn load(&self) -> Result<Option<Fetched>> {
+        let Self::Found { head, content, .. } = self else { return Ok(None) };
+        Ok(Some(Fetched { content: content.load()?, ..head.clone() }))
+    }
+
+    fn content(&self) -> Option<&Buffer> {
+        if let Self::Found { content, .. } = self { Some(content) } else { None }
+    }
+
+    fn etag(&self) -> Option<&str> {
+        if let Self::Found { etag, .. } = self { etag.as_deref() } else { None }
+    }
+}
+
+impl Weighed for SharedAnswer {
+    fn bytes(&self) -> usize {
+        self.1.content().map_or(0, Buffer::bytes)
+    }
+
+    fn path(&self) -> Option<&Path> {
+        self.1.content()?.path()
+    }
+}
+
+impl Remote {
+    /// Also returns the memory for the result.
+    pub(super) async fn ask<T: Send + 'static>(
+        &self,
+        exchange: &mut Exchange,
+        function: impl Fn(&dyn Format, &Upstream) -> Result<T> + Send + Sync + 'static,
+    ) -> Result<(T, Memory)> {
+        let function = Arc::new(function);
+        let options = self.host.options(&self.settings);
+        let mut upstream = Upstream { url: self.url.to_string(), options, ..Upstream::default() };
+        for _ in 0..=NEEDS_MAX {
+            let answers = exchange.answers.clone();
+            let size: usize = answers.values().filter_map(Answer::content).map(Buffer::bytes).sum();
+            let memory =
+                Memory::for_text(if size == 0 { 0 } else { size as u64 + exchange.size_besides }).await;
+            let function = Arc::clone(&function);
+            let mut given = upstream.clone();
+            let called = self.host.call(move |format| {
+                for (url, answer) in answers {
+                    given.fetched.insert(url, answer.load()?);
+                }
+                function(format, &given)
+            });
+            let need = match called.await {
+                Ok(result) => return Ok((result, memory)),
+                Err(Error::Needs(need)) => *need,
+                Err(error) if error.is_miss() => return Err(exchange.last_miss().unwrap_or(error)),
+                Err(error) => return Err(unusable(error)),
+            };
+            drop(memory);
+            match need {
+                Need::Fetch(fetch) => {
+                    let answer = self.supply_need(exchange, &fetch).await?;
+                    exchange.add(fetch, answer);
+                }
+                Need::Public(names) => {
+                    let public = upstream.public.insert([].into());
+                    for name in names {
+                        public.extend(self.is_public(&name).await?.then_some(name));
+                    }
+                }
+            }
+        }
+        Err(too_many_needs())
+    }
+
+    async fn supply_need(&self, exchange: &mut Exchange, fetch: &Fetch) -> Result<Answer> {
+        if fetch.post.is_some() {
+            return Err(Error::internal("the format may POST only in a relay"));
+        }
+        if let Some(known) = exchange.heads.get(&fetch.url).filter(|_| fetch.head) {
+            return Ok(known.clone());
+        }
+        if exchange.is_closed {
+            return Err(Error::Needs(Box::new(Need::Fetch(fetch.clone()))));
+        }
+        let is_asked_for = |file: &mut File| {
+            fetch.head && !fetch.optional && escape::path(&file.name).to_string() == fetch.url
+        };
+        let Some(file) = exchange.wanted.take_if(is_asked_for) else {
+            return self.document(fetch, None).await;
+        };
+        match self.download(&file).await {
+            Err(error) if error.is_miss() => Ok(Answer::Missing(error)),
+            received => Ok(Answer::head_of(exchange.received.insert(received?))),
+        }
+    }
+
+    pub(super) async fn document(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
+        if !fetch.shared {
+            return self.read(fetch, etag).await;
+        }
+        let key = self.key(&format!("{fetch:?}"));
+        let began = Instant::now();
+        let is_fresh = |known: &Arc<SharedAnswer>| began - known.0 < SHARED_FOR.min(self.refresh());
+        let known = match self.host.scratch.get(&key).filter(is_fresh) {
+            Some(known) => known,
+            None => self.host.scratch.put(&key, SharedAnswer(began, self.read(fetch, None).await?)),
+        };
+        Ok(if etag.is_some() && known.1.etag() == etag { Answer::Same } else { known.1.clone() })
+    }
+
+    async fn read(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
+        let is_refusal = |answer: &Response| matches!(answer.status().as_u16(), 400 | 401 | 403 | 405 | 501);
+        let mut answer = self.begin(if fetch.head { Method::HEAD } else { Method::GET }, fetch, etag).await?;
+        // The URL of a bucket is signed for one method.
+        if fetch.head && is_refusal(&answer) {
+            answer = self.begin(Method::GET, fetch, etag).await?;
+        }
+        self.require_secure(answer.url())?;
+        let answer = match answer.status() {
+            StatusCode::OK => self.found(answer, fetch.head).await?,
+            StatusCode::NOT_MODIFIED if etag.is_some() => Answer::Same,
+            _ if fetch.optional && is_refusal(&answer) => {
+                Answer::Missing(Error::new(404, self.refusal(answer).await))
+            }
+            _ => match self.refusal(answer).await {
+                error if error.is_miss() => Answer::Missing(error),
+                error => return Err(error),
+            },
+        };
+        self.note_answer();
+        Ok(answer)
+    }
+
+    async fn begin(&self, method: Method, fetch: &Fetch, etag: Option<&str>) -> Result<Response> {
+        let mut request = match &fetch.post {
+            Some(json) => self
+                .request(Method::POST, &fetch.url)?
+                .header(header::CONTENT_TYPE, "application/json")
+                .body(json.clone()),
+            None => self.request(method, &fetch.url)?,
+        };
+        if let Some(accept) = &fetch.accept {
+            request = request.header(header::ACCEPT, accept);
+        }
+        if let Some(etag) = etag {
+            request = request.header(header::IF_NONE_MATCH, etag);
+        }
+        self.send(request.header(header::ACCEPT_ENCODING, "gzip").timeout(ANSWER_MAX), false).await
+    }
+
+    async fn found(&self, answer: Response, is_head: bool) -> Result<Answer> {
+        let is_chunked = answer.headers().contains_key(header::TRANSFER_ENCODING);
+        let head = Fetched {
+            last_modified: fetch::last_modified(&answer),
+            url: answer.url().to_string(),
+            is_unframed: answer.content_length().is_none() && !is_chunked,
+            ..Fetched::default()
+        };
+        let etag = fetch::etag(&answer);
+        let content =
+            if is_head { Buffer::Memory("".into()) } else { self.content(answer).await.map_err(unusable)? };
+        Ok(Answer::Found { head, content, etag })
+    }
+
+    /// A large document waits on the disk until there is memory for it.
+    async fn content(&self, answer: Response) -> Result<Buffer> {
+        let is_packed = is_packed(&answer)?;
+        let url = answer.url().clone();
+        let mut chunks =
+            answer.bytes_stream().map_err(move |error| failed(&SendError::lost(&url, &error))).boxed();
+        let mut beginning = BytesMut::new();
+        while beginning.len() <= SMALL_BYTES_MAX
+            && let Some(chunk) = chunks.try_next().await?
+        {
+            beginning.extend_from_slice(&chunk);
+        }
+        let mut content: Box<dyn Read + Send> = if beginning.len() <= SMALL_BYTES_MAX {
+            Box::new(io::Cursor::new(beginning))
+        } else {
+            let all = stream::iter([Ok(beginning.freeze())]).chain(chunks).boxed();
+            Box::new(content::spool(&self.host.context.directory, all, DOCUMENT_BYTES_MAX as u64).await?)
+        };
+        let scratch = Arc::clone(&self.host.scratch);
+        let buffer = blocking(move || {
+            if is_packed {
+                content = Box::new(flate2::read::MultiGzDecoder::new(content));
+            }
+            Ok(scratch.read(&mut content.take(DOCUMENT_BYTES_MAX as u64 + 1))?)
+        });
+        let buffer = buffer.await?;
+        if buffer.bytes() > DOCUMENT_BYTES_MAX {
+            Err(content::too_long(DOCUMENT_BYTES_MAX as u64))
+        } else {
+            Ok(buffer)
+        }
+    }
+}
+
+pub(super) fn too_many_needs() -> Error {
+    Error::internal(format!("the format asks the upstream more than {NEEDS_MAX} times in one call"))
+}

@@ -1,0 +1,137 @@
+//! The versions that were fetched, and that the upstream has taken down since. That often means malware.
+
+use std::collections::HashSet;
+use std::sync::PoisonError;
+use std::time::Duration;
+
+use gossamer_sdk::Finding;
+use time::OffsetDateTime;
+use tokio::time::Instant;
+
+use super::status::Topic;
+use super::{Proxy, Remote};
+use crate::host::store::hashed;
+use crate::{Facts, File, Result, rules};
+
+const RECORDS: &str = "withdrawn/";
+/// For a team that has decided to keep the version.
+const REPORTED_FOR: time::Duration = time::Duration::days(30);
+const REPORTED_MAX: usize = 100;
+/// Another instance may have changed the records.
+const READ_EVERY: Duration = Duration::from_secs(60);
+
+const ADVICE: &str = "Find out why: upstreams take down malware. Clients that name such a version still get the stored \
+    file, until `gossamer package purge REPOSITORY NAME`.";
+
+/// The records as they were last read.
+#[derive(Default)]
+pub(super) struct Known {
+    read: Option<Instant>,
+    versions: Vec<String>,
+}
+
+impl Proxy {
+    pub(super) fn withdrawn_finding(&self) -> Option<Finding> {
+        let mut evidence = Vec::new();
+        for (repository, link) in self.links().iter() {
+            let known = link.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
+            let repository = repository.trim_start_matches("artifacts/");
+            evidence.extend(known.versions.iter().map(|version| format!("{repository}: {version}")));
+        }
+        evidence.sort();
+        // Warning `upstream-withdrawn`: Within the last 30 days, an upstream has taken down a version that a repository
+        // has fetched and still serves.
+        (!evidence.is_empty()).then(|| Finding::new("upstream-withdrawn", evidence, ADVICE))
+    }
+}
+
+impl Remote {
+    /// Compares what an index has listed `before` with what it lists `now`. A failure must not keep the index back.
+    pub(super) async fn note_withdrawn(
+        &self,
+        package: &str,
+        fetched: &[File],
+        before: &[File],
+        now: &[File],
+    ) {
+        if let Err(error) = self.write_withdrawn(package, fetched, before, now).await {
+            self.record(Topic::Storage, package, Some(&error));
+        }
+    }
+
+    async fn write_withdrawn(
+        &self,
+        package: &str,
+        fetched: &[File],
+        before: &[File],
+        now: &[File],
+    ) -> Result<()> {
+        let fetched: HashSet<_> = fetched.iter().filter(|file| !file.version.is_empty()).map(label).collect();
+        if fetched.is_empty() {
+            return Ok(());
+        }
+        let listed: HashSet<_> = now.iter().map(label).filter(|label| fetched.contains(label)).collect();
+        let (returned, noted): (Vec<_>, Vec<_>) = self
+            .records(package, RECORDS)
+            .await?
+            .into_iter()
+            .partition(|row| row.file.facts.parse::<String>().is_ok_and(|label| listed.contains(&label)));
+        let mut has_changed = !returned.is_empty();
+        self.delete_records(returned).await?;
+        let mut noted: HashSet<String> = noted.iter().filter_map(|row| row.file.facts.parse().ok()).collect();
+        for file in before.iter().filter(|file| !self.is_passing(file)) {
+            let label = label(file);
+            if fetched.contains(&label) && !listed.contains(&label) && noted.insert(label.clone()) {
+                let record = File::new(format!("{RECORDS}{}", hashed(&label)), &file.package, "");
+                let published = Some(OffsetDateTime::now_utc());
+                self.put_record(File { facts: Facts::new(&label)?, published, ..record }, "".into()).await?;
+                has_changed = true;
+            }
+        }
+        if has_changed {
+            self.read_withdrawn().await?;
+        }
+        Ok(())
+    }
+
+    /// Whether an index lists it only until the next one comes: a snapshot's build, or the head of a branch.
+    fn is_passing(&self, file: &File) -> bool {
+        let groups = &self.host.description.forgotten_groups;
+        file.kind == crate::Kind::Mutable || groups.iter().any(|group| rules::matches(group, &file.group))
+    }
+
+    pub(super) fn has_withdrawn(&self, package: &str) -> bool {
+        let known = self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
+        known.versions.iter().any(|label| package.is_empty() || rules::split_version(label).0 == package)
+    }
+
+    /// Keeps `doctor` informed while the repository is in use.
+    pub(super) async fn recall_withdrawn(&self) {
+        {
+            let mut known = self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
+            if known.read.is_some_and(|read| read.elapsed() < READ_EVERY) {
+                return;
+            }
+            known.read = Some(Instant::now());
+        }
+        // The request that this is part of meets the same failure, and reports it.
+        self.read_withdrawn().await.ok();
+    }
+
+    /// As `NAME@VERSION`, the latest first.
+    pub(super) async fn read_withdrawn(&self) -> Result<Vec<String>> {
+        let mut rows = self.records("", RECORDS).await?;
+        rows.retain(|row| {
+            !self.settings.frozen && row.file.published > Some(OffsetDateTime::now_utc() - REPORTED_FOR)
+        });
+        rows.sort_by_key(|row| std::cmp::Reverse(row.file.published));
+        let versions: Vec<_> =
+            rows.iter().filter_map(|row| row.file.facts.parse().ok()).take(REPORTED_MAX).collect();
+        self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner).versions.clone_from(&versions);
+        Ok(versions)
+    }
+}
+
+fn label(file: &File) -> String {
+    format!("{}@{}", file.package, file.version)
+}

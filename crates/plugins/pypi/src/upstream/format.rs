@@ -1,0 +1,137 @@
+//! The simple API as the proxy needs it: reads an upstream's pages, and renders ours. Pure.
+
+use std::collections::HashSet;
+use std::fs;
+use std::io::{Read as _, Seek as _, SeekFrom};
+
+use gossamer_format::{
+    Description, Document, Error, Facts, Fetch, File, Format, Index, Listing, Request, Result, Target,
+    Upload, Upstream,
+};
+use pep440_rs::Version;
+use serde::Deserialize as _;
+use url::Url;
+
+use super::{METADATA, foreign, version};
+use crate::page::{Entry, FlagOr, ProjectPage};
+use crate::page_format::PageFormat;
+
+/// What pip asks for.
+const ACCEPTED: &str =
+    "application/vnd.pypi.simple.v1+json, application/vnd.pypi.simple.v1+html; q=0.1, text/html; q=0.01";
+
+/// The signature of the last record of a zip archive, and the size of that with the longest comment.
+const ZIP_END: &[u8] = b"PK\x05\x06";
+const ZIP_END_BYTES_MAX: u64 = 22 + 0xffff;
+
+/// A file's facts are its entry on the page. Its metadata is a file of its own, without facts.
+pub(super) struct Simple;
+
+impl Format for Simple {
+    fn describe(&self) -> Description {
+        let mut description = Description::new("pypi", env!("CARGO_PKG_VERSION"), "Python packages");
+        description.proxy = true;
+        description
+    }
+
+    fn route(&self, _: &Request) -> Result<Target> {
+        Err(Error::unsupported("route"))
+    }
+
+    fn inspect(&self, _: &Request, _: &mut fs::File) -> Result<Upload> {
+        Err(Error::unsupported("inspect"))
+    }
+
+    fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
+        versions.sort_by_cached_key(|text| text.parse::<Version>().ok());
+        Ok(versions)
+    }
+
+    fn render(&self, index: &Index) -> Result<Vec<Document>> {
+        let (project, format) = <(String, PageFormat)>::deserialize(&index.view)?;
+        let names: HashSet<_> = index.files.iter().map(|file| &file.name).collect();
+        let mut entries = Vec::new();
+        for file in &index.files {
+            let Some(mut entry) = file.facts.parse::<Option<Entry>>()? else { continue };
+            if !names.contains(&format!("{}{METADATA}", file.name)) {
+                entry.core_metadata = FlagOr::default();
+            }
+            entries.push(entry);
+        }
+        let page = ProjectPage::new(&project.parse().map_err(Error::invalid)?, entries);
+        Ok(vec![format.document(&page.relative())?])
+    }
+
+    fn upstream_index(&self, project: &str, upstream: &Upstream) -> Result<Vec<File>> {
+        let mut fetch = Fetch::from(format!("{project}/"));
+        fetch.accept = Some(ACCEPTED.into());
+        let answer = upstream.get(fetch)?;
+        let has = |mark: &str| {
+            answer.content.windows(mark.len()).any(|part| part.eq_ignore_ascii_case(mark.as_bytes()))
+        };
+        if answer.is_unframed && has("<html") && !has("</html") && !has("</body") {
+            return Err(Error::invalid("its page is cut off"));
+        }
+        let base = answer.url.parse().map_err(Error::invalid)?;
+        let page = foreign::parse(&answer.content, &base, &project.parse().map_err(Error::invalid)?)?;
+        // Such as the page of a proxy that wants a login.
+        let marks = ["\"files\"", "pypi:repository-version", "Links for", "Index of"];
+        if page.files().is_empty() && !marks.into_iter().any(has) {
+            return Err(Error::invalid("its page does not list any file"));
+        }
+        files(project, page.files())
+    }
+
+    /// What is stored is served for good, so without a hash there are at least these checks.
+    fn verify(&self, file: &File, content: &mut fs::File) -> Result<Option<Listing>> {
+        if file.facts.parse::<Option<Entry>>()?.is_none_or(|entry| !entry.hashes.is_empty()) {
+            return Ok(None);
+        }
+        let mut beginning = Vec::new();
+        content.take(256).read_to_end(&mut beginning)?;
+        if beginning.trim_ascii_start().starts_with(b"<") {
+            return Err(Error::invalid(format!("it has sent a web page for {}", file.name)));
+        }
+        let mut end = Vec::new();
+        content.seek(SeekFrom::Start(file.size.unwrap_or(0).saturating_sub(ZIP_END_BYTES_MAX)))?;
+        content.read_to_end(&mut end)?;
+        if end.is_empty()
+            || (beginning.starts_with(b"PK") && !end.windows(ZIP_END.len()).any(|part| part == ZIP_END))
+        {
+            return Err(Error::invalid(format!("{} is cut off", file.name)));
+        }
+        Ok(None)
+    }
+}
+
+/// If the name tells no version, it stands for one, so that a minimum age holds for it too.
+pub(super) fn named(project: &str, name: &str) -> File {
+    File::new(name, project, version(name).map_or_else(|| name.to_owned(), |version| version.to_string()))
+}
+
+pub(super) fn files(project: &str, entries: &[Entry]) -> Result<Vec<File>> {
+    let mut files = Vec::new();
+    for entry in entries {
+        let mut file = named(project, &entry.filename);
+        file.published = entry.published();
+        if let Some(hashes) = entry.core_metadata.more() {
+            let mut metadata = file.clone();
+            metadata.name.push_str(METADATA);
+            metadata.checksums.clone_from(hashes);
+            metadata.url = metadata_url(&entry.url);
+            files.push(metadata);
+        }
+        file.url = Some(entry.url.clone());
+        file.size = entry.size;
+        file.checksums.clone_from(&entry.hashes);
+        file.facts = Facts::new(&Entry { url: String::new(), ..entry.clone() })?;
+        files.push(file);
+    }
+    Ok(files)
+}
+
+fn metadata_url(of: &str) -> Option<String> {
+    let mut url: Url = of.parse().ok()?;
+    url.set_path(&format!("{}{METADATA}", url.path()));
+    Some(url.into())
+}

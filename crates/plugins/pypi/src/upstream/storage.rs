@@ -1,0 +1,185 @@
+//! Where the proxy finds pypi's projects and keeps fetched files: in `PROJECT.upstream`, where the policy looks for them.
+
+use axum::body::to_bytes;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
+use gossamer_format::{Error, File, Result};
+use gossamer_sdk::files::facts::FACTS;
+use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+use super::{CONFIG_TYPE, Document, Stored, format, version};
+use crate::error::ApiError;
+use crate::file::{FILE_TYPE, TITLE};
+use crate::names::Place;
+use crate::page::{PAGE_BYTES_MAX, ProjectPage};
+
+/// Annotations of the layer, which admission policies see.
+const PACKAGE: &str = "dev.gossamer.file.package";
+const VERSION: &str = "dev.gossamer.file.version";
+
+#[derive(Serialize, Deserialize)]
+struct Facts {
+    #[serde(with = "time::serde::rfc3339")]
+    published: OffsetDateTime,
+}
+
+impl Storage for Stored {
+    fn settings<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Settings>> {
+        async move {
+            let stored =
+                self.read_settings(&self.registry, &repository.parse().map_err(Error::invalid)?).await?;
+            Ok(Settings { revision: stored.revision, ..stored.rules.for_proxy(stored.upstream.as_ref()) })
+        }
+        .boxed()
+    }
+
+    fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>> {
+        async move { Ok(self.index.has(&place(repository, package)?).await.map_err(ApiError::from)?) }.boxed()
+    }
+
+    fn own_files<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<Vec<File>>> {
+        async move {
+            if !self.is_local(repository, package).await? {
+                return Ok(Vec::new());
+            }
+            let entries = self.index.files(&place(repository, package)?).await.map_err(ApiError::from)?;
+            format::files(package, &entries)
+        }
+        .boxed()
+    }
+
+    fn is_same_version(&self, typed: &str, version: &str) -> bool {
+        super::is_same_version(typed, version)
+    }
+
+    fn fetched_part(&self, of: Cached<'_>) -> Result<RepositoryName> {
+        Ok(place(of.repository, of.package)?.upstream().clone())
+    }
+
+    fn fetched_file<'a>(&'a self, of: Cached<'a>, name: &'a str) -> BoxFuture<'a, Result<Option<Row>>> {
+        async move {
+            let (part, tag) = (self.fetched_part(of)?, tag(of, name)?);
+            let found = self.registry.manifest(&part, &Reference::Tag(tag.clone())).await?;
+            let Some((manifest, content)) = found else { return Ok(None) };
+            let Some(layer) = file_layer(&content) else { return Ok(None) };
+            let mut file = file(of.package, name, layer);
+            // The first release has recorded no date.
+            if file.published.is_none() {
+                let listed = self.registry.file_by_tag(&part, &tag, None).await.ok().flatten();
+                file.published = listed.map(|listed| listed.time);
+            }
+            let time = file.published.unwrap_or_else(OffsetDateTime::now_utc);
+            Ok(Some(Row { file, is_deleted: false, digest: layer.digest, manifest, time }))
+        }
+        .boxed()
+    }
+
+    fn fetched_files<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Vec<File>>> {
+        let read = move |entry: &TagEntry| {
+            let layer = file_layer(&entry.manifest)?;
+            let name = layer.annotations.get(TITLE)?;
+            (tag(of, name).ok()? == entry.tag).then(|| file(of.package, name, layer))
+        };
+        async move { Ok(self.entries(&self.fetched_part(of)?).await?.iter().filter_map(read).collect()) }
+            .boxed()
+    }
+
+    fn put_fetched<'a>(&'a self, of: Cached<'a>, file: &'a File) -> BoxFuture<'a, Result<()>> {
+        async move {
+            let digest = format!("sha256:{}", file.checksum("sha256")).parse().map_err(ApiError::internal)?;
+            let image =
+                Image::of_file((CONFIG_TYPE, FILE_TYPE), &file.name, (digest, file.size.unwrap_or(0)));
+            let mut image = image.map_err(ApiError::internal)?;
+            let facts = Facts { published: file.published.unwrap_or_else(OffsetDateTime::now_utc) };
+            for Descriptor { annotations, .. } in &mut image.layers {
+                annotations.insert(PACKAGE.to_owned(), file.package.clone());
+                annotations
+                    .extend(version(&file.name).map(|version| (VERSION.to_owned(), version.to_string())));
+                annotations.insert(FACTS.to_owned(), serde_json::to_string(&facts)?);
+            }
+            // If another instance was first, its bytes stay.
+            self.registry
+                .put_image_if(&self.fetched_part(of)?, &tag(of, &file.name)?, &image, Precondition::Nothing)
+                .await?;
+            Ok(())
+        }
+        .boxed()
+    }
+
+    /// Releases before 0.3.0 have stored the page as a file without a name.
+    fn released_index<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Option<ReleasedIndex>>> {
+        async move {
+            let part = self.fetched_part(of)?;
+            let found = self.registry.manifest(&part, &Reference::Tag(tag(of, "")?)).await?;
+            let Some(layer) = found.as_ref().and_then(|(_, manifest)| manifest.layers().first()) else {
+                return Ok(None);
+            };
+            let Some(content) = self.registry.blob(&part, &layer.digest).await? else { return Ok(None) };
+            let content = to_bytes(content, PAGE_BYTES_MAX).await.map_err(ApiError::internal)?;
+            released(of.package, &serde_json::from_slice(&content).map_err(ApiError::internal)?).map(Some)
+        }
+        .boxed()
+    }
+}
+
+impl Stored {
+    /// Deletes the files that a project has from any upstream, and returns their number.
+    pub(crate) async fn purge(&self, place: &Place, has_minimum_age: bool) -> Result<usize, ApiError> {
+        let entries = self.entries(place.upstream()).await?;
+        let files: Vec<_> = entries.iter().filter(|entry| file_layer(&entry.manifest).is_some()).collect();
+        // A released page has first sightings, without which its files would be withheld anew.
+        if has_minimum_age {
+            for file in &files {
+                self.for_user.delete_manifest(place.upstream(), &file.digest).await?;
+            }
+        } else {
+            self.for_user.delete_repository(place.upstream()).await?;
+        }
+        Ok(files.len())
+    }
+
+    async fn entries(&self, part: &RepositoryName) -> Result<Vec<TagEntry>, ApiError> {
+        let mut entries = Vec::<TagEntry>::new();
+        loop {
+            let page = self.registry.contents(part, entries.last().map(|last| &last.tag)).await?;
+            if page.is_empty() {
+                return Ok(entries);
+            }
+            entries.extend(page);
+        }
+    }
+}
+
+pub(super) fn released(project: &str, page: &ProjectPage) -> Result<ReleasedIndex> {
+    let sighted: Vec<_> = page.ever_listed().filter(|entry| entry.first_seen.is_some()).cloned().collect();
+    let sighted = format::files(project, &sighted)?.into_iter();
+    let sightings = sighted.filter_map(|file| file.published.map(|seen| (file, seen))).collect();
+    Ok(ReleasedIndex { files: format::files(project, page.files())?, sightings })
+}
+
+fn place(repository: &str, project: &str) -> Result<Place, ApiError> {
+    Ok(Place::new(repository.parse()?, project.parse()?)?)
+}
+
+/// It depends on the upstream, so that content from a previous one is not found. The policy computes the same tag.
+fn tag(of: Cached<'_>, name: &str) -> Result<Tag> {
+    let document = serde_json::to_vec(&Document::new(of.upstream).map_err(Error::invalid)?)?;
+    let upstream = gossamer_sdk::Digest::sha256(&document).hex();
+    gossamer_sdk::layout::name_tag(&format!("{upstream}/{name}")).ok_or_else(|| Error::not_found(name))
+}
+
+fn file_layer(manifest: &Manifest) -> Option<&Descriptor> {
+    manifest.layers().first().filter(|layer| layer.media_type == FILE_TYPE)
+}
+
+fn file(project: &str, name: &str, layer: &Descriptor) -> File {
+    let facts = layer.annotations.get(FACTS).and_then(|facts| serde_json::from_str::<Facts>(facts).ok());
+    let mut file = format::named(project, name);
+    file.published = facts.map(|facts| facts.published);
+    file.size = Some(layer.size);
+    file.checksums.insert(layer.digest.algorithm().to_string(), layer.digest.hex());
+    file
+}

@@ -1,0 +1,46 @@
+//! Plain files from an upstream, for curl and dnf.
+
+use super::outages::assert_outlasted;
+use super::{World, blocks};
+
+#[test]
+fn dnf_outlasts_its_upstream() {
+    let Some(world) = World::new(&["nginx", "nft", "dnf", "createrepo_c"]) else { return };
+    world.rpm("www/rpms", "hello", "1.0");
+    world.sh("createrepo_c www/rpms");
+    let world = world.with_packages("", &["static"]);
+    let build = "rm -rf root; dnf -y --nogpgcheck --repofrompath=r,$url/file --setopt=sslcacert=$HOME/ca.crt \
+        --setopt=r.username=token --setopt=r.password=$TOKEN install hello; test -s root/opt/hello";
+    assert_outlasted(&world, "static", "rpms/", "", build);
+}
+
+#[test]
+fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let mut world = world.with_packages("", &[]);
+    world.processes.push(world.replica("static", "static"));
+    world.until_instances(super::HOST, "static", 1);
+    let names = ["v1.2/tool.tar.gz", "v1.2/latest.json", "x/APKINDEX.tar.gz", "late", "own"];
+    let publish = |content: &str| names.map(|name| world.write(format!("www/releases/{name}"), content));
+    let path = |name: &str| format!("/artifacts/static/releases/file/{name}");
+    let contents = || names.map(|name| world.get(&path(name)));
+    publish("old");
+    world.sh(&blocks("formats/upstreams", "sh"));
+    assert_eq!(contents(), ["old"; 5]);
+    publish("newer");
+    world.sh("printf mine >own; gossamer push static --repo releases own
+        gossamer repo set static/releases --refresh 0s --changing late --reserve 'secret/*'");
+    assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
+    publish("");
+    assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
+    assert_eq!(["absent", "secret/a"].map(|name| world.status("", &path(name))), ["404"; 2]);
+    assert!(!world.read("mirror.log").contains("secret"));
+    world.refuses("gossamer repo set static/releases --minimum-age 3d", "no versions");
+    world.eventually(
+        "gossamer repo keep static/releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
+    );
+
+    world.processes.pop();
+    assert_eq!(world.get(&path("v1.2/tool.tar.gz")), "old");
+    assert_eq!(world.status("-H Authorization:", &path("v1.2/tool.tar.gz")), "401");
+}
