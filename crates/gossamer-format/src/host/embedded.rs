@@ -24,7 +24,7 @@ use super::settings::LEASE;
 pub use super::settings::Settings;
 use super::store::{part, query};
 use super::{Hosting, Shared, answer, api};
-use crate::{Download, Error, File, Format, Kind, Lookup, Result};
+use crate::{Download, Error, File, Format, Lookup, Result};
 
 /// Where a plugin has its packages, its settings and its fetched files, if not where the host would.
 pub trait Storage: Send + Sync + 'static {
@@ -171,9 +171,11 @@ impl Proxy {
         let Ok(repository) = self.0.repository(repository) else { return Ok(Vec::new()) };
         let part = part(&repository, FETCHED)?;
         let mut items = Vec::new();
-        let mut visit = |Row { file, manifest, .. }| {
-            if let Some((_, name)) = file.name.split_once('/').filter(|_| file.kind != Kind::Mutable) {
-                items.push(Item { name: name.to_owned(), part: part.clone(), manifest });
+        let settings = self.0.settings(&repository).await?;
+        let mut visit = |Row { mut file, manifest, .. }| {
+            file.name = file.name.split_once('/').unwrap_or_default().1.to_owned();
+            if !settings.may_change(&file) {
+                items.push(Item { name: file.name, part: part.clone(), manifest });
             }
         };
         self.0.each_row(&part, query("", "")?, &mut visit).await?;

@@ -84,6 +84,10 @@ pub(super) struct Link {
     /// A hash of that, with which their names begin.
     prefix: String,
     state: watch::Sender<outage::State>,
+    /// Each request that waits for the upstream holds a clone.
+    pending: Arc<()>,
+    /// The last thing that the upstream has served.
+    last_served: Mutex<Option<Url>>,
     withdrawn: Mutex<withdrawn::Known>,
     /// Part of each flight's key. It changes when recent answers of the upstream no longer count.
     generation: AtomicU64,
@@ -157,6 +161,8 @@ impl Shared {
             prefix: format!("{:.16}/", hashed(&cache_url)),
             cache_url,
             state: watch::Sender::default(),
+            pending: Arc::default(),
+            last_served: Mutex::default(),
             withdrawn: Mutex::default(),
             generation: self.proxy.next_generation().into(),
         });

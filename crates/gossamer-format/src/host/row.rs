@@ -103,7 +103,8 @@ impl Row {
             is_deleted,
             digest: listed.digest,
             manifest: listed.manifest,
-            time: listed.time,
+            // A copy or a restore must not make such a file younger.
+            time: published.filter(|_| undated).unwrap_or(listed.time),
         }))
     }
 

@@ -124,6 +124,11 @@ impl Settings {
         Ok(self)
     }
 
+    /// Whether a fetched file is asked for again.
+    pub(super) fn may_change(&self, file: &File) -> bool {
+        file.kind == Kind::Mutable || self.changing.iter().any(|pattern| rules::matches(pattern, &file.name))
+    }
+
     pub(super) fn is_offline(&self) -> bool {
         self.offline || self.frozen
     }

@@ -371,7 +371,8 @@ impl AnyLifecycle {
                 return Ok(copied);
             }
         }
-        Err(ApiError::Busy(format!("{source} keeps changing")))
+        let advice = if self.copies_fetched { ", which `gossamer repo set --offline` stops" } else { "" };
+        Err(ApiError::Busy(format!("{source} keeps changing{advice}")))
     }
 
     /// Returns how many tags were copied, and whether the parts were equal already.

@@ -33,6 +33,9 @@ const RESOLVED_AT_ONCE: usize = 8;
 const OWNED_WITHIN: Duration = Duration::from_secs(5);
 const OWNER_LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// For how long cores send a request again that a former owner has given back.
+const HANDOVER_MAX: Duration = Duration::from_secs(20);
+
 type Of<S> = Repository<<S as Synchroniser>::Layout>;
 
 /// The syncs of one plugin, in its table `mirrors`. The plugin passes `on_start` and `on_stop` on, and calls
@@ -257,7 +260,10 @@ impl AnyScheduler {
         cause: Cause,
     ) -> Result<Option<Running>, ApiError> {
         let mut all = self.all();
-        if all.get(repository.as_str()).is_some_and(|old| !old.is_continued || cause == Cause::Schedule) {
+        let makes_way = |old: &Running| {
+            cause == Cause::Request && old.is_continued && new.started - old.started < HANDOVER_MAX
+        };
+        if !all.get(repository.as_str()).is_none_or(makes_way) {
             return Err(ApiError::Aborted(format!("{repository} is being synced")));
         }
         Ok(all.insert(repository.to_string(), new.clone()))

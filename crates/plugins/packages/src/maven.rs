@@ -116,9 +116,7 @@ impl Format for Maven {
         // The host downloads it for this, so a file that is missing costs one request.
         upstream.get(head(&file.name))?;
         for (algorithm, _) in CHECKSUMS {
-            let mut fetch = Fetch::from(format!("{}.{algorithm}", escape::path(&file.name)));
-            fetch.optional = true;
-            if let Some(found) = upstream.find(fetch)? {
+            if let Some(found) = upstream.find(format!("{}.{algorithm}", escape::path(&file.name)))? {
                 let checksum = content::checksum(&xml::decode(&*found.content)?, algorithm)?;
                 file.checksums.insert(algorithm.into(), checksum);
                 return Ok(file);

@@ -1,9 +1,10 @@
 //! The management API under `/artifacts/static/api/v1`, compatible with Beskar's clients.
 
-use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::{delete, get};
+use axum::{Extension, Router};
+use gossamer_format::embedded::Proxy;
 use gossamer_sdk::Precondition;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters, logs, required, swagger};
 use gossamer_sdk::files::{File, Files};
@@ -25,9 +26,9 @@ struct Fields {
 type Plugin = State<Files<Format>>;
 type Request = Parameters<Fields>;
 
-pub(crate) fn router(files: Files<Format>) -> Router {
+pub(crate) fn router(files: Files<Format>, proxy: Proxy) -> Router {
     let api = Router::new()
-        .route("/repository", delete(delete_repository))
+        .route("/repository", delete(delete_repository).layer(Extension(proxy)))
         .route("/repository/logs", get(list_logs))
         .route("/repository/file", delete(delete_file))
         .route("/repository/file:bytag", get(file_by_tag))
@@ -43,8 +44,14 @@ impl Fields {
     }
 }
 
-async fn delete_repository(State(files): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
-    files.delete_repository(&fields.repository()?, fields.delete_files.unwrap_or_default()).await?;
+async fn delete_repository(
+    State(files): Plugin,
+    Extension(proxy): Extension<Proxy>,
+    Parameters(fields, _): Request,
+) -> Result<Answer, ApiError> {
+    let repository = fields.repository()?;
+    files.delete_repository(&repository, fields.delete_files.unwrap_or_default()).await?;
+    proxy.forget(repository.as_str());
     Ok(Answer(json!({})))
 }
 

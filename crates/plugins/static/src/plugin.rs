@@ -67,7 +67,10 @@ impl Plugin for Static {
 
     fn router(self: Arc<Self>) -> Router {
         let files = self.files.router().route_layer(from_fn_with_state(self.proxy.clone(), upstream::serve));
-        api::router(self.files.clone()).merge(self.lifecycle.router()).merge(self.proxy.router()).merge(files)
+        api::router(self.files.clone(), self.proxy.clone())
+            .merge(self.lifecycle.router())
+            .merge(self.proxy.router())
+            .merge(files)
     }
 
     fn findings(&self) -> Vec<Finding> {
@@ -76,6 +79,10 @@ impl Plugin for Static {
 
     async fn on_start(&self, key: &str) {
         self.lifecycle.changed(key);
+    }
+
+    async fn on_stop(&self, key: &str) {
+        self.proxy.forget(key);
     }
 
     async fn on_event(&self, event: &Event) -> Result<Effect, Retry> {

@@ -19,7 +19,7 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     let Some(world) = World::new(&["nginx"]) else { return };
     let mut world = world.with_packages("", &[]);
     world.processes.push(world.replica("static", "static"));
-    world.until_instances(super::HOST, "static", 1);
+    world.eventually("gossamer repo settings static/releases");
     let names = ["v1.2/tool.tar.gz", "v1.2/latest.json", "x/APKINDEX.tar.gz", "late", "own"];
     let publish = |content: &str| names.map(|name| world.write(format!("www/releases/{name}"), content));
     let path = |name: &str| format!("/artifacts/static/releases/file/{name}");
@@ -33,12 +33,14 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
     publish("");
     assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
-    assert_eq!(["absent", "secret/a"].map(|name| world.status("", &path(name))), ["404"; 2]);
+    assert_eq!(["absent", "secret/a", "/secret/a"].map(|name| world.status("", &path(name))), ["404"; 3]);
     assert!(!world.read("mirror.log").contains("secret"));
     world.refuses("gossamer repo set static/releases --minimum-age 3d", "no versions");
     world.eventually(
         "gossamer repo keep static/releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
     );
+
+    assert!(!world.sh("gossamer repo keep static/releases --older-than 1s --dry-run").contains("latest"));
 
     world.processes.pop();
     assert_eq!(world.get(&path("v1.2/tool.tar.gz")), "old");

@@ -122,7 +122,7 @@ fn a_build_outlasts_its_upstream() {
     world.sh(
         "mkdir -p www/maven2/g/all/1; pom g all 1 '<packaging>pom</packaging>' >www/maven2/g/all/1/all-1.pom",
     );
-    world.write("settings.gradle", "");
+    world.write("settings.gradle", "rootProject.name = 'app'");
     world.write("src/main/java/App.java", "class App { org.junit.Test test; }");
     world.write(
         "build.gradle",

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gossamer_egress::{Follower, SendError, Spool};
+use gossamer_egress::{Follower, Spool};
 use reqwest::{Method, Response, StatusCode, header};
 use time::OffsetDateTime;
 use url::Url;
 
 use super::Remote;
-use super::fetch::{self, failed, is_packed, unusable};
+use super::fetch::{self, is_packed, unusable};
 use super::listings::NewListing;
 use crate::host::content::{self, FILE_BYTES_MAX};
 use crate::host::memory::Memory;
@@ -72,6 +72,13 @@ impl Remote {
         match answer.status() {
             StatusCode::OK => Ok(answer),
             StatusCode::NOT_MODIFIED if etag.is_some() => Ok(answer),
+            // An index has promised this package, so a bucket's refusal is not its way to say that it lacks it.
+            StatusCode::FORBIDDEN if !file.checksums.is_empty() && file.kind != Kind::Mutable => {
+                Err(Error::new(
+                    502,
+                    format!("the upstream refuses what its index names: {}", self.refusal(answer).await),
+                ))
+            }
             _ => Err(self.refusal(answer).await),
         }
     }
@@ -112,11 +119,9 @@ impl Remote {
     }
 
     async fn copy(&self, answer: Response, spool: &Spool, bytes_max: u64) -> Result<()> {
-        let url = answer.url().clone();
-        let mut batches = answer.bytes_stream().ready_chunks(CHUNKS_AT_ONCE);
+        let mut batches = self.chunks(answer).ready_chunks(CHUNKS_AT_ONCE);
         while let Some(chunks) = batches.next().await {
-            let chunks = chunks.into_iter().collect::<Result<Vec<_>, _>>();
-            let batch = chunks.map_err(|error| failed(&SendError::lost(&url, &error)))?.concat();
+            let batch = chunks.into_iter().collect::<Result<Vec<_>>>()?.concat();
             if spool.written() + batch.len() as u64 > bytes_max {
                 return Err(unusable(content::too_long(bytes_max)));
             }
@@ -127,7 +132,8 @@ impl Remote {
     }
 
     pub(super) async fn verify(&self, mut file: File, received: Received) -> Result<Verified> {
-        if file.checksums.is_empty() {
+        // pypi has always followed such links.
+        if file.checksums.is_empty() && self.host.storage().is_none() {
             self.require_secure(&received.url)?;
         }
         let may_be_index = file.kind == Kind::Mutable && !self.host.is_embedded();

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_egress::SendError;
 use reqwest::{Method, Response, StatusCode, header};
+use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::Remote;
 use super::download::Received;
-use super::fetch::{self, failed, is_packed, unusable};
+use super::fetch::{self, is_packed, unusable};
 use crate::host::content;
 use crate::host::functions::blocking;
 use crate::host::memory::Memory;
@@ -72,7 +72,7 @@ impl Exchange {
         let mut exchange = Self::default();
         // Some servers state the time only for HEAD.
         if let Some(received) = received.filter(|received| received.last_modified.is_some()) {
-            exchange.heads.insert(escape::path(&file.name).to_string(), Answer::head_of(received));
+            exchange.heads.insert(escape::path(&file.name).to_string(), Answer::head(received.last_modified));
         }
         exchange
     }
@@ -91,8 +91,8 @@ impl Exchange {
 }
 
 impl Answer {
-    fn head_of(received: &Received) -> Self {
-        let head = Fetched { last_modified: received.last_modified, ..Fetched::default() };
+    fn head(last_modified: Option<OffsetDateTime>) -> Self {
+        let head = Fetched { last_modified, ..Fetched::default() };
         Self::Found { head, content: Buffer::Memory("".into()), etag: None }
     }
 
@@ -183,10 +183,16 @@ impl Remote {
         let Some(file) = exchange.wanted.take_if(is_asked_for) else {
             return self.document(fetch, None).await;
         };
-        match self.download(&file).await {
-            Err(error) if error.is_miss() => Ok(Answer::Missing(error)),
-            received => Ok(Answer::head_of(exchange.received.insert(received?))),
+        let answer = match self.open(&file, None).await {
+            Err(error) if error.is_miss() => return Ok(Answer::Missing(error)),
+            answer => answer?,
+        };
+        let published = fetch::last_modified(&answer);
+        // The body of a file that is too young would be thrown away.
+        if published.is_none() || self.require_age(&File { published, ..file.clone() }).is_ok() {
+            exchange.received = Some(self.receive(&file, answer, drop).await?);
         }
+        Ok(Answer::head(published))
     }
 
     pub(super) async fn document(&self, fetch: &Fetch, etag: Option<&str>) -> Result<Answer> {
@@ -214,9 +220,7 @@ impl Remote {
         let answer = match answer.status() {
             StatusCode::OK => self.found(answer, fetch.head).await?,
             StatusCode::NOT_MODIFIED if etag.is_some() => Answer::Same,
-            _ if fetch.optional && is_refusal(&answer) => {
-                Answer::Missing(Error::new(404, self.refusal(answer).await))
-            }
+            _ if fetch.optional && is_refusal(&answer) => Answer::Missing(Error::not_found(&fetch.url)),
             _ => match self.refusal(answer).await {
                 error if error.is_miss() => Answer::Missing(error),
                 error => return Err(error),
@@ -260,9 +264,7 @@ impl Remote {
     /// A large document waits on the disk until there is memory for it.
     async fn content(&self, answer: Response) -> Result<Buffer> {
         let is_packed = is_packed(&answer)?;
-        let url = answer.url().clone();
-        let mut chunks =
-            answer.bytes_stream().map_err(move |error| failed(&SendError::lost(&url, &error))).boxed();
+        let mut chunks = self.chunks(answer);
         let mut beginning = BytesMut::new();
         while beginning.len() <= SMALL_BYTES_MAX
             && let Some(chunk) = chunks.try_next().await?

@@ -1,11 +1,11 @@
 //! Sends one request to the upstream, and says what its status means.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use gossamer_egress::{Fetch, Status};
 use gossamer_sdk::Chain;
-use reqwest::{Method, RequestBuilder, Response, header};
+use reqwest::{Method, RequestBuilder, Response, StatusCode, header};
 use serde_json::Value;
 use time::OffsetDateTime;
 use tokio::time::{Instant, timeout};
@@ -39,11 +39,27 @@ impl Remote {
         if let Some(pause) = self.state.borrow().pause(now) {
             return Err(Error::Limited { seconds: pause.as_secs_f32().ceil() as u32 });
         }
+        let (client, request) = request.build_split();
+        let request = request.map_err(|error| failed(&error))?;
+        let url = request.url().clone();
+        // A service such as the audit can fail while all else works.
+        let is_relayed = request.method() == Method::POST;
         let how = if self.state.borrow().is_lasting(now) { Fetch::ONCE } else { Fetch::BRIEF };
         let how = if has_checksum { how.verified() } else { how };
         let this = self.clone();
-        let on_failure = Arc::new(move |reason| this.note_failure(reason));
-        self.client.fetch_observed(request, how, on_failure).await.map_err(|error| failed(&error))
+        let on_failure = Arc::new(move |reason| {
+            if !is_relayed {
+                this.note_failure(reason);
+            }
+        });
+        let _pending = Arc::clone(&self.pending);
+        let answer =
+            self.client.fetch_observed(RequestBuilder::from_parts(client, request), how, on_failure).await;
+        let answer = answer.map_err(|error| failed(&error))?;
+        if answer.status() == StatusCode::OK && !is_relayed && url.origin() == self.url.origin() {
+            *self.last_served.lock().unwrap_or_else(PoisonError::into_inner) = Some(url);
+        }
+        Ok(answer)
     }
 
     /// The error for an answer other than 200. It is 404 if the upstream has no such thing.
@@ -66,13 +82,25 @@ impl Remote {
         let reason = reason(&body).filter(|_| !matches!(code, 400 | 401 | 407));
         let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
         // A bucket that may not be listed does not tell what it lacks from what is private.
-        let is_of_bucket =
-            code == 403 && body.contains("<Code>AccessDenied</Code>") && status.withheld().is_none();
+        let is_of_bucket = code == 403
+            && status.withheld().is_none()
+            && reason.is_empty()
+            && self.serves_others(&body).await;
         if is_of_bucket || matches!(code, 404 | 410 | 451) {
             self.note_answer();
-            return Error::new(404, format!("it does not exist: the upstream has answered {status}{reason}"));
+            return Error::new(404, format!("the upstream has answered {status}{reason}"));
         }
         Error::new(502, format!("the upstream has answered {status}{reason}"))
+    }
+
+    /// After a 403 with this body: whether that is about one path, and not about us.
+    async fn serves_others(&self, body: &str) -> bool {
+        let last_served = self.last_served.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let Some(url) = last_served else { return body.contains("<Code>AccessDenied</Code>") };
+        let Ok(request) = self.request(Method::GET, url.as_str()) else { return false };
+        // Not HEAD, which a bucket behind a redirect may refuse.
+        let answer = self.send(request.header(header::RANGE, "bytes=0-0"), false).await;
+        answer.is_ok_and(|answer| answer.status().is_success())
     }
 
     /// For an answer that no checksum vouches for.

@@ -15,10 +15,10 @@ use super::exchange::Exchange;
 use super::status::Topic;
 use super::stored_index::IndexName;
 use super::waiting::Fallback;
-use super::{FETCHES_AT_ONCE, Remote, misses, vanished};
+use super::{Remote, misses, vanished};
 use crate::host::row::Row;
 use crate::host::scratch::Weighed;
-use crate::{Content, Download, Error, File, Format, Kind, Result, Source, rules};
+use crate::{Content, Download, Error, File, Format, Kind, Result, Source};
 
 /// How much longer clients wait once the upstream has shown that what is stored is outdated.
 const UPDATE_WAIT: Duration = Duration::from_secs(15);
@@ -56,7 +56,7 @@ impl Remote {
         let Download { name, package, version, .. } = download;
         let ((), mut stored) =
             futures::try_join!(self.require_public(package, version), self.fetched_file(package, name))?;
-        if stored.as_ref().is_none_or(|row| self.may_change(&row.file)) {
+        if stored.as_ref().is_none_or(|row| self.settings.may_change(&row.file)) {
             if let Some(arriving) = self.make_current(download, stored).await? {
                 return Ok(Found::Arriving(arriving));
             }
@@ -78,7 +78,7 @@ impl Remote {
         let what = format!("lost {digest}");
         let fetching = self.obtain(&self.host.proxy.files, &what, Fallback::Nothing, move |this, _| {
             async move {
-                let _permit = this.permit("lost files", FETCHES_AT_ONCE).await;
+                let _turn = this.turn("files", Fallback::Nothing).await;
                 let (mut file, received) = this.locate(&download, this.listed_for(&download).await?).await?;
                 file.checksums.insert("sha256".to_owned(), digest.hex());
                 let received = match received {
@@ -91,11 +91,6 @@ impl Remote {
             .boxed()
         });
         fetching.await.map(drop).inspect_err(|_| self.host.proxy.files.forget(&self.key(&what)))
-    }
-
-    fn may_change(&self, file: &File) -> bool {
-        file.kind == Kind::Mutable
-            || self.settings.changing.iter().any(|pattern| rules::matches(pattern, &file.name))
     }
 
     async fn listed_for(&self, download: &Download) -> Result<Option<File>> {
@@ -128,7 +123,7 @@ impl Remote {
         let download = download.clone();
         let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
             async move {
-                let _permit = remote.permit(&format!("files {fallback:?}"), FETCHES_AT_ONCE).await;
+                let _turn = remote.turn("files", fallback).await;
                 let stored = remote.fetched_file(&download.package, &download.name).await?;
                 let result = Pull { remote, reporter, download, listed, stored }.run().await;
                 if notes_misses {
@@ -208,7 +203,7 @@ impl Pull<'_> {
     async fn run(self) -> Result<(Option<Arriving>, Duration)> {
         let Self { remote, download, .. } = &self;
         // Another request's fetch may have ended since this one has looked.
-        if self.stored.as_ref().is_some_and(|row| !remote.may_change(&row.file)) {
+        if self.stored.as_ref().is_some_and(|row| !remote.settings.may_change(&row.file)) {
             return Ok((None, Duration::ZERO));
         }
         let fetched = self.fetch().await;
@@ -221,7 +216,7 @@ impl Pull<'_> {
             remote.outdate_answers(); // the upstream has probably changed since its listing was fetched
         }
         let Some((verified, arriving)) = fetched? else { return Ok((None, remote.refresh())) };
-        let is_refreshed = remote.may_change(&verified.file) && self.listed.is_none();
+        let is_refreshed = remote.settings.may_change(&verified.file) && self.listed.is_none();
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !is_judged());
         match (self.store(verified).await, arriving) {
@@ -239,7 +234,12 @@ impl Pull<'_> {
     /// None if the upstream still has what is stored.
     async fn fetch(&self) -> Result<Option<(Verified, Option<Arriving>)>> {
         let Self { remote, download, .. } = self;
-        let (mut file, mut received) = remote.locate(download, self.listed.clone()).await?;
+        let (mut file, mut received) = match remote.locate(download, self.listed.clone()).await {
+            Err(error) if error.is_miss() && self.stored.is_some() && !download.version.is_empty() => {
+                return Err(vanished());
+            }
+            located => located?,
+        };
         let needs_date = remote.needs_date(&file);
         if needs_date {
             let published =
@@ -262,7 +262,7 @@ impl Pull<'_> {
         if has_content && received.size() == 0 && file.checksums.is_empty() {
             return Err(Error::new(502, "the upstream has sent an empty file in place of the stored one"));
         }
-        let etag = received.etag.clone().filter(|_| remote.may_change(&file));
+        let etag = received.etag.clone().filter(|_| remote.settings.may_change(&file));
         let arriving = received.arriving(Some(received.size()));
         let verified = remote.verify(file, received).await?;
         if let Some(etag) = etag {

@@ -10,9 +10,9 @@ use super::exchange::{Answer, Exchange};
 use super::status::Topic;
 use super::stored_index::{IndexName, Listed, Packed, UpstreamIndex};
 use super::waiting::{FAILED_FOR, Fallback};
-use super::{FETCHES_AT_ONCE, Remote, misses, reconcile, vanished};
+use super::{Remote, misses, reconcile, vanished};
 use crate::host::memory::Memory;
-use crate::{Error, File, Result};
+use crate::{Error, Result};
 
 impl Remote {
     /// The best that there is of an index. `otherwise` is what the caller has if nothing is known of it.
@@ -50,8 +50,7 @@ impl Remote {
         let what = flight(name, age_max);
         let digest = self.obtain(&self.host.proxy.indexes, &what, fallback, move |this, _| {
             async move {
-                // Requests that hang in the background must not hold up those that a client depends on.
-                let _permit = this.permit(&format!("indexes {fallback:?}"), FETCHES_AT_ONCE).await;
+                let _turn = this.turn("indexes", fallback).await;
                 Ok((this.update(&owned).await?, age_max))
             }
             .boxed()
@@ -97,7 +96,7 @@ impl Remote {
         if let Some(last) = last.filter(|last| last.validators.reader == reader)
             && self.is_current(last, &mut exchange).await?
             // After a passing 404, the same index takes back what was noted then.
-            && !self.has_withdrawn(&name.package)
+            && !self.has_vanished(&name.package)
         {
             return Ok(None);
         }
@@ -107,7 +106,14 @@ impl Remote {
         let (files, memory) = match (read, last) {
             (Err(error), Some(last)) if error.is_miss() && !self.settings.frozen => {
                 let _memory = Memory::for_text(last.size).await;
-                return self.require_unused(name, &last.unpack().await?.files).await.and(Err(error));
+                let last = last.unpack().await?;
+                let fetched = self.fetched_files(&name.package).await?;
+                self.note_withdrawn(name, &fetched, &last.files, &[]).await;
+                return Err(if reconcile::share_a_version(&fetched, &last.files) {
+                    vanished()
+                } else {
+                    error
+                });
             }
             (read, _) => read?,
         };
@@ -117,7 +123,13 @@ impl Remote {
         if let Some(last) = last {
             let last = last.unpack().await?;
             if index.files.is_empty() && !last.files.is_empty() {
-                return self.require_unused(name, &last.files).await.map(|()| None);
+                let is_in_use =
+                    reconcile::share_a_version(&self.fetched_files(&name.package).await?, &last.files);
+                return if is_in_use {
+                    Err(Error::new(502, "its index no longer lists any file"))
+                } else {
+                    Ok(None)
+                };
             }
             self.carry_over(name, last, &mut index).await?;
         }
@@ -138,20 +150,10 @@ impl Remote {
         Ok(true)
     }
 
-    /// For an index of which the upstream has nothing left. Fails if one of its versions was fetched.
-    async fn require_unused(&self, name: &IndexName, last: &[File]) -> Result<()> {
-        let fetched = self.fetched_files(&name.package).await?;
-        if !reconcile::share_a_version(&fetched, last) {
-            return Ok(());
-        }
-        self.note_withdrawn(&name.package, &fetched, last, &[]).await;
-        Err(vanished())
-    }
-
     /// Makes a new index agree with the last one, and with the files that are stored.
     async fn carry_over(&self, name: &IndexName, last: UpstreamIndex, new: &mut UpstreamIndex) -> Result<()> {
         let mut fetched = self.fetched_files(&name.package).await?;
-        self.note_withdrawn(&name.package, &fetched, &last.files, &new.files).await;
+        self.note_withdrawn(name, &fetched, &last.files, &new.files).await;
         fetched.retain(|file| !self.settings.checksum_exceptions.contains(&file.name));
         if let Some(changed) = reconcile::with_stored(&mut new.files, &last, &fetched) {
             let reason =

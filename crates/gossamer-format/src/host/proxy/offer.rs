@@ -86,7 +86,7 @@ impl Remote {
                 Err(Error::new(502, "the upstream has no index; check its URL"))
             }
             Err(error) if error.is_miss() => {
-                Ok(Supply::Nothing(Some(Error::new(404, format!("{package}: {error}")))))
+                Ok(Supply::Nothing(Some(Error::new(404, format!("{package} does not exist: {error}")))))
             }
             Err(error) if fetched.is_empty() => Err(error),
             Err(_) => Ok(Supply::Fetched(fetched)),
@@ -131,7 +131,7 @@ impl Remote {
         }
         offer.memory = Some(memory);
         // So that the search goes on, if it has ended early.
-        offer.expire_at(OffsetDateTime::now_utc() + FAILED_FOR);
+        offer.expire_at(OffsetDateTime::now_utc() + self.refresh().max(FAILED_FOR));
         self.sorted(index).await
     }
 

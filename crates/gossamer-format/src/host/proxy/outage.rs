@@ -5,15 +5,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Without a further failure, an outage is then forgotten: yesterday's must not outdate today's first answers.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(90);
 /// From a failure to the next probe.
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 /// After this long without an answer, a probe no longer keeps the next one back.
 const PROBE_MAX: Duration = Duration::from_secs(15);
 /// An upstream that has sent something this recently is slow, but not silent.
 const HEARD_WITHIN: Duration = Duration::from_secs(2);
-/// Failures that go on for longer than all attempts at one request are not worth repeating.
-const LASTING_AFTER: Duration = Duration::from_secs(3);
+/// About the time of all attempts at one request. Shorter failures may pass.
+const LASTING_AFTER: Duration = Duration::from_millis(1500);
 
 #[derive(Debug, Default)]
 pub(super) struct State {
@@ -41,6 +41,17 @@ impl State {
         // A path that always fails must not put the probe off for ever.
         self.outage =
             Some(Outage { last_failure: now, next_probe: known.next_probe.min(new.next_probe), ..known });
+    }
+
+    /// A part of an answer, which may still break off.
+    pub(super) fn heard(&mut self, now: Instant) {
+        self.last_answer = Some(now);
+    }
+
+    /// A client has waited for seconds, so this is no passing failure.
+    pub(super) fn timed_out(&mut self, now: Instant) {
+        self.failed(now.checked_sub(LASTING_AFTER).unwrap_or(now));
+        self.failed(now);
     }
 
     pub(super) fn is_silent(&self, now: Instant) -> bool {

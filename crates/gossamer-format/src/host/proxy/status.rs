@@ -1,11 +1,17 @@
 //! Notes how requests to an upstream end, and tells `doctor` and the console.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::stream::{BoxStream, StreamExt as _};
 use gossamer_egress::{Contact, Contacts, SendError};
 use gossamer_sdk::Finding;
+use reqwest::Response;
 use serde::Serialize;
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::fetch::failed;
 use super::{Proxy, Remote};
 use crate::{Error, Result, rules};
 
@@ -98,15 +104,29 @@ impl Remote {
         self.host.proxy.health.forget(&Topic::Requests.of(self.repository.as_str()));
     }
 
+    /// A body that counts as pending until it ends, and with each chunk as a sign of life.
+    pub(super) fn chunks(&self, answer: Response) -> BoxStream<'static, Result<Bytes>> {
+        let url = answer.url().clone();
+        let pending = Arc::clone(&self.pending);
+        let state = self.state.clone();
+        let chunks = answer.bytes_stream().map(move |chunk| {
+            let _pending = &pending;
+            state.send_modify(|state| state.heard(Instant::now()));
+            chunk.map_err(|error| failed(&SendError::lost(&url, &error)))
+        });
+        chunks.boxed()
+    }
+
     pub(super) fn note_failure(&self, reason: String) {
         self.host.proxy.contacts.record(&self.contact_key(), Some(&reason));
         self.host.proxy.health.note(&Topic::Requests.of(self.repository.as_str()), Some(reason));
         self.state.send_modify(|state| state.failed(Instant::now()));
     }
 
-    /// A client has waited in vain.
+    /// A client has waited in vain, for the upstream or for this instance's own work.
     pub(super) fn note_delay(&self) {
-        if self.state.borrow().is_silent(Instant::now()) {
+        if Arc::strong_count(&self.pending) > 1 && self.state.borrow().is_silent(Instant::now()) {
+            self.state.send_modify(|state| state.timed_out(Instant::now()));
             self.note_failure("it is slow, or does not answer".into());
         }
     }

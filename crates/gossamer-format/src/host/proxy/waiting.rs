@@ -8,14 +8,17 @@ use gossamer_egress::{Flight, Reporter};
 use gossamer_sdk::{Delegation, TaskScope};
 use tokio::time::Instant;
 
-use super::{Remote, SharedFlights};
+use super::outage::State;
+use super::{FETCHES_AT_ONCE, Remote, SharedFlights};
 use crate::host::origin::{self, CallOrigin};
 use crate::{Error, Result};
 
 /// How long a client waits for the upstream if an older answer is stored.
-pub(super) const REVALIDATION_MAX: Duration = Duration::from_secs(3);
+const REVALIDATION_MAX: Duration = Duration::from_secs(3);
 /// How long the upstream may be silent before a client gets a guess.
 const GUESS_AFTER: Duration = Duration::from_secs(10);
+/// How long a client waits in an outage if its own request is the probe.
+const PROBE_WAIT: Duration = Duration::from_millis(800);
 /// How long the upstream is not asked again for what it lacks, and for what has failed.
 const MISSING_FOR: Duration = Duration::from_secs(30);
 pub(super) const FAILED_FOR: Duration = Duration::from_secs(5);
@@ -27,14 +30,30 @@ pub(super) enum Fallback {
     Nothing,
     /// What the upstream has sent before. It waits briefly, and not at all in an outage.
     Stored,
-    /// Such as a remembered miss, which is good enough only in an outage.
+    /// Such as a remembered miss, which is good enough only in an outage that lasts.
     Guess,
 }
 
 /// A result, and for how long it holds.
 pub(super) type Work<'a, V> = BoxFuture<'a, Result<(V, Duration)>>;
 
+impl Fallback {
+    fn is_due(self, state: &State) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::Stored => state.is_failing(Instant::now()),
+            Self::Guess => state.is_lasting(Instant::now()),
+        }
+    }
+}
+
 impl Remote {
+    /// Waits for the turn of a fetch. Those that hang must hold up neither a probe, nor one that a client depends on.
+    pub(super) async fn turn(&self, of: &str, fallback: Fallback) -> impl Sized + Send + use<> {
+        let is_probe = fallback.is_due(&self.state.borrow());
+        self.permit(&format!("{of} {fallback:?} {is_probe}"), FETCHES_AT_ONCE).await
+    }
+
     /// The result of `work` that is still valid, if there is one.
     pub(super) fn recent<V: Clone>(&self, flights: &SharedFlights<V>, what: &str) -> Option<Result<V>> {
         flights.find(&self.key(what))?.peek()
@@ -48,26 +67,40 @@ impl Remote {
         fallback: Fallback,
         work: impl for<'a> FnOnce(&'a Self, &'a Reporter<Result<V>>) -> Work<'a, V> + Send + 'static,
     ) -> Result<V> {
-        if fallback != Fallback::Nothing && !self.is_up() {
-            let known = flights.find(&self.key(what));
-            if known.is_none() && self.take_probe() {
-                self.join(flights, what, work)?;
-            }
-            return known.and_then(|flight| flight.peek()).unwrap_or_else(|| Err(self.outage()));
+        if fallback != Fallback::Nothing
+            && (self.settings.is_offline() || fallback.is_due(&self.state.borrow()))
+        {
+            return self.probe(flights, what, fallback, work).await.unwrap_or_else(|| Err(self.outage()));
         }
         let mut flight = self.join(flights, what, work)?;
         if fallback == Fallback::Nothing {
             return flight.result().await.unwrap_or_else(|| Err(slow()));
         }
         let patience = if fallback == Fallback::Stored { REVALIDATION_MAX } else { GUESS_AFTER };
-        if let Some(result) = self.while_up(flight.result_within(patience)).await? {
+        if let Some(result) = self.until_due(fallback, flight.result_within(patience)).await? {
             return result;
         }
         self.note_delay();
         if fallback == Fallback::Stored {
             return Err(slow());
         }
-        self.while_up(flight.result()).await?.unwrap_or_else(|| Err(slow()))
+        self.until_due(fallback, flight.result()).await?.unwrap_or_else(|| Err(slow()))
+    }
+
+    /// In an outage, begins the work if it is time for a probe. None if there is no result yet.
+    async fn probe<V: Clone + Send + Sync + 'static>(
+        &self,
+        flights: &SharedFlights<V>,
+        what: &str,
+        fallback: Fallback,
+        work: impl for<'a> FnOnce(&'a Self, &'a Reporter<Result<V>>) -> Work<'a, V> + Send + 'static,
+    ) -> Option<Result<V>> {
+        if let Some(known) = flights.find(&self.key(what)) {
+            return known.peek();
+        }
+        let mut flight = self.take_probe().then(|| self.join(flights, what, work))?.ok()?;
+        // Maven remembers a wrong 404 for a day.
+        if fallback == Fallback::Guess { flight.result_within(PROBE_WAIT).await } else { None }
     }
 
     /// For work that a client can do without, and that ends with its request.
@@ -75,7 +108,7 @@ impl Remote {
         let patience = if self.is_up() {
             GUESS_AFTER
         } else if self.take_probe() {
-            REVALIDATION_MAX
+            PROBE_WAIT
         } else {
             return Err(self.outage());
         };
@@ -84,7 +117,7 @@ impl Remote {
             return result;
         }
         self.note_delay();
-        self.while_up(work).await?
+        self.until_due(Fallback::Guess, work).await?
     }
 
     /// Why the upstream is not asked.
@@ -99,9 +132,9 @@ impl Remote {
         }
     }
 
-    async fn while_up<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+    async fn until_due<T>(&self, fallback: Fallback, work: impl Future<Output = T>) -> Result<T> {
         let mut state = self.state.subscribe();
-        let failing = async { state.wait_for(|state| state.is_failing(Instant::now())).await.is_ok() };
+        let failing = async { state.wait_for(|state| fallback.is_due(state)).await.is_ok() };
         tokio::select! {
             biased;
             result = work => Ok(result),

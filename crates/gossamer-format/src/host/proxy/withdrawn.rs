@@ -9,11 +9,14 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::status::Topic;
+use super::stored_index::IndexName;
 use super::{Proxy, Remote};
 use crate::host::store::hashed;
 use crate::{Facts, File, Result, rules};
 
 const RECORDS: &str = "withdrawn/";
+/// The group of the records that a 404 for the whole index has caused.
+const VANISHED: &str = "vanished";
 /// For a team that has decided to keep the version.
 const REPORTED_FOR: time::Duration = time::Duration::days(30);
 const REPORTED_MAX: usize = 100;
@@ -28,6 +31,8 @@ const ADVICE: &str = "Find out why: upstreams take down malware. Clients that na
 pub(super) struct Known {
     read: Option<Instant>,
     versions: Vec<String>,
+    /// The packages whose whole index has gone.
+    vanished: HashSet<String>,
 }
 
 impl Proxy {
@@ -49,19 +54,19 @@ impl Remote {
     /// Compares what an index has listed `before` with what it lists `now`. A failure must not keep the index back.
     pub(super) async fn note_withdrawn(
         &self,
-        package: &str,
+        index: &IndexName,
         fetched: &[File],
         before: &[File],
         now: &[File],
     ) {
-        if let Err(error) = self.write_withdrawn(package, fetched, before, now).await {
-            self.record(Topic::Storage, package, Some(&error));
+        if let Err(error) = self.write_withdrawn(index, fetched, before, now).await {
+            self.record(Topic::Storage, &index.name, Some(&error));
         }
     }
 
     async fn write_withdrawn(
         &self,
-        package: &str,
+        index: &IndexName,
         fetched: &[File],
         before: &[File],
         now: &[File],
@@ -72,19 +77,21 @@ impl Remote {
         }
         let listed: HashSet<_> = now.iter().map(label).filter(|label| fetched.contains(label)).collect();
         let (returned, noted): (Vec<_>, Vec<_>) = self
-            .records(package, RECORDS)
+            .records(&index.package, RECORDS)
             .await?
             .into_iter()
             .partition(|row| row.file.facts.parse::<String>().is_ok_and(|label| listed.contains(&label)));
         let mut has_changed = !returned.is_empty();
         self.delete_records(returned).await?;
         let mut noted: HashSet<String> = noted.iter().filter_map(|row| row.file.facts.parse().ok()).collect();
-        for file in before.iter().filter(|file| !self.is_passing(file)) {
+        for file in before.iter().filter(|file| !self.is_passing(file, index)) {
             let label = label(file);
             if fetched.contains(&label) && !listed.contains(&label) && noted.insert(label.clone()) {
                 let record = File::new(format!("{RECORDS}{}", hashed(&label)), &file.package, "");
+                let group = if now.is_empty() { VANISHED } else { "" }.to_owned();
                 let published = Some(OffsetDateTime::now_utc());
-                self.put_record(File { facts: Facts::new(&label)?, published, ..record }, "".into()).await?;
+                self.put_record(File { facts: Facts::new(&label)?, published, group, ..record }, "".into())
+                    .await?;
                 has_changed = true;
             }
         }
@@ -95,14 +102,14 @@ impl Remote {
     }
 
     /// Whether an index lists it only until the next one comes: a snapshot's build, or the head of a branch.
-    fn is_passing(&self, file: &File) -> bool {
+    fn is_passing(&self, file: &File, index: &IndexName) -> bool {
         let groups = &self.host.description.forgotten_groups;
-        file.kind == crate::Kind::Mutable || groups.iter().any(|group| rules::matches(group, &file.group))
+        file.name == index.name || groups.iter().any(|group| rules::matches(group, &file.group))
     }
 
-    pub(super) fn has_withdrawn(&self, package: &str) -> bool {
+    pub(super) fn has_vanished(&self, package: &str) -> bool {
         let known = self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
-        known.versions.iter().any(|label| package.is_empty() || rules::split_version(label).0 == package)
+        known.vanished.iter().any(|other| package.is_empty() || other == package)
     }
 
     /// Keeps `doctor` informed while the repository is in use.
@@ -127,7 +134,10 @@ impl Remote {
         rows.sort_by_key(|row| std::cmp::Reverse(row.file.published));
         let versions: Vec<_> =
             rows.iter().filter_map(|row| row.file.facts.parse().ok()).take(REPORTED_MAX).collect();
-        self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner).versions.clone_from(&versions);
+        let mut known = self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
+        known.versions.clone_from(&versions);
+        known.vanished =
+            rows.into_iter().filter(|row| row.file.group == VANISHED).map(|row| row.file.package).collect();
         Ok(versions)
     }
 }

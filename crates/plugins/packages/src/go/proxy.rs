@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read as _};
 
-use gossamer_format::{Error, Facts, Fetch, File, Kind, Result, Upstream};
+use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream};
 use time::OffsetDateTime;
 
 use super::content::{self, Info, SMALL_BYTES_MAX, require};
@@ -36,7 +36,6 @@ fn resolved(path: &str, module: &str, answer: &[u8]) -> Result<File> {
     let info: Info = serde_json::from_slice(answer)?;
     names::check_version(module, &info.version)?;
     let mut file = File::new(path, module, &info.version);
-    file.kind = Kind::Mutable;
     file.facts = Facts::new(&info)?;
     Ok(file)
 }

@@ -281,8 +281,14 @@ async fn the_upstream_gets_the_requests_that_maven_would_send_and_each_file_has_
     assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
     upstream.put_reply("g/a/2/a-2-linux.jar", aged(jar(), Duration::ZERO));
     maven.get("team/g/a/2/a-2-linux.jar").await.is_refused(403, "minimum age");
+    let snapshot = "g/a/3-SNAPSHOT/a-3-SNAPSHOT.jar";
+    upstream.put_reply(snapshot, aged(jar(), OLD));
+    for _ in 0..2 {
+        maven.get(&format!("team/{snapshot}")).await.ok();
+        upstream.remove(snapshot);
+    }
     upstream.go_down();
-    maven.get("team/g/a/1/a-1.jar").await.is_refused(404, "");
+    as_time_passes(maven.get("team/g/a/1/a-1.jar")).await.is_refused(404, "");
 }
 
 #[tokio::test(start_paused = true)]
@@ -317,4 +323,8 @@ async fn a_bucket_with_builds_that_are_named_by_commits_is_an_upstream() {
         maven.get(&format!("team/{path}")).await.ok();
         maven.put(&format!("own/{path}"), jar()).await.is_refused(400, "ARTIFACT-VERSION");
     }
+    upstream.put_reply("g/b/1/b-1.jar", Reply::status(403));
+    maven.get("team/g/b/1/b-1.jar").await.is_refused(404, "403");
+    upstream.handle(|_, _| Reply::status(403).body("<Code>AccessDenied</Code>"));
+    maven.get("team/g/b/2/b-2.jar").await.is_refused(502, "403");
 }

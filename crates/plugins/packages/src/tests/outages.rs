@@ -165,8 +165,8 @@ async fn an_index_stays_true_to_what_was_fetched_until_a_purge() {
 async fn only_not_found_is_a_miss() {
     let (npm, upstream) = with_upstream().await;
     for (theirs, ours) in [(404, 404), (410, 404), (451, 404), (401, 502), (403, 502), (429, 429)] {
-        upstream.put_reply("new", Reply::status(theirs));
-        as_time_passes(npm.get("team/new")).await.is_refused(ours, "");
+        upstream.put_reply(&format!("a{theirs}"), Reply::status(theirs));
+        as_time_passes(npm.get(&format!("team/a{theirs}"))).await.is_refused(ours, "");
     }
 }
 
@@ -203,15 +203,16 @@ async fn in_an_outage_no_time_passes_even_at_a_new_instance_and_one_probe_ends_i
     for name in names {
         assert_eq!(versions(&npm, &format!("team/{name}")).await, ["1.0.0", "2.0.0"]);
     }
-    npm.get("team/absent").await.is_refused(404, "when the upstream last answered");
     npm.send("POST", "team/-/npm/v1/security/advisories/bulk", &[], r#"{"a":["1.0.0"]}"#)
         .await
         .is_refused(503, "failing");
     assert_eq!((began.elapsed(), upstream.requests().len()), (Duration::ZERO, 1));
     assert_eq!(state().await, "failing");
     assert!(npm.findings().await.contains("503"));
+    as_time_passes(npm.get("team/never")).await.is_refused(502, "503");
+    npm.get("team/absent").await.is_refused(404, "when the upstream last answered");
 
-    upstream.handle(|asked, usual| if asked.path == "a" { usual.hang() } else { usual });
+    upstream.recover();
     advance(Duration::from_secs(2)).await;
     offer(&upstream, "absent", &TWO_VERSIONS);
     npm.get("team/b").await.ok();
@@ -315,4 +316,13 @@ async fn a_fetched_version_that_is_taken_down_is_reported_until_it_returns_or_is
     assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
     npm.purge("team", "a").await;
     assert!(!withdrawn(&npm, &[("3.0.0", DAY)]).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_failed_attempt_brings_no_remembered_miss_back() {
+    let (npm, upstream) = with_upstream().await;
+    npm.get("team/new").await.is_refused(404, "");
+    offer(&upstream, "new", &TWO_VERSIONS);
+    upstream.fail_next(1, 502);
+    as_time_passes(npm.get("team/new")).await.ok();
 }
