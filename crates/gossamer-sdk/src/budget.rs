@@ -2,6 +2,8 @@
 //!
 //! Work reserves an estimate before it begins, and waits until that is free. Limits on each input keep the estimate true.
 
+#[doc(hidden)]
+pub use gossamer_node::trim_heaps;
 use metrics::counter;
 use tokio::sync::{Semaphore, SemaphorePermit};
 

@@ -149,7 +149,8 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
     if call.allow.is_some() && !call.dry_run {
         return Err(Error::invalid("allow is only for a dry run: store it with --upstream-allow").into());
     }
-    if let Some(url) = &settings.upstream {
+    // Going offline must work whatever has become of the address.
+    if let Some(url) = settings.upstream.as_ref().filter(|_| !settings.is_offline()) {
         host.proxy.check_address(repository.as_str(), url, call.allow.as_deref()).await?;
     }
     let options = host.options(&settings);

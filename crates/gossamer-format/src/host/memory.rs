@@ -1,6 +1,6 @@
 //! The budget for the indexes that are being parsed or rendered.
 
-use gossamer_sdk::budget::{Budget, Reservation};
+use gossamer_sdk::budget::{Budget, Reservation, trim_heaps};
 
 /// Estimates are generous, so this much work takes about half as much memory.
 static INDEXES: Budget = Budget::new(448 << 20);
@@ -29,7 +29,7 @@ impl Memory {
 impl Drop for Memory {
     fn drop(&mut self) {
         if self.bytes >= TRIMMED_BYTES_MIN {
-            gossamer_node::trim_heaps();
+            trim_heaps();
         }
     }
 }

@@ -183,9 +183,11 @@ async fn every_route_of_pypi_needs_the_rights_that_v2_needs() {
     let team = mesh.repository("pypi", &[upstream(&serve_index(&demo).await)]).await;
     let fetched = mesh.request("pull", &file("GET", ""), &team).send().await.unwrap();
     assert_eq!(fetched.bytes().await.unwrap(), demo.content);
-    let kept = format!("/v2/{team}/demo.upstream/tags/list");
-    let has_both = async || mesh.json(&kept).await["tags"].as_array().unwrap().len() == 2;
-    wait::until("the page and the download are kept", has_both).await;
+    for part in ["demo.upstream", "upstream.index"] {
+        let kept = format!("/v2/{team}/{part}/tags/list");
+        let has_one = async || mesh.json(&kept).await["tags"].as_array().is_some_and(|tags| tags.len() == 1);
+        wait::until("the download and the page are kept", has_one).await;
+    }
     assert_eq!(mesh.tags(&team).await.len(), 3, "with the setting");
 }
 

@@ -24,6 +24,9 @@ const REASON_CHARS_MAX: usize = 300;
 
 impl Remote {
     pub(super) fn request(&self, method: Method, url: &str) -> Result<RequestBuilder> {
+        // An index that was kept from the former upstream still links there.
+        let moved = self.settings.cache_of.as_ref().filter(|_| !url.starts_with(self.url.as_str()));
+        let url = moved.and_then(|former| url.strip_prefix(former)).unwrap_or(url);
         self.client.request(method, &resolve(&self.url, url)?).map_err(|error| failed(&error))
     }
 

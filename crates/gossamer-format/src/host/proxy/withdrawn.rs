@@ -23,7 +23,7 @@ const REPORTED_MAX: usize = 100;
 /// Another instance may have changed the records.
 const READ_EVERY: Duration = Duration::from_secs(60);
 
-const ADVICE: &str = "Find out why: upstreams take down malware. Clients that name such a version still get the stored \
+const ADVICE: &str = "Find out why: upstreams take down malware. Lock files with its URL still get the stored \
     file, until `gossamer package purge REPOSITORY NAME`.";
 
 /// The records as they were last read.

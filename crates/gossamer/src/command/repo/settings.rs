@@ -148,6 +148,8 @@ fn change_upstream(settings: &mut Settings, old_url: Option<&str>, change: &Repo
         settings.insert("offline".to_owned(), true.into());
     } else if change.online || change.no_upstream {
         settings.remove("offline");
+        // A snapshot refuses any change, but an imported copy of one is an ordinary repository.
+        settings.remove("frozen");
     }
     if !change.no_upstream && change.upstream.is_none() {
         return Ok(());

@@ -244,6 +244,7 @@ async fn an_offline_repository_asks_nothing_and_a_mirror_gets_the_cache_only_on_
     npm.get("team/b").await.is_refused(404, "snapshot");
 
     offer(&mirror, "a", &TWO_VERSIONS);
+    mirror.put("a", "broken");
     npm.set("team", json!({ "offline": false, "frozen": false })).await;
     npm.get("team/a/-/a-2.0.0.tgz").await.ok();
     assert!(upstream.requests().is_empty());

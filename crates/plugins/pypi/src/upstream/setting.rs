@@ -129,7 +129,8 @@ impl Upstreams {
         rules: Option<Rules>,
         expected: Precondition,
     ) -> Result<Option<Settings>, ApiError> {
-        if let Some(document) = &document {
+        let is_offline = rules.as_ref().is_some_and(|rules| rules.offline || rules.frozen);
+        if let Some(document) = document.as_ref().filter(|_| !is_offline) {
             self.proxy.check_address(repository.as_str(), document.url.as_str(), None).await?;
         }
         let stored = write(&self.stored.for_user, repository, document, rules, expected).await?;
