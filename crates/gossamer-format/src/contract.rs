@@ -56,6 +56,12 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
+    /// Whether a file only describes its version, so that clients fetch it also for versions that they do not install.
+    #[doc(hidden)]
+    fn is_metadata(&self, _file: &File) -> bool {
+        false
+    }
+
     /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.
     #[doc(hidden)]
     fn amend_unavailable(&self, _request: &Parts, _answer: &mut Response) {}

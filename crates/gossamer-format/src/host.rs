@@ -23,6 +23,7 @@ mod settings;
 mod signer;
 mod store;
 mod tree;
+mod watch;
 
 use std::sync::Arc;
 
@@ -86,7 +87,7 @@ impl Shared {
     fn new(context: &Context, format: Arc<dyn Format>, hosting: Hosting, client: Client) -> Arc<Self> {
         let description = format.describe();
         let name = description.name.clone().leak();
-        Arc::new(Self {
+        let shared = Arc::new(Self {
             proxy: proxy::Proxy::new(name, client, context),
             signer: signer::Signer::from_environment(name),
             name,
@@ -99,7 +100,9 @@ impl Shared {
             scratch: Arc::new(scratch::Scratch::open(&context.directory)),
             permits: permits::Permits::default(),
             started: time::OffsetDateTime::now_utc().truncate_to_second(),
-        })
+        });
+        context.spawn(Arc::clone(&shared).watch());
+        shared
     }
 
     fn storage(&self) -> Option<&dyn embedded::Storage> {

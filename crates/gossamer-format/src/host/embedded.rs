@@ -30,6 +30,16 @@ use crate::{Download, Error, File, Format, Lookup, Result};
 pub trait Storage: Send + Sync + 'static {
     fn settings<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Settings>>;
 
+    /// The last segment of the part with the settings.
+    fn settings_part(&self) -> &'static str;
+
+    /// The versions of a package that were published here, and deleted.
+    fn deleted_versions<'a>(
+        &'a self,
+        repository: &'a str,
+        package: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>>>;
+
     /// Whether a package is or was published here.
     fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>>;
 

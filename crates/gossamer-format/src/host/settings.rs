@@ -153,6 +153,14 @@ impl Shared {
         Ok(Settings { revision: Some(listed.manifest), ..settings.ok_or_else(unreadable)? })
     }
 
+    /// The repositories that may have settings.
+    pub(super) async fn with_settings(&self) -> Result<Vec<Repository>> {
+        let ending = format!("/{}", self.storage().map_or(NAME, |storage| storage.settings_part()));
+        let parts = self.as_plugin.repositories(&format!("artifacts/{}/", self.name)).await?;
+        let names = parts.iter().filter_map(|part| part.as_str().strip_suffix(&ending));
+        Ok(names.filter_map(|name| self.repository(name).ok()).collect())
+    }
+
     pub(super) async fn leased_settings(&self, repository: &Repository) -> Result<Arc<Settings>> {
         let (now, known) = (Instant::now(), self.cache.get::<(Instant, Arc<Settings>)>(repository.as_str()));
         if let Some(known) = known.filter(|known| now < known.0) {

@@ -71,13 +71,12 @@ impl Shared {
     pub(super) async fn own_rows(&self, repository: &Repository, package: &str) -> Result<Arc<Rows>> {
         let Some(storage) = self.storage() else { return self.rows(repository.content(), package, "").await };
         let files = storage.own_files(repository.as_str(), package).await?;
-        let digest = Digest::sha256(&serde_json::to_vec(&files)?);
-        let row = |file| Row { file, is_deleted: false, digest, manifest: digest, time: self.started };
-        Ok(Arc::new(Rows {
-            all: files.into_iter().map(row).collect(),
-            revision: digest,
-            fingerprint: digest,
-        }))
+        let deleted = storage.deleted_versions(repository.as_str(), package).await?;
+        let digest = Digest::sha256(&serde_json::to_vec(&(&files, &deleted))?);
+        let row = |file, is_deleted| Row { file, is_deleted, digest, manifest: digest, time: self.started };
+        let mut all: Vec<_> = files.into_iter().map(|file| row(file, false)).collect();
+        all.extend(deleted.into_iter().map(|version| row(File::new("", package, version), true)));
+        Ok(Arc::new(Rows { all, revision: digest, fingerprint: digest }))
     }
 
     /// What users have published is read with their rights, and the rest with the plugin's.

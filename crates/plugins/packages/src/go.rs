@@ -97,6 +97,10 @@ impl Format for Go {
         false
     }
 
+    fn is_metadata(&self, file: &File) -> bool {
+        !file.name.ends_with(".zip")
+    }
+
     /// The view is the request's path.
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         let path = index.view.as_str().unwrap_or_default();

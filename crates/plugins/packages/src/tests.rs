@@ -132,6 +132,17 @@ impl Instance {
         self.answer(Request::get("/findings").body(Body::empty()).unwrap()).await.text()
     }
 
+    /// Lets time pass until the findings have this text.
+    async fn until_found(&self, text: &str) {
+        let waiting = async {
+            while !self.findings().await.contains(text) {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        let found = as_time_passes(tokio::time::timeout(Duration::from_secs(70), waiting)).await;
+        assert!(found.is_ok(), "{}", self.findings().await);
+    }
+
     async fn answer(&self, request: Request<Body>) -> Answer {
         let line = format!("{} {}", request.method(), request.uri());
         let (head, body) = self.plugin.service().oneshot(request).await.unwrap().into_parts();

@@ -36,6 +36,10 @@ const PAGE_CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.page.v1.config+jso
 /// The page that this one replaced. It makes every page unique, so that the previous one can be deleted for good.
 const PREVIOUS: &str = "vnd.gossamer.pypi.previous";
 
+/// The versions that have left a project's page, the latest first. If the project is merged, no upstream replaces them.
+const DELETED: &str = "vnd.gossamer.pypi.deleted";
+const DELETED_MAX: usize = 2000;
+
 /// Manifests of one project that are read concurrently.
 const READS_MAX: usize = 32;
 
@@ -131,6 +135,28 @@ impl Index {
         Ok(page.flatten().map(|page| page.files().to_vec()).unwrap_or_default())
     }
 
+    pub(crate) async fn deleted_versions(&self, place: &Place) -> Result<Vec<String>, IndexError> {
+        let found = self.registry.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?;
+        let text = found.as_ref().and_then(|(_, manifest)| manifest.annotations().get(DELETED));
+        Ok(text.iter().flat_map(|text| text.split_whitespace()).map(str::to_owned).collect())
+    }
+
+    /// The versions that count as deleted once `page` has replaced the one `before` it.
+    async fn deleted_after(
+        &self,
+        place: &Place,
+        before: &Read<ProjectPage>,
+        page: &ProjectPage,
+    ) -> Result<Vec<String>, IndexError> {
+        let Some((_, before)) = before else { return Ok(Vec::new()) };
+        let mut deleted = before.as_ref().map(|before| before.versions().to_vec()).unwrap_or_default();
+        deleted.extend(self.deleted_versions(place).await?);
+        let present: BTreeSet<_> = page.versions().iter().collect();
+        deleted.retain(|version| !present.contains(version));
+        deleted.truncate(DELETED_MAX);
+        Ok(deleted)
+    }
+
     /// Returns whether the project has any files.
     async fn refresh_project(&self, place: &Place, changed: &Changed) -> Result<bool, IndexError> {
         for _ in 0..ATTEMPTS_MAX {
@@ -150,8 +176,9 @@ impl Index {
             };
             let is_there = !page.files().is_empty();
             let is_new = before.is_none();
+            let deleted = self.deleted_after(place, &before, &page).await?;
             if is_new && !is_there
-                || self.replace(place.registry(), before, (&page, page.html())).await?.is_some()
+                || self.replace(place.registry(), before, (&page, page.html()), &deleted).await?.is_some()
             {
                 return Ok(is_there);
             }
@@ -214,6 +241,7 @@ impl Index {
         repository: &RepositoryName,
         before: Read<T>,
         (page, html): (&T, String),
+        deleted: &[String],
     ) -> Result<Option<Digest>, IndexError> {
         let (previous, said) = before.unzip();
         if said.flatten().as_ref() == Some(page) {
@@ -224,11 +252,14 @@ impl Index {
             self.layer(repository, JSON_TYPE, json),
             self.layer(repository, HTML_TYPE, html),
         )?;
-        let image = Image {
+        let mut image = Image {
             config_media_type: PAGE_CONFIG_TYPE.parse()?,
             layers: vec![json, html],
             annotations: previous.iter().map(|page| (PREVIOUS.to_owned(), page.to_string())).collect(),
         };
+        if !deleted.is_empty() {
+            image = image.annotated(DELETED, deleted.join(" "));
+        }
         let present = previous.map_or(Precondition::Nothing, Precondition::Only);
         match self.registry.put_image(repository, &page_tag()?, &image, present).await {
             Ok(tagged) => {

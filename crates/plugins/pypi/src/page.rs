@@ -109,6 +109,10 @@ impl ProjectPage {
         &self.files
     }
 
+    pub(crate) fn versions(&self) -> &[String] {
+        &self.versions
+    }
+
     pub(crate) fn ever_listed(&self) -> impl Iterator<Item = &Entry> {
         self.files.iter().chain(&self.unlisted)
     }

@@ -42,7 +42,28 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
 
     assert!(!world.sh("gossamer repo keep static/releases --older-than 1s --dry-run").contains("latest"));
 
+    let entries =
+        world.get("/api/v1/content/entries?repository=artifacts/static/releases&view=files&directory=v1.2");
+    assert!(entries.contains(r#""v1.2/tool.tar.gz""#), "{entries}");
+    for typed in ["x/", "'*.json'"] {
+        assert!(world.sh(&format!("gossamer package purge static/releases {typed}")).contains("Deleted 1 "));
+    }
+
     world.processes.pop();
     assert_eq!(world.get(&path("v1.2/tool.tar.gz")), "old");
     assert_eq!(world.status("-H Authorization:", &path("v1.2/tool.tar.gz")), "401");
+}
+
+#[test]
+fn a_cache_that_has_filled_its_quota_can_go_offline() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let world = world.with_packages("[[registry.quotas]]\nmanifests = 2", &["static"]);
+    world.sh("gossamer repo set static/full --upstream https://mirror.example.org/");
+    let status = |name| world.status("", &format!("/artifacts/static/full/file/{name}"));
+    for name in ["stored", "passed"] {
+        world.write(format!("www/{name}"), name);
+        assert_eq!(status(name), "200");
+    }
+    world.sh("gossamer repo set static/full --offline");
+    assert_eq!(["stored", "passed"].map(status), ["200", "503"]);
 }

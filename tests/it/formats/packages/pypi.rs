@@ -159,3 +159,20 @@ fn a_build_outlasts_its_upstream() {
         grep 2.0 installed/other.py";
     assert_outlasted(&world, "pypi", "", "", build);
 }
+
+#[test]
+fn the_upstream_never_replaces_a_deleted_version_of_a_merged_project() {
+    let Some(world) = world() else { return };
+    world.wheel("dist", "other", "1.0");
+    world.sh(&format!(
+        "gossamer repo set pypi/team --merge other
+        curl -fsS -u ada:$TOKEN -F :action=file_upload -F protocol_version=1 -F name=other -F version=1.0 \
+            -F content=@$(echo dist/*) {URL}/artifacts/pypi/team/"
+    ));
+    assert_eq!([OLD, NEW].map(|path| status(&world, path)), ["200", "200"]);
+    world.sh("gossamer package delete pypi/team other@1.0");
+    assert_eq!([OLD, NEW].map(|path| status(&world, path)), ["404", "200"]);
+    assert!(!page(&world, "other").contains("other-1.0"));
+    world.sh("gossamer package delete pypi/team other --forget");
+    assert_eq!(status(&world, OLD), "200");
+}

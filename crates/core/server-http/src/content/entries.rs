@@ -46,7 +46,12 @@ pub(crate) async fn list(
         match view {
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
             View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
-            View::Files(grouping) => read_files(&mut reader, part, grouping, &mut list).await?,
+            View::Files(grouping @ Grouping::Directory(_)) if part.is_fetched() => {
+                for root in roots(&mut reader, part).await? {
+                    read_files(&mut reader, part, &root, grouping, &mut list).await?;
+                }
+            }
+            View::Files(grouping) => read_files(&mut reader, part, "", grouping, &mut list).await?,
         }
     }
     list.is_partial |= reader.is_partial;
@@ -100,9 +105,33 @@ async fn read_untagged(reader: &mut Reader<'_>, part: &Place, list: &mut List) -
     Ok(())
 }
 
+/// The directories of a part with fetched files that stand for its upstreams, or else the empty one.
+async fn roots(reader: &mut Reader<'_>, part: &Place) -> Result<Vec<String>, Problem> {
+    let mut scan = FileScan::new("", None);
+    let mut roots = Vec::new();
+    while reader.may_go_on() {
+        let rows = reader
+            .gateway
+            .registry
+            .file_rows(&part.stored, &scan)
+            .await
+            .map_err(|error| unreadable(&error))?;
+        let Some(first) = rows.first() else { break };
+        let root = first.name.strip_suffix(part.file_name(&first.name)).unwrap_or_default();
+        if root.is_empty() {
+            return Ok(vec![String::new()]);
+        }
+        scan.skip(root);
+        roots.push(root.to_owned());
+    }
+    Ok(roots)
+}
+
+/// Names are shown without `root`.
 async fn read_files(
     reader: &mut Reader<'_>,
     part: &Place,
+    root: &str,
     grouping: &Grouping,
     list: &mut List,
 ) -> Result<(), Problem> {
@@ -113,8 +142,10 @@ async fn read_files(
         Grouping::Packages => (None, None),
         Grouping::Versions { package } | Grouping::Version { package, .. } => (None, Some(package)),
     };
-    let mut scan =
-        FileScan::new(directory.unwrap_or_default(), package.filter(|_| deriving.is_none()).cloned());
+    let mut scan = FileScan::new(
+        &[root, directory.unwrap_or_default()].concat(),
+        package.filter(|_| deriving.is_none()).cloned(),
+    );
     let mut count = 0;
     list.adds_fetched = part.is_fetched();
     while reader.may_go_on() {
@@ -123,7 +154,7 @@ async fn read_files(
             if let Some(presentation) = deriving.filter(|_| directory.is_none()) {
                 (row.package, row.version) = presentation.package_of(part.part(), &row.name).unzip();
             }
-            if matches!(grouping, Grouping::Version { .. }) {
+            if matches!(grouping, Grouping::Version { .. }) || !root.is_empty() {
                 let name = part.file_name(&row.name).to_owned();
                 list.add_file(grouping, part.stored.as_str(), &FileRow { name, ..row.clone() });
             } else {
@@ -133,11 +164,11 @@ async fn read_files(
         let Some(last) = rows.get(SLICE - 1) else { break };
         scan.continue_after(last);
         count += SLICE;
-        let below = directory.and_then(|directory| subdirectory(directory, &last.name));
+        let below = directory.and_then(|directory| subdirectory(directory, last.name.strip_prefix(root)?));
         // A hidden file has not put its directory into the list.
         if let Some(below) = below.filter(|_| count >= COUNTED_MAX && part.shows_name(&last.name)) {
             list.mark_partial(below);
-            scan.skip(below);
+            scan.skip(&[root, below].concat());
         }
     }
     Ok(())

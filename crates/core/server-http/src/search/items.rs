@@ -46,6 +46,10 @@ pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
             };
             add(Kind::File, place.file_name(&file.name).to_owned(), None, entry);
             let Some((package, version)) = package_of(place, file).filter(|_| !is_oci) else { continue };
+            // A plain file of an upstream is a package of its own.
+            if version.is_none() && package == place.file_name(&file.name) {
+                continue;
+            }
             if version.is_some() {
                 add(Kind::Version, package.clone(), version, entry);
             }

@@ -104,7 +104,9 @@ impl Remote {
         };
         self.hide_local(&mut index.files, own);
         if self.settings.frozen && !self.host.format.locks_unfetched_versions() {
-            hide_unfetched(&mut index.files, &self.fetched_files(&lookup.package).await?);
+            let mut fetched = self.fetched_files(&lookup.package).await?;
+            fetched.retain(|file| !self.host.format.is_metadata(file));
+            hide_unfetched(&mut index.files, &fetched);
         }
         if self.settings.minimum_age_seconds > 0 {
             self.hide_young(&mut index, lookup, &mut offer);

@@ -5,11 +5,11 @@ use gossamer_sdk::RepositoryName;
 use gossamer_sdk::files::calls::{Commit, Expected};
 
 use super::{FETCHED, Remote, age};
-use crate::host::Shared;
 use crate::host::embedded::Cached;
 use crate::host::row::{self, Row};
 use crate::host::store::{Repository, part, query};
-use crate::{Facts, File, Kind, Result};
+use crate::host::{Hosting, Shared};
+use crate::{Facts, File, Kind, Result, rules};
 
 /// Larger facts are those of an index, which has them itself.
 const FACTS_BYTES_MAX: usize = 1024;
@@ -144,7 +144,11 @@ impl Shared {
     pub(in crate::host) async fn purge(&self, repository: &Repository, package: &str) -> Result<usize> {
         // The files last: a purge that fails in between leaves what clients need in an outage.
         self.purge_indexes(repository, package).await?;
-        self.purge_part(repository, &part(repository, FETCHED)?, package, |_| false).await
+        let part = part(repository, FETCHED)?;
+        if package.is_empty() || !matches!(self.hosting, Hosting::Files) {
+            return self.purge_part(repository, &part, package, |_| false).await;
+        }
+        self.purge_part(repository, &part, "", |file| !names_path(package, &file.package)).await
     }
 
     pub(in crate::host) async fn purge_indexes(&self, repository: &Repository, package: &str) -> Result<()> {
@@ -169,4 +173,10 @@ impl Shared {
         self.proxy.forget(repository.as_str());
         deleted.map(|()| rows.len())
     }
+}
+
+/// Whether a user has typed the path of a plain file, a directory that has it, or a pattern for it.
+fn names_path(typed: &str, path: &str) -> bool {
+    let rest = path.strip_prefix(typed.trim_matches('/'));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) || rules::matches(typed, path)
 }

@@ -1,6 +1,6 @@
 //! The versions that were fetched, and that the upstream has taken down since. That often means malware.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::PoisonError;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::status::Topic;
 use super::stored_index::IndexName;
 use super::{Proxy, Remote};
-use crate::host::store::hashed;
+use crate::host::store::{Repository, hashed};
 use crate::{Facts, File, Result, rules};
 
 const RECORDS: &str = "withdrawn/";
@@ -36,6 +36,15 @@ pub(super) struct Known {
 }
 
 impl Proxy {
+    /// The repositories of which this instance reports versions.
+    pub(in crate::host) fn with_withdrawn(&self) -> BTreeSet<Repository> {
+        let links = self.links();
+        let reporting = links.values().filter(|link| {
+            !link.withdrawn.lock().unwrap_or_else(PoisonError::into_inner).versions.is_empty()
+        });
+        reporting.map(|link| link.repository.clone()).collect()
+    }
+
     pub(super) fn withdrawn_finding(&self) -> Option<Finding> {
         let mut evidence = Vec::new();
         for (repository, link) in self.links().iter() {
@@ -126,7 +135,7 @@ impl Remote {
     }
 
     /// As `NAME@VERSION`, the latest first.
-    pub(super) async fn read_withdrawn(&self) -> Result<Vec<String>> {
+    pub(in crate::host) async fn read_withdrawn(&self) -> Result<Vec<String>> {
         let mut rows = self.records("", RECORDS).await?;
         rows.retain(|row| {
             !self.settings.frozen && row.file.published > Some(OffsetDateTime::now_utc() - REPORTED_FOR)

@@ -53,7 +53,9 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
         }
         None => (json!({}), Some(resource::set(api, name, change).await?)),
     };
+    let is_offline = answer.pointer("/settings/offline") == Some(&json!(true));
     if (change.upstream.is_some() || change.access.is_about_upstream())
+        && !is_offline
         && let Some(tried) = resource::try_upstream(api, name).await
         && let Some(fields) = answer.as_object_mut()
     {

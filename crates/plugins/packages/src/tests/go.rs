@@ -170,3 +170,18 @@ async fn a_stored_file_is_dated_only_once_a_minimum_age_needs_it() {
     go.set("team", json!({ "offline": true })).await;
     get("v1.0.0").await.ok();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_frozen_list_has_only_versions_that_can_be_built() {
+    let (go, upstream) = with_upstream().await;
+    upstream.put("example.org/a/@v/list", "v1.0.0\nv1.1.0\n");
+    for version in ["v1.0.0", "v1.1.0"] {
+        offer(&upstream, "example.org/a", version, OLD);
+    }
+    for file in ["list", "v1.0.0.zip", "v1.1.0.info", "v1.1.0.mod"] {
+        go.get(&format!("team/example.org/a/@v/{file}")).await.ok();
+    }
+    go.set("team", json!({ "frozen": true })).await;
+    assert_eq!(go.get("team/example.org/a/@v/list").await.text(), "v1.0.0\n");
+    go.get("team/example.org/a/@v/v1.1.0.mod").await.ok();
+}

@@ -314,6 +314,7 @@ async fn a_fetched_version_that_is_taken_down_is_reported_until_it_returns_or_is
     assert!(!withdrawn(&npm, &TWO_VERSIONS).await);
     assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
     let npm = Instance::start_on::<Npm>(&npm.registry).await;
+    npm.until_found("npm/team: a@1.0.0").await;
     assert!(withdrawn(&npm, &[("3.0.0", DAY)]).await);
     npm.purge("team", "a").await;
     assert!(!withdrawn(&npm, &[("3.0.0", DAY)]).await);

@@ -59,7 +59,9 @@ impl Index {
             if before.is_none() && page.is_empty() {
                 return Ok(());
             }
-            if let Some(digest) = self.replace(repository.content(), before, (&page, page.html())).await? {
+            if let Some(digest) =
+                self.replace(repository.content(), before, (&page, page.html()), &[]).await?
+            {
                 *known = Some((digest, page));
                 return Ok(());
             }

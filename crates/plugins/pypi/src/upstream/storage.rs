@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
 use gossamer_format::{Error, File, Result};
 use gossamer_sdk::files::facts::FACTS;
+use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
@@ -13,7 +14,7 @@ use time::OffsetDateTime;
 use super::{CONFIG_TYPE, Document, Stored, format, version};
 use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
-use crate::names::Place;
+use crate::names::{Format, Place};
 use crate::page::{PAGE_BYTES_MAX, ProjectPage};
 
 /// Annotations of the layer, which admission policies see.
@@ -34,6 +35,18 @@ impl Storage for Stored {
             Ok(Settings { revision: stored.revision, ..stored.rules.for_proxy(stored.upstream.as_ref()) })
         }
         .boxed()
+    }
+
+    fn settings_part(&self) -> &'static str {
+        Format::CONTENT
+    }
+
+    fn deleted_versions<'a>(
+        &'a self,
+        repository: &'a str,
+        package: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<String>>> {
+        async move { Ok(self.index.deleted_versions(&place(repository, package)?).await.map_err(ApiError::from)?) }.boxed()
     }
 
     fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>> {
