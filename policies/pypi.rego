@@ -127,7 +127,7 @@ is_restricted(repository) if {
 	digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.restricted)
 }
 
-# Some local projects also show the upstream's versions. Only the plugin knows which.
+# Some local projects also show the upstream's versions, or the repository is a group. Only the plugin knows more.
 has_merged(repository) if {
 	digest_of(sprintf("%s/simple.index", [repository]), "upstream", data.mediatype.merged)
 }
@@ -155,6 +155,8 @@ file := forward(file_url[0][1]) if {
 	upstream_of(file_url[0][1])
 } else := forward(file_url[0][1]) if {
 	is_restricted(file_url[0][1])
+} else := forward(file_url[0][1]) if {
+	has_merged(file_url[0][1])
 } else := missing
 
 file_at(repository, tag, kind) := layer(repository, tag, kind, data.mediatype.sent, data.cache_control.file)
@@ -178,6 +180,9 @@ page := forward(page_url[0][1]) if {
 } else := answer if {
 	page_url[0][2] == ""
 	answer := page_of("simple.index")
+} else := forward(page_url[0][1]) if {
+	page_url[0][2] == ""
+	has_merged(page_url[0][1])
 } else := missing if {
 	page_url[0][2] == ""
 } else := redirect(sprintf("%s/", [project])) if {
@@ -191,6 +196,8 @@ page := forward(page_url[0][1]) if {
 	upstream_of(page_url[0][1])
 } else := forward(page_url[0][1]) if {
 	is_restricted(page_url[0][1])
+} else := forward(page_url[0][1]) if {
+	has_merged(page_url[0][1])
 } else := missing
 
 page_of(name) := layer(

@@ -117,6 +117,37 @@ pub fn zip(packed: &mut std::fs::File, visit: &mut dyn FnMut(Member<'_>) -> Resu
     Ok(())
 }
 
+/// Refuses only a damaged zip archive, for a format whose clients need not unpack it. Entries that are encrypted, have
+/// an unknown compression or lie beyond the limit are not read. Returns the content of the one that is `wanted`.
+#[doc(hidden)]
+pub fn check_zip(packed: &mut std::fs::File, wanted: &str) -> Result<Option<Vec<u8>>> {
+    let mut left = unpacked_max(packed.seek(SeekFrom::End(0))?);
+    let mut archive = open_zip(BufReader::new(packed), DIRECTORY_BYTES_MAX).map_err(damaged)?;
+    let mut found = None;
+    for position in 0..archive.len() {
+        let compression = archive.by_index_raw(position).map_err(damaged)?.compression();
+        if !zip::SUPPORTED_COMPRESSION_METHODS.contains(&compression) {
+            continue;
+        }
+        // The entry was found, so only its encryption can fail this.
+        let Ok(mut entry) = archive.by_index(position) else { continue };
+        if found.is_none() && entry.name_raw() == wanted.as_bytes() {
+            entry.by_ref().take(METADATA_BYTES_MAX).read_to_end(found.insert(Vec::new()))?;
+        }
+        left -= io::copy(&mut entry.take(left), &mut io::sink())?;
+    }
+    Ok(found)
+}
+
+/// The same for a tar archive, which is read up to the first thing that [`tar`] would refuse.
+#[doc(hidden)]
+pub fn check_tar(packed: &mut dyn Read, size: u64) -> Result<()> {
+    match tar(packed, size, &mut |_| Ok(())) {
+        Err(error) if error.status() == 400 && !error.to_string().contains(" is cut off") => Ok(()),
+        result => result,
+    }
+}
+
 /// The names of all entries of a zip archive, as they are written. It refuses one that occurs twice.
 pub fn zip_names(packed: &mut std::fs::File) -> Result<Vec<String>> {
     let archive = open_zip(BufReader::new(packed), DIRECTORY_BYTES_MAX).map_err(damaged)?;

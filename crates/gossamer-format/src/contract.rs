@@ -62,6 +62,18 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
+    /// False if its indexes are signed together, so that those of several repositories cannot be merged.
+    #[doc(hidden)]
+    fn has_groups(&self) -> bool {
+        true
+    }
+
+    /// The versions of a package that a failed upload has left, with what each lacks. The files come as in an [`Index`].
+    #[doc(hidden)]
+    fn incomplete(&self, _files: &[File]) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
     /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.
     #[doc(hidden)]
     fn amend_unavailable(&self, _request: &Parts, _answer: &mut Response) {}

@@ -8,11 +8,14 @@ mod changes;
 mod content;
 pub mod embedded;
 mod functions;
+mod group;
 mod index;
 mod lifecycle;
 mod lost;
 mod memory;
+mod notes;
 mod origin;
+mod own;
 mod permits;
 mod proxy;
 mod publish;
@@ -33,6 +36,7 @@ use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError, RegistryClient, Retry};
 
 use crate::{Description, Format};
+use group::HidingUploads;
 pub use origin::CallOrigin;
 
 /// Mostly for the lists of what users have published.
@@ -58,6 +62,9 @@ struct Shared {
     permits: permits::Permits,
     proxy: proxy::Proxy,
     signer: signer::Signer,
+    findings: group::Findings,
+    /// For repositories that do not say.
+    hiding_uploads: HidingUploads,
     started: time::OffsetDateTime,
 }
 
@@ -72,19 +79,39 @@ enum Hosting {
 
 impl Host {
     pub fn start(context: &Context, format: Arc<dyn Format>) -> Result<Self, PluginError> {
-        Ok(Self::with_client(context, format, Client::from_env()?))
+        Ok(Self::of(Shared::from_environment(context, format, Hosting::Host)?))
     }
 
     /// Reaches upstreams with this client, whatever the environment says.
     #[doc(hidden)]
     pub fn with_client(context: &Context, format: Arc<dyn Format>, client: Client) -> Self {
-        let shared = Shared::new(context, format, Hosting::Host, client);
-        Self { lifecycle: Lifecycle::start(context, lifecycle::Packages(Arc::clone(&shared))), shared }
+        Self::of(Shared::new(context, format, Hosting::Host, client, HidingUploads::Warn))
+    }
+
+    fn of(shared: Arc<Shared>) -> Self {
+        Self {
+            lifecycle: Lifecycle::start(&shared.context, lifecycle::Packages(Arc::clone(&shared))),
+            shared,
+        }
     }
 }
 
 impl Shared {
-    fn new(context: &Context, format: Arc<dyn Format>, hosting: Hosting, client: Client) -> Arc<Self> {
+    fn from_environment(
+        context: &Context,
+        format: Arc<dyn Format>,
+        hosting: Hosting,
+    ) -> Result<Arc<Self>, PluginError> {
+        Ok(Self::new(context, format, hosting, Client::from_env()?, HidingUploads::from_environment()?))
+    }
+
+    fn new(
+        context: &Context,
+        format: Arc<dyn Format>,
+        hosting: Hosting,
+        client: Client,
+        hiding_uploads: HidingUploads,
+    ) -> Arc<Self> {
         let description = format.describe();
         let name = description.name.clone().leak();
         let shared = Arc::new(Self {
@@ -99,6 +126,8 @@ impl Shared {
             cache: cache::Cache::new(CACHE_BYTES_MAX),
             scratch: Arc::new(scratch::Scratch::open(&context.directory)),
             permits: permits::Permits::default(),
+            findings: group::Findings::default(),
+            hiding_uploads,
             started: time::OffsetDateTime::now_utc().truncate_to_second(),
         });
         context.spawn(Arc::clone(&shared).watch());
@@ -138,6 +167,6 @@ impl Handlers for Host {
     }
 
     fn findings(&self) -> Vec<Finding> {
-        [self.shared.proxy.findings(), self.shared.signer.findings()].concat()
+        [self.shared.proxy.findings(), self.shared.signer.findings(), self.shared.findings.all()].concat()
     }
 }

@@ -16,6 +16,8 @@ pub mod blobs;
 pub mod check;
 mod commit;
 mod list;
+#[doc(hidden)]
+pub mod survey;
 mod text;
 
 pub use commit::{

@@ -33,6 +33,8 @@ use crate::{
 /// [`file`](crate::RegistryClient::file), [`list_files`](crate::RegistryClient::list_files) and
 /// [`commit_files`](crate::RegistryClient::commit_files).
 pub mod calls {
+    #[doc(hidden)]
+    pub use gossamer_oci::files::survey::{Survey, Surveyed};
     pub use gossamer_oci::files::{
         Change, Commit, Committed, CopyFile, Cursor, DeleteFile, Expected, Facts, File, InvalidCommit,
         InvalidText, List, Name, Naming, Outcome, Package, PutFile, Query, Unmet, Version,

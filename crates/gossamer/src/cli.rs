@@ -36,7 +36,7 @@ pub(crate) use backup::{Adopt, Backup, Repair, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters};
-pub(crate) use import::Import;
+pub(crate) use import::{Import, SourceKind};
 pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,
 };
@@ -216,7 +216,7 @@ pub(crate) enum Command {
     /// Search and delete packages of npm, maven, apt, cargo, go or your own format, and purge what was fetched.
     #[command(subcommand)]
     Package(Package),
-    /// Copy the content of a running Beskar or any other OCI registry. Run it again to continue or to catch up.
+    /// Copy the content of Nexus, Artifactory, a repository of packages, or any OCI registry. Run it again to continue or to catch up.
     Import(Import),
     /// Manage users and passwords, at a running core or in an accounts file.
     User(User),

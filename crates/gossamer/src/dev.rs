@@ -28,6 +28,9 @@ const INSTALL_COMMAND: &str = r#"cargo install --locked --git "file://$PWD" goss
 /// Name of the mesh, which is part of every certificate.
 const MESH: &str = "dev";
 
+/// While this file is among the data, formats refuse an upload that would hide the versions of an upstream.
+const REFUSES_HIDING: &str = "plugins/refuse-hiding-uploads";
+
 /// How long the plugins' one-time tokens are valid.
 const TOKEN_TTL_SECONDS: u64 = 60;
 
@@ -50,6 +53,7 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
         programs.push(program);
     }
     let data = data.map_or_else(default_data, Ok)?;
+    mark_if_new(&data).with_context(|| format!("cannot write into {}", data.display()))?;
     let server = core(listen.resolve_first()?, &data, &programs).await?;
     record_paths(data.clone()).await?;
     let mut running = Plugins::default();
@@ -70,6 +74,15 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     running.stop().await;
     server.stop().await;
     ended
+}
+
+/// The data of an earlier release keep its defaults.
+fn mark_if_new(data: &Path) -> std::io::Result<()> {
+    if data.join("core").exists() {
+        return Ok(());
+    }
+    std::fs::create_dir_all(data.join("plugins"))?;
+    std::fs::write(data.join(REFUSES_HIDING), "")
 }
 
 /// Tells the jobs plugin what to keep from jobs. The directory itself may have other files of the user.
@@ -120,6 +133,11 @@ async fn start(
                 data: directory,
                 log: log.clone(),
                 token: Some(token),
+                defaults: if data.join(REFUSES_HIDING).exists() {
+                    &[("GOSSAMER_HIDING_UPLOADS", "refuse")]
+                } else {
+                    &[]
+                },
             })?;
             started.push(json!({ "plugin": name, "instance": instance, "pid": pid, "log": log }));
         }

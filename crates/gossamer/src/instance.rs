@@ -22,19 +22,22 @@ pub(crate) struct Instance {
     pub log: PathBuf,
     /// The one-time token for its first start; passed in the environment, never in argv.
     pub token: Option<String>,
+    /// Variables that it gets unless the user has set them.
+    pub defaults: &'static [(&'static str, &'static str)],
 }
 
 // === impl Instance ===
 
 impl Instance {
     pub(crate) fn spawn(&self) -> anyhow::Result<Child> {
-        let Self { program, data, log, token } = self;
+        let Self { program, data, log, token, defaults } = self;
         let mut command: Command = program.command();
         command.env(gossamer_sdk::FOLLOW_PARENT, std::process::id().to_string());
         command
             .env("GOSSAMER_DATA", data)
             .env("GOSSAMER_LISTEN", "127.0.0.1:0")
             .env("GOSSAMER_BIND", "127.0.0.1:0");
+        command.envs(defaults.iter().copied().filter(|(name, _)| std::env::var_os(name).is_none()));
         match token {
             Some(token) => command.env("GOSSAMER_JOIN", token),
             None => command.env_remove("GOSSAMER_JOIN"),

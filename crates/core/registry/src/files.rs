@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossamer_oci::files::check::{Check, Growth, Usage};
+use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use tokio::time::Instant;
@@ -44,6 +45,19 @@ impl Registry {
             match self.query(move |catalog| catalog.files(&name, &query)).await? {
                 Some(list) => return Ok(list),
                 None => self.catch_up_until(repository, deadline).await?,
+            }
+        }
+    }
+
+    /// The revisions that lists would have, by repository and package.
+    pub async fn revisions(&self, survey: &Survey) -> Result<Vec<Vec<Digest>>, FileError> {
+        let deadline = Instant::now() + CATCH_UP_MAX;
+        loop {
+            let asked = survey.clone();
+            let found = self.query(move |catalog| catalog.revisions(&asked)).await?;
+            match survey.repositories.iter().zip(&found).find(|(_, revisions)| revisions.is_none()) {
+                Some((repository, _)) => self.catch_up_until(repository, deadline).await?,
+                None => return Ok(found.into_iter().flatten().collect()),
             }
         }
     }

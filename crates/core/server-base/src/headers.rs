@@ -28,6 +28,8 @@ pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 pub const DELEGATION: HeaderName = HeaderName::from_static("gossamer-delegation");
 /// From the gateway to a plugin: the URL that stands for `/artifacts/PLUGIN` to this client.
 pub const BASE_URL: HeaderName = HeaderName::from_static("gossamer-base-url");
+/// From the gateway to a plugin: the URL of the repository for this client, if a mount leads to it.
+pub const REPOSITORY_URL: HeaderName = HeaderName::from_static("gossamer-repository-url");
 /// With the value `no`, nginx passes each piece of a response on at once.
 pub const X_ACCEL_BUFFERING: &str = "x-accel-buffering";
 /// From the gateway to a plugin, in place of a body that a route has stored: its digest, its size and its repository.

@@ -13,9 +13,11 @@ mod decide;
 mod declared;
 mod fetched;
 mod forward;
+mod grouped;
 pub mod input;
 mod meter;
 mod modified;
+mod mounted;
 mod offer;
 mod record_builder;
 mod replicas;
@@ -145,7 +147,8 @@ impl Gateway {
 
     /// Decides one request without answering it. Nothing is sent or recorded.
     #[doc(hidden)]
-    pub async fn dry_respond(&self, request: Request<Body>) -> Record {
+    pub async fn dry_respond(&self, mut request: Request<Body>) -> Record {
+        self.resolve_repository_mount(&mut request);
         let mut record = RecordBuilder::open(&request).for_dry_run();
         let status = self.answer(&mut record, request).await.map(|response| response.status());
         let status =
@@ -163,6 +166,17 @@ impl Gateway {
         Box::pin(async move {
             let (head, Considered { route, decision, instances, body, upload, modified, trail }) =
                 self.consider(record, request).await?;
+            // Only its plugin can tell which member of a group answers.
+            let asks_group = match &decision {
+                Decision::Forward { key } if record.is_dry_run() => {
+                    Box::pin(self.reads_group(&head, key.as_deref())).await?
+                }
+                Decision::Forward { .. }
+                | Decision::Blob { .. }
+                | Decision::Redirect { .. }
+                | Decision::Deny { .. }
+                | Decision::NotFound { .. } => false,
+            };
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
                     let blob = blob::Chosen { repository, digest, media_type, cache_control, modified };
@@ -185,7 +199,7 @@ impl Gateway {
                     Ok(response)
                 }
                 Decision::Redirect { location } => redirect(&location),
-                Decision::Forward { key: _ } if record.is_dry_run() => match upload {
+                Decision::Forward { key: _ } if record.is_dry_run() && !asks_group => match upload {
                     Some(storing) if storing.upload.commit.is_some() => {
                         Ok(StatusCode::CREATED.into_response())
                     }
@@ -262,7 +276,8 @@ impl Gateway {
         {
             access::check_plugin(&self.access, &head, &plugin).await?;
         }
-        let settled = settled?;
+        let settled =
+            Box::pin(self.through_groups(record, &snapshot, settled?, (&mut head, &mut body))).await?;
         access::check_ruling(&self.access, &head, &plugin, &settled.trail, settled.forwarding.as_ref())
             .await
             .inspect_err(|_| record.refused())?;

@@ -2,6 +2,8 @@
 
 pub mod admission;
 pub mod gateway;
+#[doc(hidden)]
+pub mod groups;
 pub mod listeners;
 pub mod lookups;
 pub mod overlaps;

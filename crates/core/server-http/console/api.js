@@ -18,6 +18,9 @@ const answers = new Map();
 const ANSWERS_MAX = 32;
 
 export class Refusal extends Error {
+  /** What a group says of its members. @type {string | null} */
+  members = null;
+
   /** @param {number} status @param {string} message */
   constructor(status, message) {
     super(message);
@@ -63,7 +66,9 @@ export async function send(path, { method = "GET", body, authorization, etag } =
   }
   const problem = await answer.json().catch(() => ({}));
   const status = answer.type === "opaqueredirect" ? "with a redirect" : answer.status;
-  throw new Refusal(answer.status, problem.detail ?? problem.error?.message ?? problem.errors?.[0]?.message ?? `The core has answered ${status}.`);
+  const refusal = new Refusal(answer.status, problem.detail ?? problem.error?.message ?? problem.errors?.[0]?.message ?? `The core has answered ${status}.`);
+  refusal.members = answer.headers.get("gossamer-members");
+  throw refusal;
 }
 
 /** @param {string} path Below /api/v1, unless it begins with `artifacts/`. */

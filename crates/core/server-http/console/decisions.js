@@ -50,7 +50,7 @@ export async function trial({ query }) {
       input("Path or URL", "url", { placeholder: "/artifacts/static/docs/file/hello.txt", required: "", autofocus: "" }),
       input("As", "principal", { placeholder: "user/ada" }), input("Why not this plugin", "why_not"),
       lines("Headers, one per line", "headers"), lines("Body", "body"), h("button", { type: "submit" }, "Decide")),
-    query.has("url") ? await get(`explain?${query}`).then(explained, failure) : empty("The request is decided, but not sent: nothing changes."),
+    query.has("url") ? await get(`explain?${query}`).then(explained, failure) : empty("The request is decided, but not sent. Only a group is asked which member answers."),
   ];
 }
 

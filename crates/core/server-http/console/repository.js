@@ -6,6 +6,7 @@ import { details, isInstallable, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
 import { card, empty, failure, h, later, link, nodes, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
+import { members } from "./group.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
 import { syncState, syncStatus } from "./sync.js";
 
@@ -64,7 +65,7 @@ async function present(view, about) {
   const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
   const images = await newest(about, query, page, read);
   return [
-    top, isTop && later(syncState(about)),
+    top, isTop && [later(members(about)), later(syncState(about))],
     query.package ? later(ofPackage(view, about, query.package, read)) : !query.directory && ofImages(view, about, images),
     listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
   ];

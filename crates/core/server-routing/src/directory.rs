@@ -125,6 +125,7 @@ pub struct Follower {
     pulls: Arc<Semaphore>,
     unreachable: watch::Sender<Unreachable>,
     subscription_limits: Limits,
+    repository_mounts: Vec<snapshot::RepositoryMount>,
     work: JoinSet<Input<Arc<Policy>>>,
 }
 
@@ -154,6 +155,7 @@ impl Config {
             pulls: Arc::new(Semaphore::new(PULLS_MAX)),
             unreachable: watch::Sender::default(),
             subscription_limits: Limits::default(),
+            repository_mounts: Vec::new(),
             work: JoinSet::new(),
             config: self,
         };
@@ -231,6 +233,11 @@ impl Follower {
     #[doc(hidden)]
     pub fn limit_subscriptions(&mut self, limits: Limits) {
         self.subscription_limits = limits;
+    }
+
+    #[doc(hidden)]
+    pub fn mount_repositories(&mut self, mounts: Vec<snapshot::RepositoryMount>) {
+        self.repository_mounts = mounts;
     }
 
     /// Admits what this core knew in its last run, so that blobs are served before any plugin is discovered. Returns
@@ -414,7 +421,7 @@ impl Follower {
         self.record(self.existing.records(&kept, &plans));
         let snapshot = Snapshot::new(self.roster.plugins(), &self.config.mounts, &preferences.pins);
         let snapshot = snapshot.expecting(self.existing.expected(&plans));
-        let snapshot = snapshot.subscribing(&self.subscription_limits);
+        let snapshot = snapshot.subscribing(&self.subscription_limits).mounting(&self.repository_mounts);
         let snapshot = snapshot.avoiding(self.unreachable.borrow().clone());
         let snapshot = Arc::new(snapshot.planned(plans).claimed(self.roster.claims()));
         self.config.proxy.retain(&snapshot.nodes());

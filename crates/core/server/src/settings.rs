@@ -197,7 +197,7 @@ pub(crate) struct Gateway {
     /// `redirect`, the core answers 307 with the blob's URL below `/v2`.
     pub(crate) blobs: BlobAnswers,
     /// Additional hosts and paths that lead to a plugin, besides `/artifacts/<plugin>/`.
-    pub(crate) mounts: Vec<Mount>,
+    pub(crate) mounts: Vec<Extended<Mount, MountExtras>>,
     /// Keeps these plugins at one version, even when newer versions join the mesh. Example: `{ yum = "1.4.2" }`.
     pub(crate) pins: BTreeMap<PluginName, Version>,
     /// What happens when a plugin claims a media type that belongs to another plugin. With `hold`, the newcomer is held
@@ -212,6 +212,15 @@ pub(crate) struct Gateway {
     /// subscribe to everything, just as it may pull everything. Must be the same on all cores. Example:
     /// `{ scan = { repositories = ["team/**"] }, "*" = { repositories = [] } }`.
     pub(crate) subscriptions: SubscriptionLimits,
+}
+
+/// The keys of a mount that its released struct lacks.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct MountExtras {
+    /// One repository of the plugin, to which the mount then leads. It also answers at the paths that Nexus and
+    /// Artifactory have below a repository. Example: `"team"`.
+    pub(crate) repository: Option<gossamer_oci::RepositoryName>,
 }
 
 /// An entry of `[[webhooks]]`.

@@ -54,6 +54,9 @@ pub struct Description {
     pub nests_names: bool,
     /// Whether authors choose the upstream's times. A version that appears in a known index then dates from that moment.
     pub authors_choose_times: bool,
+    /// Whether a group lists the versions that all its upstreams have of a package, and not only those of the first.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub merges_upstreams: bool,
 }
 
 /// What users type, with placeholders such as `{url}` and `{package}`: see `docs/reference/plugin-api.md`.

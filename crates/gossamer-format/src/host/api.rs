@@ -112,7 +112,7 @@ async fn settings(
     State(host): Host,
     Parameters(call, _): Parameters<SettingsQuery>,
 ) -> Result<Answer, Failure> {
-    Ok(show(&host.settings(&host.repository(&call.repository)?).await?, call.defaults))
+    show(&host, host.settings(&host.repository(&call.repository)?).await?, call.defaults).await
 }
 
 async fn last_sync(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
@@ -133,10 +133,11 @@ async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>)
     Ok(Answer(json!({ "url": url, "failure": failure })))
 }
 
-fn show(settings: &Settings, has_defaults: bool) -> Answer {
+async fn show(host: &Shared, settings: Settings, has_defaults: bool) -> Result<Answer, Failure> {
+    let settings = &host.shown(settings).await?;
     let mut answer = vec![("settings", json!(settings)), ("revision", json!(revision(settings)))];
     answer.extend(has_defaults.then(|| ("defaults", json!(Settings::default()))));
-    Answer(answer.into_iter().collect())
+    Ok(Answer(answer.into_iter().collect()))
 }
 
 fn revision(settings: &Settings) -> String {
@@ -146,6 +147,7 @@ fn revision(settings: &Settings) -> String {
 async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
     let settings = call.settings.checked(&host).map_err(Error::invalid)?;
+    let settings = host.with_members(&repository, settings).await?;
     if call.allow.is_some() && !call.dry_run {
         return Err(Error::invalid("allow is only for a dry run: store it with --upstream-allow").into());
     }
@@ -165,17 +167,17 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
         if call.revision.is_some_and(|expected| expected != revision(&stored)) {
             return Err(Error::conflict("the settings have changed since that revision").into());
         }
-        return Ok(show(&Settings { revision: stored.revision, ..settings }, call.defaults));
+        return show(&host, Settings { revision: stored.revision, ..settings }, call.defaults).await;
     }
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
-    host.proxy.forget(repository.as_str());
+    host.settings_changed(&repository);
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
-    Ok(show(&host.settings(&repository).await?, call.defaults))
+    show(&host, host.settings(&repository).await?, call.defaults).await
 }
 
 async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let catalog = host.catalog(&repository).await?;
+    let catalog = host.searched(&repository).await?;
     if catalog.packages.is_empty() {
         require_existence(&host, &repository).await?;
     }
@@ -214,19 +216,23 @@ async fn delete_repository(
         ))
         .into());
     }
+    host.require_no_member(&repository).await?;
     let settings = host.settings(&repository).await.ok().filter(|settings| settings.revision.is_some());
     // First, or the upstream would be asked for the names that were local.
     host.delete_settings(&repository).await?;
     if let Err(error) = host.context.registry.delete_repository(repository.content()).await {
         if let Some(mut settings) = settings {
             // Only after a refusal is it certain that the local names are still there.
-            settings.upstream = settings.upstream.filter(|_| error.status().is_client_error());
+            if !error.status().is_client_error() {
+                settings.upstream = None;
+                settings.includes.clear();
+            }
             host.store_settings(&host.as_plugin, &repository, &settings, Some(Expected::Absent)).await?;
         }
         return Err(Error::from(error).into());
     }
     delete_parts(&host.context, &repository).await.map_err(Failure::Sdk)?;
-    host.proxy.forget(repository.as_str());
+    host.settings_changed(&repository);
     Ok(Answer(json!({})))
 }
 

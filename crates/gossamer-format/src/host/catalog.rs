@@ -17,19 +17,38 @@ pub(super) struct Catalog {
     pub(super) packages: BTreeMap<String, Package>,
 }
 
-#[derive(Serialize)]
+#[derive(Clone, Serialize)]
 pub(super) struct Package {
     pub(super) name: String,
     /// The highest last.
     pub(super) versions: Vec<String>,
     /// That of the highest version.
     description: String,
+    /// In a group: who has it.
+    #[serde(skip)]
+    pub(super) member: Option<Repository>,
 }
 
 /// By package and version.
 type Descriptions = BTreeMap<String, BTreeMap<String, String>>;
 
 impl Shared {
+    /// What the caller's search goes through. In a group, that includes the members' packages.
+    pub(super) async fn searched(self: &Arc<Self>, repository: &Repository) -> Result<Arc<Catalog>> {
+        let Some(group) = self.group(repository).await? else { return self.catalog(repository).await };
+        let visible = group.visible().await?;
+        let mut packages = BTreeMap::new();
+        for member in BTreeSet::from_iter(visible.values()) {
+            let catalog = self.catalog(member).await?;
+            for (name, package) in
+                catalog.packages.iter().filter(|(name, _)| visible.get(*name) == Some(member))
+            {
+                packages.insert(name.clone(), Package { member: Some(member.clone()), ..package.clone() });
+            }
+        }
+        Ok(Arc::new(Catalog { revision: Digest::sha256(b""), packages }))
+    }
+
     pub(super) async fn catalog(&self, repository: &Repository) -> Result<Arc<Catalog>> {
         let (revision, _) = self.peek(repository.content(), query("", "")?).await?;
         let _lock = self.permits.acquire(format!("catalog {repository}"), 1).await;
@@ -76,7 +95,7 @@ fn packages(format: &dyn Format, all: &Descriptions) -> Result<BTreeMap<String, 
         versions.sort_by_key(|version| ranks.get(version));
         let description =
             versions.last().and_then(|last| descriptions.get(last)).cloned().unwrap_or_default();
-        (name.clone(), Package { name: name.clone(), versions, description })
+        (name.clone(), Package { name: name.clone(), versions, description, member: None })
     };
     Ok(all.iter().map(package).collect())
 }

@@ -9,15 +9,18 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use gossamer_egress::Client;
+
 use gossamer_sdk::lifecycle::Item;
 use gossamer_sdk::{Context, Finding, PluginError, RepositoryName, TaskScope};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
+pub use super::group::{GROUP, HidingUploads, Selection};
 pub use super::lifecycle::in_api;
+pub use super::notes::noting;
 use super::origin::{self, CallOrigin};
 use super::proxy::FETCHED;
+pub use super::publish::{PUBLISHED, stated_time};
 use super::requests::{RENDERING_MAX, late};
 pub use super::row::Row;
 use super::settings::LEASE;
@@ -44,6 +47,15 @@ pub trait Storage: Send + Sync + 'static {
     fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>>;
 
     fn own_files<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<Vec<File>>>;
+
+    fn own_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>>;
+
+    /// Each package has a part of its own name.
+    fn own_file<'a>(
+        &'a self,
+        part: &'a RepositoryName,
+        download: &'a Download,
+    ) -> BoxFuture<'a, Result<Option<Row>>>;
 
     /// Whether what a user has typed is another spelling of a version.
     fn is_same_version(&self, typed: &str, version: &str) -> bool;
@@ -95,7 +107,7 @@ impl Proxy {
         storage: Option<Arc<dyn Storage>>,
     ) -> Result<Self, PluginError> {
         let hosting = storage.map_or(Hosting::Files, Hosting::Plugin);
-        Ok(Self(Shared::new(context, format, hosting, Client::from_env()?)))
+        Ok(Self(Shared::from_environment(context, format, hosting)?))
     }
 
     /// The calls `last-sync` and `try-upstream`, and for plain files `settings` and `fetched`.
@@ -108,7 +120,7 @@ impl Proxy {
     }
 
     pub fn findings(&self) -> Vec<Finding> {
-        self.0.proxy.findings()
+        [self.0.proxy.findings(), self.0.findings.all()].concat()
     }
 
     /// Answers with an index or a file. After `wait` the answer is 503, and the work goes on.
@@ -137,17 +149,56 @@ impl Proxy {
         Err(late())
     }
 
+    /// For the source of a snapshot.
     pub async fn has_upstream(&self, repository: &str) -> Result<bool> {
         // A name may be too long for the proxy's parts.
         let Ok(repository) = self.0.repository(repository) else { return Ok(false) };
         match self.0.settings(&repository).await {
             Err(error) if error.is_of_older_cores() => Ok(false),
-            settings => Ok(settings?.upstream.is_some()),
+            settings => settings?.has_cache_to_freeze(),
         }
     }
 
     pub fn checked(&self, settings: Settings) -> Result<Settings, String> {
         settings.checked(&self.0)
+    }
+
+    /// Completes and checks what new settings say about the members of a group.
+    pub async fn with_members(&self, repository: &str, settings: Settings) -> Result<Settings> {
+        self.0.with_members(&self.0.repository(repository)?, settings).await
+    }
+
+    /// Without the names of members that the caller may not read.
+    pub async fn shown(&self, settings: Settings) -> Result<Settings> {
+        self.0.shown(settings).await
+    }
+
+    /// Refuses to add a name that would break the builds of others.
+    pub async fn admit_name(
+        &self,
+        repository: &str,
+        package: &str,
+        versions: Vec<String>,
+        through: &str,
+    ) -> Result<()> {
+        // A name that is too long for the proxy's parts has neither an upstream nor a group.
+        let Ok(repository) = self.0.repository(repository) else { return Ok(()) };
+        self.0.admit_name(&repository, package, versions.into_iter().collect(), through).await.map(drop)
+    }
+
+    /// Refuses a repository that a group includes.
+    pub async fn require_no_member(&self, repository: &str) -> Result<()> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(()) };
+        self.0.require_no_member(&repository).await
+    }
+
+    /// The published packages that the caller gets, each with the repository that has it. None unless it is a group.
+    pub async fn packages_of_group(&self, repository: &str) -> Result<Option<Vec<(String, String)>>> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(None) };
+        let Some(group) = self.0.group(&repository).await? else { return Ok(None) };
+        Ok(Some(
+            group.visible().await?.into_iter().map(|(name, member)| (name, member.to_string())).collect(),
+        ))
     }
 
     /// `allow` takes the place of the repository's stored leave to reach private networks.
@@ -163,7 +214,9 @@ impl Proxy {
     /// Returns once all instances go by the settings that the plugin has just stored.
     pub async fn settings_changed(&self, repository: &str) {
         tokio::time::sleep(LEASE).await;
-        self.forget(repository);
+        if let Ok(repository) = self.0.repository(repository) {
+            self.0.settings_changed(&repository);
+        }
     }
 
     /// Deletes the indexes of a package, or if that is empty of all.

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use time::OffsetDateTime;
 
 use super::answer::Rendered;
 use super::proxy::{Offer, Supply};
 use super::scratch::{Scratch, Weighed};
+use super::settings::Settings;
 use super::store::{Repository, Rows};
 use super::{Shared, functions};
 use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
@@ -17,6 +19,18 @@ use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
 const RESULTS_DEFAULT: usize = 20;
 const RESULTS_MAX: usize = 250;
 const LISTS_AT_ONCE: usize = 8;
+
+/// A request for an index.
+pub(super) struct Rendering<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) settings: &'a Settings,
+    pub(super) lookup: &'a Lookup,
+    pub(super) url: &'a str,
+    /// The same for all callers who get the same.
+    pub(super) audience: String,
+    /// Changes with anything that it is rendered from.
+    pub(super) state: String,
+}
 
 struct Cached {
     /// All that it was rendered from.
@@ -44,6 +58,9 @@ impl Shared {
         lookup: &Lookup,
         url: &str,
     ) -> Result<Arc<Rendered>> {
+        if let Some(group) = self.group(repository).await? {
+            return group.index(lookup, url).await;
+        }
         let (own, settings) =
             futures::try_join!(self.own_rows(repository, &lookup.package), self.leased_settings(repository))?;
         let also = match &lookup.also {
@@ -56,9 +73,28 @@ impl Shared {
             None => Supply::Nothing(None),
         };
 
-        let key = format!("{repository} {url} {}", serde_json::to_string(lookup)?);
         let fingerprints = [Some(own.fingerprint), also.as_ref().map(|rows| rows.fingerprint)];
         let state = format!("{fingerprints:?} {:?} {}", settings.revision, supply.state());
+        let content = async {
+            let offer = match &remote {
+                Some(remote) => remote.offer(supply, lookup, &own).boxed().await?,
+                None => Offer::nothing(Error::not_found(&lookup.package)),
+            };
+            Ok((own.files().chain(also.iter().flat_map(|rows| rows.files())).cloned().collect(), offer))
+        };
+        let rendering =
+            Rendering { repository, settings: &settings, lookup, url, audience: String::new(), state };
+        self.render_once(rendering, content.boxed()).await
+    }
+
+    /// `content` yields the published files and the upstream's. It is not awaited while the state stays the same.
+    pub(super) async fn render_once(
+        &self,
+        rendering: Rendering<'_>,
+        content: BoxFuture<'_, Result<(Vec<File>, Offer)>>,
+    ) -> Result<Arc<Rendered>> {
+        let Rendering { repository, settings, lookup, url, audience, state } = rendering;
+        let key = format!("{repository} {audience} {url} {}", serde_json::to_string(lookup)?);
         let _lock = self.permits.acquire(format!("render {key}"), 1).await;
         if let Some(known) = self.scratch.get::<Cached>(&key)
             && known.state == state
@@ -66,18 +102,15 @@ impl Shared {
         {
             return known.result.clone();
         }
-        let offer = match &remote {
-            Some(remote) => remote.offer(supply, lookup, &own).boxed().await?,
-            None => Offer::nothing(Error::not_found(&lookup.package)),
-        };
+        let (mut files, offer) = content.await?;
         let mut names = BTreeSet::new();
-        let own_files = own.files().chain(also.iter().flat_map(|rows| rows.files()));
+        files.retain(|file| names.insert(file.name.clone()));
         let index = Index {
-            files: own_files.filter(|file| names.insert(&file.name)).cloned().collect(),
+            files,
             view: lookup.view.clone(),
             url: url.to_owned(),
             repository: repository.path().to_owned(),
-            options: self.options(&settings),
+            options: self.options(settings),
             ..Index::default()
         };
         let expires = offer.expires;
@@ -108,17 +141,20 @@ impl Shared {
     }
 
     pub(super) async fn search(
-        &self,
+        self: &Arc<Self>,
         repository: &Repository,
         search: Search,
         url: &str,
     ) -> Result<Arc<Rendered>> {
-        let (catalog, settings) = futures::try_join!(self.catalog(repository), self.settings(repository))?;
+        let (catalog, settings) = futures::try_join!(self.searched(repository), self.settings(repository))?;
         let found = catalog.search(&search.words);
         let page =
             found.iter().skip(search.offset).take(search.limit.unwrap_or(RESULTS_DEFAULT).min(RESULTS_MAX));
-        let lists: Vec<_> =
-            page.map(|package| self.newest(repository, &package.name, &package.versions)).collect();
+        let lists: Vec<_> = page
+            .map(|package| {
+                self.newest(package.member.as_ref().unwrap_or(repository), &package.name, &package.versions)
+            })
+            .collect();
         let index = Index {
             files: stream::iter(lists).buffered(LISTS_AT_ONCE).try_concat().await?,
             view: search.view,

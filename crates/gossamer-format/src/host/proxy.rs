@@ -17,6 +17,7 @@ mod misses;
 mod names;
 mod offer;
 mod outage;
+mod presence;
 mod reconcile;
 mod relay;
 mod status;
@@ -42,8 +43,10 @@ use super::store::{Repository, hashed};
 use crate::{Error, Result, rules};
 
 pub(super) use download::Arriving;
+pub(super) use exchange::{NEEDS_MAX, too_many_needs};
 pub(super) use files::Found;
 pub(super) use offer::{Offer, Supply};
+pub(super) use relay::Relayed;
 
 /// The part with the fetched files.
 pub(super) const FETCHED: &str = "upstream";
@@ -98,6 +101,8 @@ pub(super) struct Link {
 pub(super) struct Remote {
     host: Arc<Shared>,
     link: Arc<Link>,
+    /// The groups with a minimum age through which the request has come.
+    groups: Vec<Arc<Settings>>,
 }
 
 impl Proxy {
@@ -144,7 +149,7 @@ impl Shared {
             && link.settings.revision == settings.revision
             && link.client_revision == client_revision
         {
-            return Ok(Some(Remote { host: Arc::clone(self), link: Arc::clone(link) }));
+            return Ok(Some(Remote { host: Arc::clone(self), link: Arc::clone(link), groups: Vec::new() }));
         }
         let url = rules::upstream_url(upstream).map_err(Error::internal)?;
         // pypi has always sent the default login of a netrc to the hosts that an index links to.
@@ -167,7 +172,7 @@ impl Shared {
             generation: self.proxy.next_generation().into(),
         });
         links.insert(repository.to_string(), Arc::clone(&link));
-        Ok(Some(Remote { host: Arc::clone(self), link }))
+        Ok(Some(Remote { host: Arc::clone(self), link, groups: Vec::new() }))
     }
 }
 

@@ -11,12 +11,16 @@ use gossamer_sdk::Digest;
 use gossamer_sdk::budget::{self, UPLOADS};
 use gossamer_sdk::files::calls::{Commit, Unmet};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::changes::{self, Plan};
+use super::group::GROUP;
 use super::store::{Repository, Rows};
-use super::{Shared, content, functions, row};
+use super::{Shared, content, functions, notes, row};
 use crate::{Content, Document, Error, Format, Request, Result, Upload};
 
+/// The header with which an import keeps a file's date.
+pub const PUBLISHED: &str = "gossamer-published";
 /// Of one repository, each with its body on disk. Other clients wait.
 const UPLOADS_AT_ONCE: usize = 64;
 /// A body that its format streams counts as one of at most this size, so that four are inspected at once.
@@ -29,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 impl Shared {
     pub(super) async fn write(
-        &self,
+        self: &Arc<Self>,
         repository: &Repository,
         request: Arc<Request>,
         body: Body,
@@ -41,6 +45,7 @@ impl Shared {
         if !request.header("content-range").is_empty() {
             return Err(Error::invalid("upload a file as a whole, without Content-Range"));
         }
+        let published = stated_time(request.header(PUBLISHED))?;
         let _upload = self.permits.acquire(format!("uploads {repository}"), UPLOADS_AT_ONCE).await;
         let chunks = body.into_data_stream().map_err(|_| Error::invalid("the upload was cut off"));
         let mut body = content::spool(&self.context.directory, chunks.boxed(), bytes_max).await?;
@@ -49,10 +54,11 @@ impl Shared {
         let held = if self.format.streams_uploads() { size.min(STREAMED_BYTES) } else { size };
         let mut memory = UPLOADS.reserve(budget::inspection_bytes(held)).await;
         let algorithms = self.description.checksums.clone();
+        let through = request.header(GROUP).to_owned();
         let is_retry = !request.header("gossamer-retry").is_empty();
         let inspect = move |format: &dyn Format| {
             let mut upload = format.inspect(&request, &mut body)?;
-            changes::prepare(&mut upload, now())?;
+            changes::prepare(&mut upload, published.unwrap_or_else(now))?;
             memory.shrink_to(weight(&upload, size));
             upload.files.iter_mut().try_for_each(|file| content::measure(file, &body, &algorithms))?;
             Ok((Arc::new(upload), Arc::new(body), memory))
@@ -60,6 +66,8 @@ impl Shared {
         let (upload, body, _memory) = self.call(inspect).await?;
         if !upload.files.is_empty() {
             self.require_retained(repository, &upload).await?;
+            let versions = upload.files.iter().map(|file| file.version.clone()).collect();
+            self.admit_name(repository, &upload.package, versions, &through).await?;
         }
         if upload.edit.is_some() || !upload.files.is_empty() {
             self.publish(repository, &upload, &body, is_retry).await?;
@@ -211,6 +219,17 @@ fn plan(format: &dyn Format, upload: &Upload, rows: &Rows) -> Result<Plan> {
         format.check(&plan.contents, &rows.all.iter().map(|row| row.file.clone()).collect::<Vec<_>>())?;
     }
     Ok(plan)
+}
+
+/// The time in the header [`PUBLISHED`]. The answer repeats it, since an older plugin would ignore it.
+pub fn stated_time(header: &str) -> Result<Option<OffsetDateTime>> {
+    if header.is_empty() {
+        return Ok(None);
+    }
+    let invalid = |_| Error::invalid(format!("{PUBLISHED} must be a time such as 2024-05-01T12:00:00Z"));
+    let time = OffsetDateTime::parse(header, &Rfc3339).map_err(invalid)?;
+    notes::set(PUBLISHED, header);
+    Ok(Some(time.min(now())))
 }
 
 fn now() -> OffsetDateTime {

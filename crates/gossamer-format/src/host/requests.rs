@@ -14,11 +14,12 @@ use percent_encoding::percent_decode_str;
 use tracing::warn;
 
 use super::answer::{self, Blob, Rendered};
+use super::group::Group;
 use super::origin::{self, CallOrigin};
 use super::proxy::Found;
 use super::row::Row;
 use super::store::Repository;
-use super::{Shared, content, functions};
+use super::{Shared, content, functions, notes};
 use crate::{Document, Download, Error, Kind, Lookup, Request, Result, Source, Target, escape};
 
 /// How long a request waits for a file of the upstream. Cores, proxies and clients give up on silence after 30 s.
@@ -31,6 +32,10 @@ pub(super) const RENDERING_MAX: Duration = Duration::from_secs(600);
 const WAITS_MAX: u32 = 9;
 
 pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extract::Request) -> Response {
+    notes::noting(respond(shared, request)).await
+}
+
+async fn respond(shared: Arc<Shared>, request: axum::extract::Request) -> Response {
     let (head, body) = request.into_parts();
     let head = Arc::new(head);
     let called_for = Some(CallOrigin::Request(Arc::clone(&head)));
@@ -91,6 +96,9 @@ impl Shared {
                 return self.download(&repository, &download, head, &request).boxed().await;
             }
             (Target::Tree(tree), true) => {
+                if self.group(&repository).await?.is_some() {
+                    return Err(Group::unsupported());
+                }
                 return match self.tree(&repository, &tree, head).boxed().await? {
                     Some(response) => Ok(response),
                     None => self.download(&repository, &tree.document, head, &request).boxed().await,
@@ -137,7 +145,10 @@ impl Shared {
             ..Request::default()
         };
         request.user = percent_decode_str(request.header("gossamer-user")).decode_utf8_lossy().into_owned();
-        request.url = format!("{}/{name}", request.header("gossamer-base-url").trim_end_matches('/'));
+        request.url = match request.header("gossamer-repository-url") {
+            "" => format!("{}/{name}", request.header("gossamer-base-url").trim_end_matches('/')),
+            mounted => mounted.to_owned(),
+        };
         Ok((self.repository(&(plugin + name))?, Arc::new(request)))
     }
 
@@ -149,17 +160,24 @@ impl Shared {
         request: &Request,
     ) -> Result<Response> {
         if let Some(view) = &download.view
-            && self
-                .rows(repository.content(), &download.package, "")
-                .await?
-                .files()
-                .any(|file| file.version == download.version)
+            && self.supplies_version(repository, download).await?
         {
             let lookup = Lookup::new(&download.package, view.clone(), None);
             return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers);
         }
         let answer = tokio::time::timeout(WAIT, self.send_file(repository, download, head)).await;
         answer.unwrap_or_else(|_| wait_again(request))
+    }
+
+    async fn supplies_version(
+        self: &Arc<Self>,
+        repository: &Repository,
+        download: &Download,
+    ) -> Result<bool> {
+        match self.group(repository).await? {
+            Some(group) => group.has_version(download).await,
+            None => self.has_version(repository, download).await,
+        }
     }
 
     pub(super) async fn send_file(
@@ -181,10 +199,13 @@ impl Shared {
         let content_type = download.content_type.clone();
         let blob = Blob { registry: &self.context.registry, part, digest, content_type, modified };
         let answer = blob.clone().answer(head).await;
+        // In a group, the holder is a member.
         if answer.as_ref().is_err_and(|error| error.status() >= 500)
-            && blob.part != *repository.content()
+            && let Some((holder, _)) = blob.part.as_str().rsplit_once('/')
+            && let holder = self.repository(holder)?
+            && blob.part != self.own_part(&holder, &download.package)?
             && self.is_lost(&blob.part, &digest).await
-            && let Some(remote) = self.remote(repository, self.leased_settings(repository).await?).await?
+            && let Some(remote) = self.remote(&holder, self.leased_settings(&holder).await?).await?
         {
             remote.fetch_again(download, digest).boxed().await?;
             return blob.answer(head).await;
@@ -193,6 +214,9 @@ impl Shared {
     }
 
     async fn find(self: &Arc<Self>, repository: &Repository, download: &Download) -> Result<Found> {
+        if let Some(group) = self.group(repository).await? {
+            return group.find(download).await;
+        }
         let remote = self.remote(repository, self.leased_settings(repository).await?).await?;
         let remote = remote.filter(|_| !matches!(download.source, Source::Local));
         // A package that is not merged has only own files or only the upstream's, and cores serve most own ones.
@@ -247,8 +271,8 @@ fn wait_again(request: &Request) -> Result<Response> {
         return Err(late());
     }
     // Without the host: a client that knows the core by another name would not send its credentials there.
-    let base = request.url.splitn(4, '/').nth(3).unwrap_or_default();
-    let location = format!("/{base}/{}?waited={}", escape::path(&request.path), waited + 1);
+    let base = request.url.splitn(4, '/').nth(3).map(|path| format!("/{path}")).unwrap_or_default();
+    let location = format!("{base}/{}?waited={}", escape::path(&request.path), waited + 1);
     Ok(Redirect::temporary(&location).into_response())
 }
 

@@ -9,6 +9,7 @@ use gossamer_sdk::{Digest, RegistryClient};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::group::{HidingUploads, Selection};
 use super::row::{self, Row};
 use super::store::{Repository, part};
 use super::{Hosting, Shared};
@@ -45,6 +46,17 @@ pub struct Settings {
     /// Patterns of plain files that are fetched again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changing: Vec<String>,
+    /// The members of a group, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub includes: Vec<Selection>,
+    /// Whose names they are if several members have published them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub assigned: Vec<Selection>,
+    /// The member to which cores pass a group's uploads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upload_to: Option<Selection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hiding_uploads: Option<HidingUploads>,
     /// Their manifest, if they are stored.
     #[serde(skip)]
     pub revision: Option<Digest>,
@@ -65,6 +77,10 @@ impl Default for Settings {
             cache_of: None,
             checksum_exceptions: Vec::new(),
             changing: Vec::new(),
+            includes: Vec::new(),
+            assigned: Vec::new(),
+            upload_to: None,
+            hiding_uploads: None,
             revision: None,
         }
     }
@@ -99,7 +115,9 @@ impl Settings {
         if self.upstream.is_none() && (self.offline || self.frozen || self.cache_of.is_some()) {
             return Err("the settings offline, frozen and cache_of need an upstream".into());
         }
-        if !proxy && self != self.without_upstream() {
+        let without_members =
+            Self { includes: Vec::new(), assigned: Vec::new(), upload_to: None, ..self.clone() };
+        if !proxy && without_members != self.without_upstream() {
             return Err(format!("the format {name} cannot have an upstream, so it takes only options"));
         }
         if let Some(key) = self.options.keys().find(|key| !options.contains_key(*key)) {
@@ -127,6 +145,16 @@ impl Settings {
     /// Whether a fetched file is asked for again.
     pub(super) fn may_change(&self, file: &File) -> bool {
         file.kind == Kind::Mutable || self.changing.iter().any(|pattern| rules::matches(pattern, &file.name))
+    }
+
+    /// For the source of a snapshot. That of a group would lack nearly all that clients get.
+    pub(super) fn has_cache_to_freeze(&self) -> Result<bool> {
+        if !self.includes.is_empty() {
+            return Err(Error::invalid(
+                "a group has no snapshots: take one of each member, and include those in a new group",
+            ));
+        }
+        Ok(self.upstream.is_some())
     }
 
     pub(super) fn is_offline(&self) -> bool {

@@ -12,6 +12,9 @@ use super::Shared;
 use super::row::{self, Row};
 use crate::{Error, File, Result};
 
+/// Begins the records of a group that say which member had a name first.
+pub(super) const OWNERS: &str = "owners/";
+
 /// How often a list of several pages is begun again because it has changed meanwhile.
 const RELISTS_MAX: usize = 2;
 
@@ -55,6 +58,11 @@ pub(super) fn query(package: &str, prefix: &str) -> Result<Query> {
 }
 
 impl Rows {
+    pub(super) fn none() -> Self {
+        let revision = Digest::sha256(b"");
+        Self { all: Vec::new(), revision, fingerprint: revision }
+    }
+
     pub(super) fn files(&self) -> impl Iterator<Item = &File> {
         self.all.iter().filter(|row| !row.is_deleted).map(|row| &row.file)
     }
@@ -65,18 +73,6 @@ impl Shared {
         // An empty name is refused in the same words.
         let is_nested = !self.is_embedded() && name.matches('/').count() > 2;
         Repository::of_plugin(self.name, if is_nested { "" } else { name }).map_err(Error::invalid)
-    }
-
-    /// What was published of a package, or if that is empty of all.
-    pub(super) async fn own_rows(&self, repository: &Repository, package: &str) -> Result<Arc<Rows>> {
-        let Some(storage) = self.storage() else { return self.rows(repository.content(), package, "").await };
-        let files = storage.own_files(repository.as_str(), package).await?;
-        let deleted = storage.deleted_versions(repository.as_str(), package).await?;
-        let digest = Digest::sha256(&serde_json::to_vec(&(&files, &deleted))?);
-        let row = |file, is_deleted| Row { file, is_deleted, digest, manifest: digest, time: self.started };
-        let mut all: Vec<_> = files.into_iter().map(|file| row(file, false)).collect();
-        all.extend(deleted.into_iter().map(|version| row(File::new("", package, version), true)));
-        Ok(Arc::new(Rows { all, revision: digest, fingerprint: digest }))
     }
 
     /// What users have published is read with their rights, and the rest with the plugin's.

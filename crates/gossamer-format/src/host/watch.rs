@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_sdk::Delegation;
 use tokio::time::sleep;
 use tracing::debug;
 
@@ -29,19 +30,39 @@ impl Shared {
 
     async fn examine_all(self: &Arc<Self>, is_scan: bool) -> Result<()> {
         let mut due = self.proxy.with_withdrawn();
+        due.extend(self.findings.repositories());
         if is_scan {
             due.extend(self.with_settings().await?);
         }
         for repository in due {
-            // Its clients meet the same failure, and report it.
-            if let Err(error) = self.examine(&repository).await {
-                debug!(%repository, %error, "Cannot examine a repository for doctor");
-            }
+            self.examine(&repository).await;
         }
         Ok(())
     }
 
-    async fn examine(self: &Arc<Self>, repository: &Repository) -> Result<()> {
+    /// Forgets what has depended on a repository's settings, and examines it again.
+    pub(super) fn settings_changed(self: &Arc<Self>, repository: &Repository) {
+        self.proxy.forget(repository.as_str());
+        self.forget_groups();
+        let this = Arc::clone(self);
+        let repository = repository.clone();
+        self.context.spawn(Delegation::default().scope(async move {
+            this.examine(&repository).await;
+            if let Err(error) = this.examine_members(&repository).await {
+                debug!(%repository, %error, "Cannot examine the members of a group for doctor");
+            }
+        }));
+    }
+
+    async fn examine(self: &Arc<Self>, repository: &Repository) {
+        // Its clients meet the same failure, and report it.
+        if let Err(error) = self.examine_upstream(repository).await.and(self.examine_names(repository).await)
+        {
+            debug!(%repository, %error, "Cannot examine a repository for doctor");
+        }
+    }
+
+    async fn examine_upstream(self: &Arc<Self>, repository: &Repository) -> Result<()> {
         match self.remote(repository, self.leased_settings(repository).await?).await? {
             Some(remote) => drop(remote.read_withdrawn().await?),
             None => self.proxy.forget(repository.as_str()),

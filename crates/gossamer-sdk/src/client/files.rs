@@ -3,6 +3,7 @@
 use axum::body::Body;
 use bytes::Bytes;
 use gossamer_events::Position;
+use gossamer_oci::files::survey::{Survey, Surveyed};
 use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, PutFile, Query, Unmet};
 use gossamer_oci::{Digest, RepositoryName, Tag, escape};
 use http::header::CONTENT_LENGTH;
@@ -44,6 +45,23 @@ impl RegistryClient {
     pub async fn list_files(&self, repository: &RepositoryName, query: &Query) -> Result<List, ClientError> {
         let path = format!("{PATH}{repository}?{}", query.encode());
         Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
+    }
+
+    /// One answer for each of the survey's repositories.
+    #[doc(hidden)]
+    pub async fn survey(&self, survey: &Survey) -> Result<Vec<Surveyed>, ClientError> {
+        let Some(last) = survey.repositories.last() else { return Ok(Vec::new()) };
+        let path = format!("{PATH}{last}?{}", survey.encode());
+        match self.call::<Vec<Surveyed>>(&|| Request::get(&path).body(Body::empty())).await {
+            Ok((answers, _)) if answers.len() == survey.repositories.len() => Ok(answers),
+            Ok(_) => Err(ClientError::Nonsense("a survey has left out repositories")),
+            // A core of 0.2.0 takes this for a list of files with an unknown parameter.
+            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => {
+                let message = "the cores are too old for groups: upgrade all of them".to_owned();
+                Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message })
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Some of the digests after `after` that have referrers; empty at the end. None if the cores cannot tell.

@@ -20,8 +20,8 @@ pub(crate) enum Repo {
         #[arg(long, short)]
         yes: bool,
     },
-    /// Change a repository's upstream with its login, its readers, reserved names, minimum age or options.
-    Set(RepoSet),
+    /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age or options.
+    Set(Box<RepoSet>),
     /// Show what `repo set` changes.
     Settings {
         /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
@@ -121,6 +121,21 @@ pub(crate) struct RepoSet {
     /// For static: fetch the files again that match this pattern, such as `*/latest.json`. May be repeated.
     #[arg(long, value_name = "PATTERN", group = "lists")]
     pub changing: Vec<String>,
+    /// Make this a group that also serves this repository of the same format, or only the names that match. May be repeated.
+    #[arg(long, value_name = "REPOSITORY[=PATTERN,...]", group = "lists")]
+    pub include: Vec<String>,
+    /// Serve these names from this member if several have published them, or have an upstream. May be repeated.
+    #[arg(long, value_name = "MEMBER=PATTERN,...", group = "lists")]
+    pub assign: Vec<String>,
+    /// Pass the group's uploads to this member.
+    #[arg(long, value_name = "MEMBER", conflicts_with = "no_upload_to")]
+    pub upload_to: Option<String>,
+    /// Store uploads in the group itself again.
+    #[arg(long)]
+    pub no_upload_to: bool,
+    /// What to do with an upload that would hide versions which were served from an upstream.
+    #[arg(long, value_name = "ACTION", value_parser = ["warn", "refuse"], conflicts_with = "remove")]
+    pub hiding_uploads: Option<String>,
     /// Never ask the upstream for this name, or pattern such as `@acme/*`. May be repeated.
     #[arg(long, value_name = "NAME", group = "lists")]
     pub reserve: Vec<String>,
@@ -184,10 +199,18 @@ pub(crate) struct RepoAccess {
 impl RepoSet {
     /// Whether it names a setting that images do not have.
     pub(crate) fn is_about_packages(&self) -> bool {
-        let lists =
-            [&self.reserve, &self.merge, &self.age_exception, &self.checksum_exception, &self.changing];
-        let has_flag = self.keep_cache || self.offline || self.online;
-        has_flag || self.minimum_age.is_some() || lists.iter().any(|list| !list.is_empty())
+        let lists = [
+            &self.reserve,
+            &self.merge,
+            &self.age_exception,
+            &self.checksum_exception,
+            &self.changing,
+            &self.include,
+            &self.assign,
+        ];
+        let has_flag = self.keep_cache || self.offline || self.online || self.no_upload_to;
+        let values = [&self.minimum_age, &self.upload_to, &self.hiding_uploads];
+        has_flag || values.iter().any(|value| value.is_some()) || lists.iter().any(|list| !list.is_empty())
     }
 
     pub(crate) fn is_empty(&self) -> bool {

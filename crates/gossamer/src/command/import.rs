@@ -1,7 +1,8 @@
-//! `gossamer import`: copies a running Beskar, or any OCI registry. The target is its only state, so it resumes anywhere.
+//! `gossamer import`: copies an OCI registry, or packages. The target is its only state, so it resumes anywhere.
 
 mod beskar;
 mod copy;
+mod packages;
 mod report;
 mod retention;
 
@@ -36,6 +37,9 @@ enum Item {
 }
 
 pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::Result<()> {
+    if let Some(kind) = options.from {
+        return Box::pin(packages::run(kind, &options, api, output)).await;
+    }
     let (copier, mut report) = (Copier::new(source(&options)?, api, options.overwrite), Report::default());
     for pass in 1..=PASSES_MAX {
         let works = works(&copier, &options, &mut report).await?;
@@ -87,14 +91,17 @@ fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
     let secure = format!("https://{}", options.source);
     let may_be_plain = options.source.contains("://") || is_loopback(&secure);
     let url = if may_be_plain { scheme::probed(&options.source)? } else { secure };
-    let url: reqwest::Url = url.parse().context("the source is not a URL")?;
+    let mut url: reqwest::Url = url.parse().context("the source is not a URL")?;
     anyhow::ensure!(
         url.password().is_none(),
         "the source's URL has a password, which others can see: use --credentials-file"
     );
+    if options.from.is_some() && !url.path().ends_with('/') {
+        url.set_path(&format!("{}/", url.path()));
+    }
     anyhow::ensure!(
-        matches!(url.path().trim_matches('/'), "" | "v2"),
-        "the source is a registry without a path; name repositories after it"
+        options.from.is_some() || matches!(url.path().trim_matches('/'), "" | "v2"),
+        "the source is a registry without a path; name repositories after it, or say what it is with --from"
     );
     let secret = options
         .credentials_file

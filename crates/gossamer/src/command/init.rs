@@ -25,6 +25,9 @@ use crate::{dev, logging, print};
 /// What is written besides a manifest for each plugin.
 const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
 
+/// The formats in which a published name hides the upstream's.
+const WITH_UPSTREAMS: [&str; 5] = ["cargo", "go", "maven", "npm", "pypi"];
+
 /// Tells one hash from another. Without the salt, it says nothing about the password.
 const HASH_END_BYTES: usize = 8;
 
@@ -166,7 +169,12 @@ async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
     }
     let program = layout.program()?;
     for plugin in plugins {
-        let document = json!({ "name": plugin.name, "command": [program, "plugin", "run", plugin.name] });
+        let mut document =
+            vec![("name", json!(plugin.name)), ("command", json!([program, "plugin", "run", plugin.name]))];
+        if WITH_UPSTREAMS.contains(&plugin.name) {
+            document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
+        }
+        let document = serde_json::Value::from_iter(document);
         fs::write(manifest(directory, plugin), format!("{document:#}\n"))?;
     }
     Ok(layout.finish(&core)?)

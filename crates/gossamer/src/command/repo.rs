@@ -3,6 +3,7 @@
 pub(super) mod catalog;
 mod images;
 pub(super) mod keep;
+mod members;
 mod resource;
 mod settings;
 mod tags;

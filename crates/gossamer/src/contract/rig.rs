@@ -86,7 +86,7 @@ impl Rig {
         let own = match program {
             Some(program) => {
                 let (data, log) = (data.path().join("plugin"), data.path().join("plugin.log"));
-                let instance = Instance { program, data, log, token: Some(token) };
+                let instance = Instance { program, data, log, token: Some(token), defaults: &[] };
                 let process = instance.spawn()?;
                 Some(StartedPlugin { instance, process })
             }

@@ -35,6 +35,7 @@ const CORE: &[Struct] = &[
     ("admission.", "core/server-gateway/src/admission.rs", "Config"),
     ("gateway.", "core/server/src/settings.rs", "Gateway"),
     ("gateway.mounts[].", "core/policy/src/table/mounts.rs", "Mount"),
+    ("gateway.mounts[].", "core/server/src/settings.rs", "MountExtras"),
     ("policies.", "core/server/src/settings.rs", "Policies"),
     ("policies.tuning.", "core/policy/src/policies.rs", "Tuning"),
     ("proxy.", "core/server-routing/src/proxy.rs", "Config"),

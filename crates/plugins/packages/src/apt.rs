@@ -42,6 +42,10 @@ impl Format for Apt {
         description
     }
 
+    fn has_groups(&self) -> bool {
+        false
+    }
+
     fn route(&self, request: &Request) -> Result<Target> {
         let path = request.path.as_str();
         let source = match (request.method.as_str(), path) {

@@ -2,12 +2,14 @@
 
 mod commands;
 mod content;
+mod deployment;
 mod layout;
 mod metadata;
 #[cfg(test)]
 mod tests;
 mod version;
 
+use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
@@ -34,6 +36,7 @@ impl Format for Maven {
         description.checksums = ["md5", "sha1", "sha512"].map(String::from).into();
         description.forgotten_groups = vec!["*SNAPSHOT".into()];
         description.proxy = true;
+        description.merges_upstreams = true;
         description
     }
 
@@ -96,6 +99,10 @@ impl Format for Maven {
         let partial =
             files.chunk_by(|one, next| one.version == next.version).filter(|it| !is_whole(it)).flatten();
         Ok(partial.filter(|it| !it.group.ends_with(version::SNAPSHOT)).map(|it| it.version.clone()).collect())
+    }
+
+    fn incomplete(&self, files: &[File]) -> BTreeMap<String, String> {
+        deployment::incomplete(files)
     }
 
     fn upstream_index(&self, path: &str, upstream: &Upstream) -> Result<Vec<File>> {

@@ -5,6 +5,7 @@ mod apt;
 mod cargo;
 mod editions;
 mod go;
+mod groups;
 mod maven;
 mod npm;
 mod outages;
@@ -98,7 +99,8 @@ impl Instance {
     /// A call of the management API.
     async fn call(&self, method: &str, call: &str, repository: &str, mut fields: Value) -> Answer {
         fields["repository"] = json!(format!("artifacts/{}/{repository}", self.name));
-        self.send(method, &format!("api/v1/repository/{call}"), &[], fields.to_string()).await
+        self.send(method, format!("api/v1/repository/{call}").trim_end_matches('/'), &[], fields.to_string())
+            .await
     }
 
     /// Changes these settings and keeps the others, as `gossamer repo set` does.

@@ -6,9 +6,11 @@ use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use gossamer_format::embedded::noting;
 use pep440_rs::Version;
 use serde::Deserialize;
 
@@ -30,7 +32,12 @@ const UPSTREAM: &str = "/upstream";
 
 pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
     let paths = get(read).post(upload).patch(change).put(configure).delete(remove);
-    Router::new().route("/artifacts/pypi/{*path}", paths).with_state(plugin)
+    Router::new()
+        .route(
+            "/artifacts/pypi/{*path}",
+            paths.layer(from_fn(|request: Request, next: Next| noting(next.run(request)))),
+        )
+        .with_state(plugin)
 }
 
 /// What a path below `artifacts/pypi/` refers to.
@@ -55,18 +62,19 @@ struct YankRequest {
 
 type Plugin = State<Arc<Pypi>>;
 
-/// Serves what comes from upstreams; the core itself answers requests for local files.
+/// Serves what comes from upstreams and through groups; the core itself answers requests for local files.
 async fn read(
     State(plugin): Plugin,
     Path(path): Path<String>,
     RawQuery(query): RawQuery,
     request: Parts,
 ) -> Result<Response, ApiError> {
+    let format = PageFormat::wanted(&query.unwrap_or_default(), &request.headers);
+    if let Some((repository, "")) = path.split_once(INDEX) {
+        return plugin.upstreams.list(&Repository::from_path(repository)?, format).await;
+    }
     match path.parse()? {
-        Target::Project(place) => {
-            let format = PageFormat::wanted(&query.unwrap_or_default(), &request.headers);
-            plugin.upstreams.page(&place, format, request).await
-        }
+        Target::Project(place) => plugin.upstreams.page(&place, format, request).await,
         Target::File(place, name) => plugin.upstreams.file(&place, &name, request).await,
         Target::Upstream(repository) => {
             let none = || ApiError::NotFound(format!("an upstream of {repository}"));

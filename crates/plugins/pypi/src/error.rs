@@ -146,6 +146,7 @@ impl From<ApiError> for gossamer_sdk::beskar::ApiError {
             }
             ApiError::Full(error) | ApiError::Unavailable(error) => error.into(),
             ApiError::UnreadableSetting(_) => Self::FailedPrecondition(error.to_string()),
+            ApiError::Proxy(error) if error.status() == 403 => ApiError::Denied(error.to_string()).into(),
             ApiError::Proxy(error) => gossamer_format::embedded::in_api(error),
             ApiError::Internal(_) => Self::internal(error),
         }

@@ -33,6 +33,22 @@ impl Hosted for Projects {
         if !part.contains('.') && File::read(&entry.manifest).is_ok() { Role::Content } else { Role::Private }
     }
 
+    async fn admit(
+        &self,
+        target: &Repository,
+        from: &RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> Result<(), ApiError> {
+        let Some(place) = Place::of(from).filter(|_| !entries.is_empty()) else { return Ok(()) };
+        let files = entries.iter().filter_map(|entry| File::read(&entry.manifest).ok());
+        let versions = files.map(|file| file.name.version.to_string()).collect();
+        self.upstreams
+            .proxy
+            .admit_name(target.as_str(), place.project.as_str(), versions, "")
+            .await
+            .map_err(in_api)
+    }
+
     async fn settle(&self, _: &Repository, parts: &[RepositoryName]) -> Result<(), ApiError> {
         for place in parts.iter().filter_map(Place::of).collect::<Vec<_>>() {
             let refreshed = self.index.refresh(&place, &Changed::Everything).await;

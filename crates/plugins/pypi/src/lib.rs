@@ -6,6 +6,8 @@ mod error;
 mod file;
 mod filename;
 mod hosted;
+#[doc(hidden)]
+pub mod import;
 mod index;
 mod inspect;
 mod keyed_state;

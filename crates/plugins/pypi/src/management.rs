@@ -92,7 +92,7 @@ async fn settings(
     State(plugin): Plugin,
     Parameters(query, _): Parameters<SettingsQuery>,
 ) -> Result<Answer, ApiError> {
-    Ok(stored_answer(&plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults))
+    answer(&plugin, plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults).await
 }
 
 async fn change(
@@ -100,14 +100,15 @@ async fn change(
     Parameters(change, _): Parameters<Change>,
 ) -> Result<Answer, ApiError> {
     let (document, rules) = parse(change.settings).map_err(ApiError::InvalidArgument)?;
-    let rules = plugin.upstreams.checked(document.as_ref(), rules).map_err(ApiError::InvalidArgument)?;
+    let repository: Repository = change.repository.parse()?;
+    let rules = plugin.upstreams.checked(&repository, document.as_ref(), rules).await?;
     let outdated = || ApiError::Aborted("the settings have changed since that revision".to_owned());
     let expected = match change.revision.as_deref() {
         None => Precondition::Anything,
         Some("") => Precondition::Nothing,
         Some(revision) => Precondition::Only(revision.parse().map_err(|_| outdated())?),
     };
-    let repository: Repository = change.repository.parse()?;
+
     if change.dry_run {
         if let Some(document) = &document {
             let checked = plugin.upstreams.proxy.check_address(
@@ -117,18 +118,18 @@ async fn change(
             );
             checked.await.map_err(in_api)?;
         }
-        let revision = revision(&plugin.upstreams.settings(&repository).await?);
-        if change.revision.is_some_and(|expected| expected != revision) {
+        let stored = plugin.upstreams.settings(&repository).await?;
+        if change.revision.is_some_and(|expected| expected != revision(&stored)) {
             return Err(outdated());
         }
-        return Ok(answer(shown(document.as_ref(), &rules), revision, change.defaults));
+        return answer(&plugin, Settings { upstream: document, rules, ..stored }, change.defaults).await;
     } else if change.allow.is_some() {
         return Err(ApiError::InvalidArgument(
             "allow is only for a dry run: store it with --upstream-allow".to_owned(),
         ));
     }
     let stored = plugin.upstreams.store(&repository, document, Some(rules), expected).await?;
-    Ok(stored_answer(&stored.ok_or_else(outdated)?, change.defaults))
+    answer(&plugin, stored.ok_or_else(outdated)?, change.defaults).await
 }
 
 fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {
@@ -147,14 +148,13 @@ fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), 
     Ok((document, rules))
 }
 
-fn stored_answer(stored: &Settings, has_defaults: bool) -> Answer {
-    answer(shown(stored.upstream.as_ref(), &stored.rules), revision(stored), has_defaults)
-}
-
-fn answer(settings: Value, revision: String, has_defaults: bool) -> Answer {
-    let mut answer = vec![("settings", settings), ("revision", revision.into())];
+async fn answer(plugin: &Pypi, settings: Settings, has_defaults: bool) -> Result<Answer, ApiError> {
+    let revision = revision(&settings);
+    let rules = plugin.upstreams.shown(settings.rules).await?;
+    let mut answer =
+        vec![("settings", shown(settings.upstream.as_ref(), &rules)), ("revision", revision.into())];
     answer.extend(has_defaults.then(|| ("defaults", shown(None, &Rules::default()))));
-    Answer(answer.into_iter().collect())
+    Ok(Answer(answer.into_iter().collect()))
 }
 
 fn revision(stored: &Settings) -> String {
@@ -175,26 +175,25 @@ async fn search(
 ) -> Result<Answer, ApiError> {
     let repository: Repository = search.repository.parse()?;
     let words = search.words.unwrap_or_default().to_lowercase().replace(['_', '.'], "-");
-    let mut names = plugin.index.project_names(&repository).await.map_err(error::ApiError::from)?;
+    let mut names = plugin.upstreams.projects(&repository).await?;
     if names.is_empty() {
         existing_parts(&plugin, &repository).await?;
     }
-    names.retain(|name| words.split_whitespace().all(|word| name.contains(word)));
+    names.retain(|place| words.split_whitespace().all(|word| place.project.as_str().contains(word)));
     let (total, limit) = (names.len(), search.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX));
     let window = stream::iter(names.into_iter().skip(search.offset.unwrap_or(0)).take(limit));
     let packages: Vec<_> =
-        window.map(|name| describe(&plugin, &repository, name)).buffered(READS_MAX).try_collect().await?;
+        window.map(|place| describe(&plugin, place)).buffered(READS_MAX).try_collect().await?;
     Ok(Answer(json!({ "packages": packages, "total": total })))
 }
 
-async fn describe(plugin: &Pypi, repository: &Repository, name: String) -> Result<Value, error::ApiError> {
-    let place = place(repository, &name)?;
+async fn describe(plugin: &Pypi, place: Place) -> Result<Value, error::ApiError> {
     // `has` asks with the user's rights.
     let files = if plugin.index.has(&place).await? { plugin.index.files(&place).await? } else { Vec::new() };
     let mut versions: Vec<_> = files.iter().filter_map(|entry| entry.version()).collect();
     versions.dedup();
     let versions: Vec<_> = versions.iter().map(ToString::to_string).collect();
-    Ok(json!({ "name": name, "versions": versions, "description": "" }))
+    Ok(json!({ "name": place.project.as_str(), "versions": versions, "description": "" }))
 }
 
 async fn remove(
@@ -238,6 +237,7 @@ async fn delete_repository(
             "{repository} is a snapshot: use `gossamer repo delete-snapshot`"
         )));
     }
+    plugin.upstreams.proxy.require_no_member(repository.as_str()).await.map_err(in_api)?;
     // First, or the list would be written again, and the deleted projects looked up at the upstream.
     plugin.context.registry.delete_repository(repository.content()).await?;
     plugin.upstreams.proxy.settings_changed(repository.as_str()).await;

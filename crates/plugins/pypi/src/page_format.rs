@@ -4,8 +4,6 @@ use axum::http::{HeaderMap, header};
 use gossamer_format::Document;
 use serde::{Deserialize, Serialize};
 
-use crate::page::ProjectPage;
-
 pub(crate) const JSON_TYPE: &str = "application/vnd.pypi.simple.v1+json";
 pub(crate) const HTML_TYPE: &str = "application/vnd.pypi.simple.v1+html";
 const PLAIN_TYPE: &str = "text/html";
@@ -39,11 +37,15 @@ impl PageFormat {
         }
     }
 
-    pub(crate) fn document(self, page: &ProjectPage) -> serde_json::Result<Document> {
+    pub(crate) fn document<T: Serialize>(
+        self,
+        page: &T,
+        html: fn(&T) -> String,
+    ) -> serde_json::Result<Document> {
         let (kind, content) = match self {
             Self::Json => (JSON_TYPE, serde_json::to_string(page)?),
-            Self::Html => (HTML_TYPE, page.html()),
-            Self::Plain => (PLAIN_TYPE, page.html()),
+            Self::Html => (HTML_TYPE, html(page)),
+            Self::Plain => (PLAIN_TYPE, html(page)),
         };
         Ok(Document::new(kind, content))
     }

@@ -5,6 +5,7 @@ mod form;
 use std::collections::BTreeSet;
 
 use axum::extract::Request;
+use gossamer_format::embedded::{GROUP, PUBLISHED, stated_time};
 use gossamer_sdk::lifecycle::keep_rule;
 use gossamer_sdk::{Chain, ClientError, Precondition, Reference};
 use pep440_rs::Version;
@@ -28,6 +29,8 @@ struct Upload {
     /// The content, on the local disk.
     file: std::fs::File,
     inspected: Inspected,
+    /// If an import states it.
+    uploaded: Option<OffsetDateTime>,
 }
 
 // === impl Pypi ===
@@ -36,6 +39,14 @@ impl Pypi {
     /// Returns once the file is durable and on the project's page, or if it was there already.
     pub(crate) async fn upload(&self, repository: Repository, request: Request) -> Result<(), ApiError> {
         let _permit = self.uploads.acquire().await.map_err(ApiError::internal)?;
+        let [stated, through] = [PUBLISHED, GROUP].map(|name| {
+            request
+                .headers()
+                .get(name)
+                .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+                .unwrap_or_default()
+        });
+        let uploaded = stated_time(&stated)?;
         let (name, spooled) = form::read(request, &self.context.directory).await?;
         let place = Place::new(repository, name.project.clone())?;
         let Spooled { file, size, digest, hashes: _ } = spooled;
@@ -43,10 +54,19 @@ impl Pypi {
         let present = self.find(&place, &name, &content).await?;
         if present.is_none() {
             self.require_retained(&place, &name).await?;
+            self.upstreams
+                .proxy
+                .admit_name(
+                    place.repository.as_str(),
+                    place.project.as_str(),
+                    vec![name.version.to_string()],
+                    &through,
+                )
+                .await?;
         }
         let storing = async {
             let (file, inspected) = inspect::inspect(file, size, &name).await?;
-            self.store(&place, Upload { name, content, file, inspected }).await
+            self.store(&place, Upload { name, content, file, inspected, uploaded }).await
         };
         // A file that exists is stored again, since the registry notices a loss only when it reads.
         match (storing.await, present) {
@@ -110,7 +130,7 @@ impl Pypi {
 
     /// Stores the content in the registry, where it is not visible yet.
     async fn store(&self, place: &Place, upload: Upload) -> Result<File, ApiError> {
-        let Upload { name, content, file, inspected } = upload;
+        let Upload { name, content, file, inspected, uploaded } = upload;
         let Inspected { requires_python, metadata, facts } = inspected;
         let registry = &self.context.registry;
         let stream = spool::stream(&file).map_err(ApiError::internal)?;
@@ -123,7 +143,7 @@ impl Pypi {
             None => None,
         };
         let yanked = self.yanked(place, &name.version).await?;
-        let uploaded = OffsetDateTime::now_utc();
+        let uploaded = uploaded.unwrap_or_else(OffsetDateTime::now_utc);
         Ok(File { name, content, metadata, requires_python, uploaded, yanked, facts: Some(facts) })
     }
 

@@ -1,6 +1,6 @@
 //! Upstream indexes, through the proxy of the package formats.
 
-mod foreign;
+pub(crate) mod foreign;
 mod format;
 mod rules;
 mod setting;
@@ -9,8 +9,9 @@ mod storage;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::header::{CONTENT_TYPE, VARY};
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use gossamer_format::embedded::{Proxy, Wanted};
 use gossamer_format::{Download, Lookup, Source};
 use gossamer_sdk::{Context, PluginError, RegistryClient};
@@ -20,7 +21,8 @@ use serde_json::json;
 use crate::error::ApiError;
 use crate::filename::FileName;
 use crate::index::Index;
-use crate::names::Place;
+use crate::names::{Place, Repository};
+use crate::page::RootPage;
 use crate::page_format::PageFormat;
 pub(crate) use rules::Rules;
 pub(crate) use setting::{Document, Settings};
@@ -59,6 +61,33 @@ impl Upstreams {
             index,
         });
         Ok(Self { proxy: Proxy::start(context, Arc::new(format::Simple), Some(stored.clone()))?, stored })
+    }
+
+    /// The projects with files, in order. Those of a group may be in its members.
+    pub(crate) async fn projects(&self, repository: &Repository) -> Result<Vec<Place>, ApiError> {
+        let all = match self.proxy.packages_of_group(repository.as_str()).await? {
+            Some(all) => all,
+            None => {
+                let names = self.stored.index.project_names(repository).await?;
+                names.into_iter().map(|name| (name, repository.to_string())).collect()
+            }
+        };
+        all.iter().map(|(name, repository)| storage::place(repository, name)).collect()
+    }
+
+    /// The list of a group's projects.
+    pub(crate) async fn list(
+        &self,
+        repository: &Repository,
+        format: PageFormat,
+    ) -> Result<Response, ApiError> {
+        let mut page = RootPage::default();
+        for place in self.projects(repository).await? {
+            page.set(&place.project, true);
+        }
+        let document = format.document(&page, RootPage::html).map_err(ApiError::internal)?;
+        Ok(([(CONTENT_TYPE, document.content_type.as_str()), (VARY, "accept")], document.content)
+            .into_response())
     }
 
     /// The page of a project that is not local, or is merged.

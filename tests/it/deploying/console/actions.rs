@@ -49,6 +49,7 @@ fn populate(site: &Site) -> Vec<Process> {
         {CURL} 127.0.0.1:5000/v2/down/app/manifests/1 || true
         gossamer mirror set tree http://127.0.0.1:5000/none/; gossamer mirror sync tree || true
         gossamer repo set npm/main --upstream http://127.0.0.1:5000/api/v1/
+        gossamer repo set npm/all --include 'npm/main=@vendor/*'
         {CURL} 127.0.0.1:5000/artifacts/npm/main/members || true"));
     all
 }
@@ -62,6 +63,14 @@ fn names(site: &Site, repository: &str) -> String {
     let list =
         format!("{CURL} -H 'Accept: text/plain' 127.0.0.1:5000/artifacts/static/{repository}/ | cut -d/ -f2");
     site.run(HOST, &list).trim().to_owned()
+}
+
+fn groups(browser: &Browser<'_>) {
+    open(browser, "repositories/artifacts/npm/all", "npm/all");
+    browser.find("li", "npm/main, only for @vendor/*");
+    browser.script("document.querySelector('.group input').focus()");
+    browser.press("left-pad\n");
+    browser.find("li", "npm/main is not included for this name");
 }
 
 fn files(browser: &Browser<'_>) {
@@ -214,6 +223,7 @@ fn users_delete_promote_and_take_snapshots_and_see_the_last_syncs() {
     browser.click("button", "Create");
     browser.find("div", "Copy the token laptop");
     upstreams(&browser);
+    groups(&browser);
     the_session_stays_with_the_plugin(&browser);
     repositories(&browser);
 }

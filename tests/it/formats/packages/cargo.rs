@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
@@ -164,4 +165,19 @@ fn a_build_outlasts_its_upstream() {
         export CARGO_REGISTRIES_CACHE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_CACHE_TOKEN=$TOKEN
         CARGO_REGISTRIES_CACHE_CREDENTIAL_PROVIDER=cargo:token cargo build";
     assert_outlasted(&world, "cargo", "index/", "", build);
+}
+
+#[test]
+fn a_build_gets_three_members_through_one_url() {
+    let Some(world) = world() else { return };
+    let needs = ["own", "bought", "free"].map(|name| {
+        source(&world, name, "1.0.0", "");
+        format!("{name} = {{ version = '1', registry = 'one' }}\n")
+    });
+    source(&world, "built", "1.0.0", &format!("[dependencies]\n{}", needs.concat()));
+    let registry = "export CARGO_REGISTRIES_ONE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_ONE_TOKEN=$TOKEN
+        export CARGO_REGISTRIES_ONE_CREDENTIAL_PROVIDER=cargo:token";
+    let publish = format!("{registry}; cd $name-1.0.0; cargo publish --registry one --no-verify");
+    let build = cold("built-1.0.0", &format!("{registry}; rm -rf Cargo.lock target; cargo build"));
+    assert_builds(&world, "cargo", "index/", &publish, &build);
 }

@@ -1,5 +1,6 @@
 //! The go command, with hosted modules, and with nginx as an upstream that has a checksum database.
 
+use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{HOST, URL, World, blocks};
 
@@ -153,4 +154,13 @@ fn a_build_outlasts_its_upstream() {
         go build example.com/Public/sub"
     );
     assert_outlasted(&world, "go", "go/", "--option sumdb=sum.example.org", &build);
+}
+
+#[test]
+fn a_build_gets_three_members_through_one_url() {
+    let Some(world) = world() else { return };
+    let publish = "module $name example.net/$name; gossamer push go --repo ${url##*/} --version v1.0.0 $name";
+    let build = "forget; cd app; export GOPROXY=$url GOSUMDB=off
+        for name in own bought free; do go get example.net/$name/sub; go build example.net/$name/sub; done";
+    assert_builds(&world, "go", "", publish, build);
 }

@@ -63,6 +63,7 @@ fn helm_uses_the_template_of_each_language_on_a_private_core_with_two_replicas()
     world.until_admitted("charts", 2);
     let index = publish(&world, "team");
     helm_finds_and_fetches(&world);
+    a_group_has_the_charts_that_it_includes(&world);
     charts_are_promoted_frozen_and_retired(&world);
     assert!(replica.stop().success());
     for language in ["go", "node", "rust"] {
@@ -150,6 +151,16 @@ fn helm_finds_and_fetches(world: &World) {
         ours,
         world.sh(&format!("helm repo index --json shop/charts; {entry} shop/charts/index.yaml"))
     );
+}
+
+fn a_group_has_the_charts_that_it_includes(world: &World) {
+    world.sh("gossamer repo set charts/all --include charts/team=web");
+    assert_eq!(world.sh(&format!("{CURL} {CHARTS}/all/index.yaml | jq -c '.entries | keys'")), r#"["web"]"#);
+    let file = world
+        .sh(&format!("{CURL} {CHARTS}/all/index.yaml | jq -r '.entries.web[0].urls[0]' | xargs basename"));
+    world.sh(&format!(
+        "{CURL} {CHARTS}/all/{file} | tar -tz web/Chart.yaml; gossamer repo delete charts/all --yes"
+    ));
 }
 
 fn charts_are_promoted_frozen_and_retired(world: &World) {

@@ -2,6 +2,7 @@
 
 use gossamer_tests::tool;
 
+use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
@@ -132,4 +133,23 @@ fn a_build_outlasts_its_upstream() {
     );
     let build = "rm -rf build .gradle/caches/modules-2; url=$url gradle --quiet compileJava; test -s build/classes/java/main/App.class";
     assert_outlasted(&world, "maven", "maven2/", "", build);
+}
+
+#[test]
+fn a_build_gets_three_members_through_one_url() {
+    let Some(world) = world_with_clients() else { return };
+    world.write("settings.gradle", "rootProject.name = 'app'");
+    world.write("src/main/java/App.java", "class App { own.A a; bought.A b; free.A c; }");
+    world.write("build.gradle", "apply plugin: 'java'
+        repositories { maven { url = System.getenv('url'); credentials { username = 'token'; password = System.getenv('TOKEN') } } }
+        dependencies { implementation 'g:own:1', 'g:bought:1', 'g:free:+' }");
+    world.write("group.xml", "<settings><mirrors><mirror><id>all</id><mirrorOf>*</mirrorOf><url>${env.url}</url></mirror></mirrors>
+        <servers><server><id>all</id><username>token</username><password>${env.TOKEN}</password></server></servers></settings>");
+    let needs = ["own", "bought", "free"].map(|name| format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>[1,)</version></dependency>"));
+    world.sh(&format!("pom g app 1 '<dependencies>{}</dependencies>' >pom.xml", needs.concat()));
+    let publish = r#"REPO=$url; mkdir $name; echo "package $name; public class A {}" >$name/A.java; javac $name/A.java
+        zip -qr $name.jar $name; put g/$name/1/$name-1.jar <$name.jar; deploy g $name 1"#;
+    let build = "rm -rf build target .m2 .gradle/caches/modules-2; gradle --quiet compileJava; mvn --quiet --settings group.xml compile
+        test -s build/classes/java/main/App.class; test -s target/classes/App.class";
+    assert_builds(&world, "maven", "", publish, build);
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use gossamer_tests::tool;
 use serde_json::{Value, json};
 
+use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
@@ -184,4 +185,14 @@ fn a_build_outlasts_its_upstream() {
         cd app; echo "${url#https:}/:_authToken=$TOKEN" >.npmrc; npm install --registry $url/ --cache cache
         node -e 'require("one"); require("two")' | xargs | grep -x 'one 1.0.0 two 2.0.0'"#;
     assert_outlasted(&world, "npm", "npm/", "", build);
+}
+
+#[test]
+fn a_build_gets_three_members_through_one_url() {
+    let Some(world) = world() else { return };
+    let publish = "package $name $name 1.0.0; cd $name; npm publish --registry $url/ --${url#https:}/:_authToken=$TOKEN";
+    let build = r#"rm -rf app; package app app 1.0.0; cd app
+        npm install --registry $url/ --${url#https:}/:_authToken=$TOKEN --cache cache own bought free
+        node -r own -r bought -r free -e 0 | xargs | grep -x 'own 1.0.0 bought 1.0.0 free 1.0.0'"#;
+    assert_builds(&world, "npm", "", publish, build);
 }

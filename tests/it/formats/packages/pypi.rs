@@ -5,6 +5,7 @@ mod commands;
 use gossamer_tests::python::Distribution;
 use serde_json::json;
 
+use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{URL, World};
 
@@ -175,4 +176,17 @@ fn the_upstream_never_replaces_a_deleted_version_of_a_merged_project() {
     assert!(!page(&world, "other").contains("other-1.0"));
     world.sh("gossamer package delete pypi/team other --forget");
     assert_eq!(status(&world, OLD), "200");
+}
+
+#[test]
+fn a_build_gets_three_members_through_one_url() {
+    let Some(world) = world() else { return };
+    let Some(uv) = gossamer_tests::python::program("uv") else { return };
+    ["own", "bought", "free"].into_iter().for_each(|name| world.wheel(name, name, "1.0"));
+    let publish = "twine upload -u __token__ -p $TOKEN --repository-url $url/ $name/*";
+    let build = format!("rm -rf installed by-uv; index=https://ada:$TOKEN@${{url#https://}}/simple; pip install --index-url $index own bought free
+        {:?} pip install --no-cache --no-python-downloads --target by-uv --index-url $index own bought free
+        for name in own bought free; do test -s installed/$name.py; test -s by-uv/$name.py; done", uv.get_program());
+    assert_builds(&world, "pypi", "simple/", publish, &build);
+    assert!(world.get("/artifacts/pypi/all/simple/").contains("own/"));
 }

@@ -1,5 +1,6 @@
 //! What the registry requires of the catalog for files, and for the work that it does in slices.
 
+use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
@@ -20,6 +21,9 @@ pub(crate) trait FileCatalog {
 
     /// One page; `None` while some tags lack their rows.
     fn files(&self, repository: &RepositoryName, query: &Query) -> Result<Option<List>, Error>;
+
+    /// The revisions of each repository; `None` while some of its tags lack their rows.
+    fn revisions(&self, survey: &Survey) -> Result<Vec<Option<Vec<Digest>>>, Error>;
 
     /// At most `limit` repositories after `after` in which some tags lack their rows.
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;

@@ -129,6 +129,14 @@ impl Delegation {
         if is_within { Ok(()) } else { self.check_beyond(access, action, repository).await }
     }
 
+    /// Like [`check`](Self::check) for `pull`, but a right to write is not enough.
+    #[doc(hidden)]
+    pub async fn may_pull(&self, access: &Access, repository: &RepositoryName) -> bool {
+        self.user_may(access, Action::Pull, repository, None).await
+            && (self.contains(repository)
+                || self.check_beyond(access, Action::Pull, repository).await.is_ok())
+    }
+
     /// Whether the user has the right on `repository`, or on the authorised repository if that is stored there.
     pub async fn user_may(
         &self,

@@ -174,6 +174,8 @@ answers! {
         host: Option<String>,
         prefix: Option<String>,
         plugin: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        repository: Option<String>,
     }
 
     /// How the table of a core compares with that of the answering one.

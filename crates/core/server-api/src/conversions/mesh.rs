@@ -9,7 +9,7 @@ use crate::api;
 
 impl From<&Mount> for api::Mount {
     fn from(Mount { host, prefix, plugin }: &Mount) -> Self {
-        Self { host: host.clone(), prefix: prefix.clone(), plugin: plugin.to_string() }
+        Self { host: host.clone(), prefix: prefix.clone(), plugin: plugin.to_string(), repository: None }
     }
 }
 

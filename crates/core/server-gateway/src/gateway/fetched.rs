@@ -24,8 +24,16 @@ const FACTS: &str = "dev.gossamer.file.facts";
 const PACKAGE: &str = "dev.gossamer.file.package";
 
 /// The settings that withhold nothing. An unknown one may be a later release's guard.
-const HARMLESS: [&str; 7] =
-    ["merged", "age_exceptions", "refresh_seconds", "options", "offline", "frozen", "checksum_exceptions"];
+const HARMLESS: [&str; 8] = [
+    "merged",
+    "age_exceptions",
+    "refresh_seconds",
+    "options",
+    "offline",
+    "frozen",
+    "checksum_exceptions",
+    "hiding_uploads",
+];
 
 /// A decision for the file's blob, as if the policy had found it.
 pub(super) struct StoredFile {

@@ -8,7 +8,8 @@ use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
 use gossamer_server_access::access::{Delegation, Principal, Purpose};
 use gossamer_server_base::headers::{
-    ADMISSION, BASE_URL, DELEGATION, REFUSAL, STORED, X_ACCEL_BUFFERING, escape, unescape, value,
+    ADMISSION, BASE_URL, DELEGATION, REFUSAL, REPOSITORY_URL, STORED, X_ACCEL_BUFFERING, escape, unescape,
+    value,
 };
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::{Instance, Route};
@@ -26,6 +27,7 @@ use tokio::time::{Instant, sleep};
 use super::Gateway;
 use super::access::{self, DeferredRefusal, is_management};
 use super::input::{host, used_url};
+use super::mounted::Mounted;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
@@ -88,6 +90,11 @@ impl Gateway {
         let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
         let status = answered.as_ref().ok().map(Response::status);
+        if let Some(members) =
+            answered.as_ref().ok().and_then(|response| response.headers().get("gossamer-members"))
+        {
+            record.explained(&unescape(members));
+        }
         let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
         let reported = reported.map(|reason| self.reported(record, &principal, unescape(&reason)));
         answered.iter_mut().for_each(|response| self.show_reason(record, response));
@@ -324,6 +331,9 @@ fn for_plugin(
             None => format!("{used}/artifacts/{plugin}"),
         };
         head.headers.insert(BASE_URL, escape(&base));
+        if let Some(Mounted { prefix, .. }) = head.extensions.get() {
+            head.headers.insert(REPOSITORY_URL, escape(&format!("{used}{prefix}")));
+        }
     }
     let is_secured = used.as_ref().map_or(head.extensions.get::<Secured>().is_some(), |used| used.is_secured);
     add_forwarded(

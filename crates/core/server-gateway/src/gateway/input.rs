@@ -12,6 +12,7 @@ use http::{Extensions, StatusCode, Uri};
 use percent_encoding::percent_decode_str;
 
 use super::accept;
+use super::mounted::Mounted;
 use crate::listeners::Secured;
 use crate::listeners::proxies::{Hop, PublicUrl};
 use crate::responses::problem::Problem;
@@ -37,7 +38,8 @@ pub fn host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
 /// The scheme and host that the client has used. None if the request names no valid host.
 pub fn used_url(uri: &Uri, headers: &HeaderMap, extensions: &Extensions) -> Option<PublicUrl> {
     let seen = PublicUrl::at(host(uri, headers)?, extensions.get::<Secured>().is_some())?;
-    let is_mounted = extensions.get::<Mount>().is_some_and(|mount| mount.host.is_some());
+    let is_mounted = extensions.get::<Mount>().is_some_and(|mount| mount.host.is_some())
+        || extensions.get::<Mounted>().is_some_and(|mounted| mounted.has_host);
     extensions.get::<Hop>().and_then(|hop| hop.used_url(&seen, headers, is_mounted)).or(Some(seen))
 }
 

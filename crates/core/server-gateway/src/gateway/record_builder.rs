@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use crate::admission::Refusal;
 use crate::responses::problem::Problem;
 
+const MEMBERS_CHARS_MAX: usize = 2000;
+
 /// The record of a request that is still being decided.
 pub(super) struct RecordBuilder {
     record: Record,
@@ -161,6 +163,11 @@ impl RecordBuilder {
     /// Keeps the error that the client is told.
     pub(super) fn answered(&mut self, problem: &Problem) {
         self.record.detail = Some(problem.detail().to_owned());
+    }
+
+    /// Keeps what a group says of its members.
+    pub(super) fn explained(&mut self, members: &str) {
+        self.record.detail = Some(format!("{members:.MEMBERS_CHARS_MAX$}"));
     }
 
     /// Keeps a failure that the client is not told.

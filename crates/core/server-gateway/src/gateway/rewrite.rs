@@ -81,8 +81,17 @@ pub(super) fn rewrite_path(
         Selected::MediaType if input.path.starts_with(BY_MEDIA_TYPE) => BY_MEDIA_TYPE.to_owned(),
         Selected::MediaType => return Ok(()), // below /v2, where the plugin answers for the registry
     };
-    let prefix = prefix.trim_end_matches('/');
-    let under = |rest: &str| format!("/artifacts/{}{rest}", route.plugin);
+    replace_prefix(prefix.trim_end_matches('/'), &format!("/artifacts/{}", route.plugin), input, head)
+}
+
+/// Neither prefix ends with a slash.
+pub(super) fn replace_prefix(
+    prefix: &str,
+    new: &str,
+    input: &mut Input,
+    head: &mut Parts,
+) -> Result<(), Problem> {
+    let under = |rest: &str| format!("{new}{rest}");
     let path = under(input.path.strip_prefix(prefix).unwrap_or(&input.path));
     let sent = under(without_segments(head.uri.path(), prefix.matches('/').count()));
     // An encoded slash can make the two prefixes differ. They would then refer to two different files.
@@ -103,7 +112,7 @@ fn without_segments(path: &str, count: usize) -> &str {
     slashes.nth(count).and_then(|at| path.get(at..)).unwrap_or_default()
 }
 
-fn with_path(uri: &Uri, path: &str) -> Result<Uri, Problem> {
+pub(super) fn with_path(uri: &Uri, path: &str) -> Result<Uri, Problem> {
     let unusable = || Problem::new(StatusCode::BAD_REQUEST, "cannot forward the request's target");
     let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
     let mut parts = uri.clone().into_parts();

@@ -37,8 +37,9 @@ pub fn router(gateway: Arc<Gateway>) -> Router {
 /// Like [`router`] behind [`authenticate`](super::authenticate::authenticate) and [`mounted_hosts`]. As middleware, each
 /// would clone and box all that is behind it for every download.
 pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
-    let handler = async |State(entrance): State<Arc<Entrance>>, request: Request| {
+    let handler = async |State(entrance): State<Arc<Entrance>>, mut request: Request| {
         let gateway = &entrance.gateway;
+        gateway.resolve_repository_mount(&mut request);
         if let Some(call) = gateway.token_call(&request) {
             return Box::pin(package_login::answer(Arc::clone(gateway), call, request)).await;
         }
@@ -67,7 +68,14 @@ pub(super) fn mesh_router(entrance: Arc<Entrance>) -> Router {
 }
 
 /// Like [`mounted_hosts`], and routes can store bodies.
-pub(super) async fn mounted(State(entrance): State<Arc<Entrance>>, request: Request, next: Next) -> Response {
+pub(super) async fn mounted(
+    State(entrance): State<Arc<Entrance>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    if entrance.gateway.resolve_repository_mount(&mut request) {
+        return entrance.gateway.respond(entrance.equip(request)).await;
+    }
     mounted_hosts(State(Arc::clone(&entrance.gateway)), entrance.equip(request), next).await
 }
 

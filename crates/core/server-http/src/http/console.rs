@@ -28,6 +28,7 @@ const FILES: &[(&str, &str)] = &files![
     "search.js",
     "repository.js",
     "entries.js",
+    "group.js",
     "listing.js",
     "actions.js",
     "sync.js",

@@ -52,6 +52,10 @@ impl Delegated {
         self.delegation.purpose()
     }
 
+    pub(super) async fn may_pull(&self, repository: &RepositoryName) -> bool {
+        self.delegation.may_pull(&self.access, repository).await
+    }
+
     pub(super) async fn check(
         &self,
         action: Action,

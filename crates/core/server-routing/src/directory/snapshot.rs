@@ -49,12 +49,16 @@ pub struct Plugin {
     pub shelved: Vec<UnroutedVersion>,
 }
 
+/// A mount that leads to one repository of its plugin, with the name of that.
+pub(super) type RepositoryMount = (Mount, gossamer_oci::RepositoryName);
+
 /// An immutable view of all plugins.
 #[derive(Debug)]
 pub struct Snapshot {
     table: Arc<RouteTable>,
     plugins: BTreeMap<PluginName, Plugin>,
     mounts: Vec<Mount>,
+    repository_mounts: Vec<RepositoryMount>,
     plans: Arc<PlanTable>,
     claimed: Vec<Claimed>,
     /// The plugins that exist, whether or not they have a route here, with the media types that they last had.
@@ -110,12 +114,27 @@ impl Snapshot {
             plugins,
             table,
             mounts: mounts.to_vec(),
+            repository_mounts: Vec::new(),
             plans: Arc::default(),
             claimed: Vec::new(),
             expected: BTreeMap::new(),
             subscribed: BTreeMap::new(),
             unreachable: Unreachable::default(),
         }
+    }
+
+    /// Adds the mounts of single repositories, on which cores must agree too.
+    pub(super) fn mounting(mut self, mounts: &[RepositoryMount]) -> Self {
+        if !mounts.is_empty() {
+            self.table = Arc::new(RouteTable::clone(&self.table).with(&mounts));
+            self.repository_mounts = mounts.to_vec();
+        }
+        self
+    }
+
+    #[doc(hidden)]
+    pub fn repository_mounts(&self) -> &[RepositoryMount] {
+        &self.repository_mounts
     }
 
     /// Adds what the active versions subscribe to.

@@ -130,13 +130,18 @@ impl Routing {
         proxy.report_to(presence.cluster().clone());
         let trials = open_trials(local, background)?;
         let cache = local.layout.announcements();
+        let mounts = settings.gateway.mounts.iter();
         let config = directory::Config {
             presence: presence.clone(),
             policies: local.policies.clone(),
             proxy: proxy.clone(),
             cache: cache.clone(),
             seal: Seal::new(local.identity.reset_key()),
-            mounts: settings.gateway.mounts.clone(),
+            mounts: mounts
+                .clone()
+                .filter(|mount| mount.extra.repository.is_none())
+                .map(|mount| mount.base.clone())
+                .collect(),
             pins: settings.gateway.pins.clone(),
             rules: Rules { conflicts: settings.gateway.conflicts, given: settings.gateway.claims.clone() },
             plans: trials.plans().clone(),
@@ -145,6 +150,9 @@ impl Routing {
         let (directory, mut follower) =
             config.open().map_err(|source| StartError::Data { path: cache, source })?;
         follower.limit_subscriptions(settings.gateway.subscriptions.clone());
+        follower.mount_repositories(
+            mounts.filter_map(|mount| Some((mount.base.clone(), mount.extra.repository.clone()?))).collect(),
+        );
         let recorder = follower.remember_with(&local.registry).await?;
         background.tasks().spawn(recorder.run(background.closing()));
         drop(local.directory.set(directory.clone())); // set only here

@@ -1,6 +1,7 @@
 //! Selects the versions of a promotion, and tells what it leaves different in the target.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use gossamer_sdk::beskar::ApiError;
@@ -40,7 +41,7 @@ struct Package {
 impl Shared {
     /// Refuses what an upload to the target would be refused for.
     pub(super) async fn select(
-        &self,
+        self: &Arc<Self>,
         source: &Repository,
         target: &Repository,
         patterns: &[String],
@@ -70,6 +71,8 @@ impl Shared {
         let keep = self.keeping(target).await?;
         let mut warnings = Vec::new();
         for (name, package) in packages {
+            let promoted = package.selected.iter().map(|file| file.version.clone()).collect();
+            warnings.extend(self.admit_name(target, &name, promoted, "").await?);
             let present = self.rows(target.content(), &name, "").await?;
             let keep = keep.clone();
             let package = self
@@ -77,7 +80,8 @@ impl Shared {
                     package
                         .forwards(format, &present)?
                         .compared(format, &present.all)?
-                        .retained(format, &present, &keep)
+                        .retained(format, &present, &keep)?
+                        .completed(format, &present)
                 })
                 .await?;
             versions.tags.extend(package.selected.iter().map(|file| Naming::Sha256.tag(&file.name)));
@@ -101,6 +105,19 @@ impl Package {
         let names = keep.surplus(format, target, &self.selected)?;
         let old = self.selected.extract_if(.., |file| names.contains(&file.name));
         self.warnings.extend(old.map(|file| keep.too_old(&file)));
+        Ok(self)
+    }
+
+    /// Warns of the versions that will lack a file in the target.
+    fn completed(mut self, format: &dyn Format, target: &Rows) -> Result<Self> {
+        let mut files: Vec<_> = target.files().chain(&self.selected).cloned().collect();
+        functions::sort(format, &mut files)?;
+        let incomplete = format.incomplete(&files);
+        for File { package, version, .. } in &self.selected {
+            if let Some(lacking) = incomplete.get(version) {
+                self.warnings.insert(format!("{package}@{version} lacks {lacking}"));
+            }
+        }
         Ok(self)
     }
 

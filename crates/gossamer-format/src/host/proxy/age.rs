@@ -1,6 +1,8 @@
 //! When one file was published, and whether the minimum age withholds it. A request is spent on that only if a minimum
 //! age or an admission policy needs it.
 
+use std::sync::Arc;
+
 use gossamer_sdk::files::calls::Expected;
 use time::OffsetDateTime;
 
@@ -10,6 +12,7 @@ use super::stored_index::{IndexName, Listed, version_key};
 use super::{Remote, dates, reconcile};
 use crate::host::origin::CallOrigin;
 use crate::host::row::Row;
+use crate::host::settings::Settings;
 use crate::host::store::hashed;
 use crate::{Download, Error, File, Kind, Result, Source, rules};
 
@@ -19,9 +22,7 @@ const SIGHTING: &str = "sighting";
 impl Remote {
     /// The one place that withholds a version, from indexes and from downloads.
     pub(super) fn withheld_until(&self, file: &File, now: OffsetDateTime) -> Option<OffsetDateTime> {
-        let until =
-            rules::withheld_until(file.published.unwrap_or(now), self.settings.minimum_age_seconds, now);
-        until.filter(|_| self.has_minimum_age(file))
+        rules::withheld_until(file.published.unwrap_or(now), self.minimum_age(file), now)
     }
 
     pub(super) fn require_age(&self, file: &File) -> Result<()> {
@@ -33,11 +34,34 @@ impl Remote {
         self.has_minimum_age(file) || (!file.version.is_empty() && is_judged())
     }
 
+    /// The same upstream for a request through these groups, whose minimum ages hold too.
+    pub(in crate::host) fn within(self, groups: impl Iterator<Item = Arc<Settings>>) -> Self {
+        Self { groups: groups.filter(|group| group.minimum_age_seconds > 0).collect(), ..self }
+    }
+
+    /// Keeps work apart whose result depends on the groups.
+    pub(super) fn age_key(&self) -> String {
+        self.groups.iter().map(|group| format!(" {:?}", group.revision)).collect()
+    }
+
+    pub(super) fn may_withhold(&self) -> bool {
+        self.settings.minimum_age_seconds > 0 || !self.groups.is_empty()
+    }
+
     fn has_minimum_age(&self, file: &File) -> bool {
-        self.settings.minimum_age_seconds > 0
-            && !file.version.is_empty()
-            && file.kind != Kind::Pointer
-            && !self.settings.age_exceptions.iter().any(|pattern| self.host.is_named(pattern, file))
+        self.minimum_age(file) > 0
+    }
+
+    /// In seconds. An exception lifts only the minimum age of the repository that makes it.
+    fn minimum_age(&self, file: &File) -> u32 {
+        if !self.may_withhold() || file.version.is_empty() || file.kind == Kind::Pointer {
+            return 0;
+        }
+        let all = self.groups.iter().chain([&self.settings]);
+        let binding = all.filter(|settings| {
+            !settings.age_exceptions.iter().any(|pattern| self.host.is_named(pattern, file))
+        });
+        binding.map(|settings| settings.minimum_age_seconds).max().unwrap_or(0)
     }
 
     /// By the file's entry in its index, else by what the upstream says of the file, else by its version's entry. With a

@@ -76,7 +76,8 @@ impl Remote {
     /// Returns once the dates that clients wait for are in the index.
     pub(super) async fn date(&self, name: &IndexName, digest: Digest, fallback: Fallback) -> Result<()> {
         let owned = name.clone();
-        let dating = self.obtain(&self.host.proxy.datings, &name.name, fallback, move |this, reporter| {
+        let what = format!("{}{}", name.name, self.age_key());
+        let dating = self.obtain(&self.host.proxy.datings, &what, fallback, move |this, reporter| {
             async move {
                 let mut dating = Dating::begin(this, owned, digest).await?;
                 dating.find_urgent().await?;

@@ -22,7 +22,7 @@ use crate::host::scratch::{Buffer, SMALL_BYTES_MAX, Weighed};
 use crate::{Error, Fetch, Fetched, File, Format, Need, Result, Upstream, escape};
 
 pub(super) const DOCUMENT_BYTES_MAX: usize = 256 << 20;
-pub(super) const NEEDS_MAX: usize = 16;
+pub(in crate::host) const NEEDS_MAX: usize = 16;
 /// From the request to the last byte of a document.
 const ANSWER_MAX: Duration = Duration::from_secs(300);
 const SHARED_FOR: Duration = Duration::from_secs(60);
@@ -293,6 +293,6 @@ impl Remote {
     }
 }
 
-pub(super) fn too_many_needs() -> Error {
+pub(in crate::host) fn too_many_needs() -> Error {
     Error::internal(format!("the format asks the upstream more than {NEEDS_MAX} times in one call"))
 }

@@ -104,7 +104,7 @@ impl Remote {
         if content.is_some() && content == stored.as_ref().map(|row| &row.file.group) {
             return Ok(None);
         }
-        let what = format!("{} {}", download.name, content.map_or("", String::as_str));
+        let what = misses::of_file(&download.name, content.map_or("", String::as_str));
         // A file that contradicts its listing is of no use to a client.
         let has_stored = stored.is_some() && listed.is_none();
         let notes_misses = !has_stored && !matches!(download.source, Source::Index(_));
@@ -119,7 +119,7 @@ impl Remote {
 
         let flights = &self.host.proxy.files;
         // What arrives unstored is not for a client whose download a policy must judge.
-        let flight = format!("{what} {} {}", download.package, is_judged());
+        let flight = format!("{what} {} {}{}", download.package, is_judged(), self.age_key());
         let download = download.clone();
         let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
             async move {

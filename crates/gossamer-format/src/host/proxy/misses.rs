@@ -53,6 +53,11 @@ pub(super) fn as_before(error: Error) -> Error {
     Error::new(404, format!("it did not exist when the upstream last answered, and now {error}"))
 }
 
+/// What is remembered as missing for a file. `content` is that of its listing.
+pub(super) fn of_file(name: &str, content: &str) -> String {
+    format!("{name} {content}")
+}
+
 /// The name of a record, and the hash in it.
 fn place(what: &str) -> (String, String) {
     let hash = hashed(what);

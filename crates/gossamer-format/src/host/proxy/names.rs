@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 
 use super::Remote;
-use crate::host::store::query;
+
 use crate::{Error, Result, rules};
 
 /// Of a nested name. Each costs a request to the registry.
@@ -41,30 +41,20 @@ impl Remote {
 
     pub(super) async fn is_public(&self, package: &str) -> Result<bool> {
         let Some(names) = self.hiding(package) else { return Ok(false) };
-        let found = try_join_all(names.into_iter().map(|name| self.is_local(name))).await?;
+        let found =
+            try_join_all(names.into_iter().map(|name| self.host.is_local(&self.repository, name))).await?;
         Ok(!found.contains(&true))
-    }
-
-    async fn is_local(&self, package: &str) -> Result<bool> {
-        match self.host.storage() {
-            Some(storage) => storage.is_local(self.repository.as_str(), package).await,
-            None => Ok(self.host.peek(self.repository.content(), query(package, "")?).await?.1),
-        }
     }
 
     /// Of a merged package, a local version gains no file from the upstream.
     pub(super) async fn require_public(&self, package: &str, version: &str) -> Result<()> {
         if !package.is_empty() && self.is_merged(package) {
             let own = self.host.own_rows(&self.repository, package).await?;
-            if own.all.iter().any(|row| self.is_same_version(&row.file.version, version)) {
+            if own.all.iter().any(|row| self.host.is_same_version(&row.file.version, version)) {
                 return Err(hidden(package));
             }
         }
         if self.is_public(package).await? { Ok(()) } else { Err(hidden(package)) }
-    }
-
-    pub(super) fn is_same_version(&self, one: &str, other: &str) -> bool {
-        one == other || self.host.storage().is_some_and(|storage| storage.is_same_version(one, other))
     }
 
     /// Whether what was checked of a request holds for the file that it has led to.

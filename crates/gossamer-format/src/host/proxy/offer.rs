@@ -26,12 +26,14 @@ pub(in crate::host) enum Supply {
 #[derive(Default)]
 pub(in crate::host) struct Offer {
     pub(in crate::host) files: Vec<File>,
+    /// The packages and names of the files that are too young.
+    pub(in crate::host) withheld: Vec<(String, String)>,
     /// When it may change although the supply does not.
     pub(in crate::host) expires: Option<OffsetDateTime>,
     /// What a client is told if no version is left. Without it, an empty index is an answer.
     if_empty: Option<Error>,
     /// Set if the version that the client asks about is withheld.
-    of_version: Option<Error>,
+    pub(in crate::host) of_version: Option<Error>,
     memory: Option<Memory>,
 }
 
@@ -55,6 +57,19 @@ impl Offer {
     pub(in crate::host) fn refusal(&self, may_be_empty: bool) -> Option<Error> {
         let is_enough = may_be_empty || self.files.iter().any(is_version);
         self.of_version.clone().or_else(|| self.if_empty.clone().filter(|_| !is_enough))
+    }
+
+    /// A task must not wait for a part of the budget while it holds one.
+    pub(in crate::host) fn release_memory(&mut self) {
+        self.memory = None;
+    }
+
+    /// Takes all but the files from the offer of a later upstream.
+    pub(in crate::host) fn add_conditions(&mut self, later: Self) {
+        self.expires = self.expires.into_iter().chain(later.expires).min();
+        self.if_empty = self.if_empty.take().or(later.if_empty);
+        self.of_version = self.of_version.take().or(later.of_version);
+        self.memory = later.memory;
     }
 
     fn expire_at(&mut self, time: OffsetDateTime) {
@@ -108,7 +123,7 @@ impl Remote {
             fetched.retain(|file| !self.host.format.is_metadata(file));
             hide_unfetched(&mut index.files, &fetched);
         }
-        if self.settings.minimum_age_seconds > 0 {
+        if self.may_withhold() {
             self.hide_young(&mut index, lookup, &mut offer);
         }
         Ok(Offer { files: index.files, ..offer })
@@ -147,7 +162,7 @@ impl Remote {
             let is_public = || self.is_public_among(package, |name| local.contains_key(name));
             let mut own_versions = local.get(package.as_str()).into_iter().flatten();
             *public.entry(package.clone()).or_insert_with(is_public)
-                && !own_versions.any(|own| self.is_same_version(own, version))
+                && !own_versions.any(|own| self.host.is_same_version(own, version))
         });
     }
 
@@ -161,6 +176,7 @@ impl Remote {
             }
             let Some(until) = self.withheld_until(file, now) else { return true };
             offer.expire_at(until);
+            offer.withheld.push((file.package.clone(), file.name.clone()));
             if lookup.version.as_ref() == Some(&file.version) {
                 offer.of_version = Some(age::withheld(file, until));
             }

@@ -9,11 +9,12 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::budget::{Budget, Reservation};
 
+use super::Remote;
 use super::exchange::{NEEDS_MAX, too_many_needs};
 use super::status::Topic;
 use crate::host::store::Repository;
 use crate::host::{Shared, content, functions, row};
-use crate::{Document, Error, Need, Request, Result, Upstream, json};
+use crate::{Document, Error, Fetch, Fetched, Need, Request, Result, Upstream, json};
 
 /// The largest lock files have a few megabytes.
 const BODY_BYTES_MAX: usize = 16 << 20;
@@ -30,6 +31,32 @@ struct Unpacked {
     _memory: Reservation,
 }
 
+/// A client's request with its body.
+#[derive(Clone)]
+pub(in crate::host) struct Relayed {
+    request: Arc<Request>,
+    body: Arc<Unpacked>,
+}
+
+impl Relayed {
+    pub(in crate::host) async fn call(&self, host: &Shared, upstream: Upstream) -> Result<Document> {
+        let Self { request, body } = self.clone();
+        host.call(move |format| format.relay(&request, &body.content, &upstream)).await
+    }
+}
+
+impl Remote {
+    pub(in crate::host) async fn relay(&self, fetch: &Fetch, of: &Relayed) -> Result<Option<Fetched>> {
+        let asking = async {
+            let answer = self.document(fetch, None).await;
+            self.record(Topic::Relays, &of.request.path, answer.as_ref().err());
+            answer
+        };
+        let answer = self.unless_failing(asking).await?;
+        functions::blocking(move || answer.load()).await
+    }
+}
+
 impl Shared {
     pub(in crate::host) async fn relay(
         self: &Arc<Self>,
@@ -38,26 +65,23 @@ impl Shared {
         body: Body,
     ) -> Result<Document> {
         let _permit = self.permits.acquire(format!("relays {repository}"), super::FETCHES_AT_ONCE).await;
-        let body = Arc::new(self.receive(&request, body).await?);
+        let relayed = Relayed { body: Arc::new(self.receive(&request, body).await?), request };
+        if let Some(group) = self.group(repository).await? {
+            return group.relay(&relayed).await;
+        }
         let settings = self.leased_settings(repository).await?;
         let url = settings.upstream.clone().unwrap_or_default();
         let mut upstream = Upstream { url, options: self.options(&settings), ..Upstream::default() };
         let remote = self.remote(repository, settings).await?;
         for _ in 0..=NEEDS_MAX {
-            let (relayed, body, given) = (Arc::clone(&request), Arc::clone(&body), upstream.clone());
-            let need = match self.call(move |format| format.relay(&relayed, &body.content, &given)).await {
+            let need = match relayed.call(self, upstream.clone()).await {
                 Err(Error::Needs(need)) => *need,
                 result => return result,
             };
             match (need, &remote) {
                 (Need::Fetch(fetch), Some(remote)) => {
-                    let asking = async {
-                        let answer = remote.document(&fetch, None).await;
-                        remote.record(Topic::Relays, &request.path, answer.as_ref().err());
-                        answer
-                    };
-                    let answer = remote.unless_failing(asking).await?;
-                    upstream.fetched.insert(fetch.url, functions::blocking(move || answer.load()).await?);
+                    let answer = remote.relay(&fetch, &relayed).await?;
+                    upstream.fetched.insert(fetch.url, answer);
                 }
                 (Need::Public(mut names), Some(remote)) => {
                     let catalog = self.catalog(repository).await?;

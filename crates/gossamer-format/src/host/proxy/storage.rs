@@ -1,5 +1,7 @@
 //! Reads and writes what the registry has of an upstream. Elsewhere, names are without the upstream's prefix.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use gossamer_sdk::RepositoryName;
 use gossamer_sdk::files::calls::{Commit, Expected};
@@ -7,9 +9,9 @@ use gossamer_sdk::files::calls::{Commit, Expected};
 use super::{FETCHED, Remote, age};
 use crate::host::embedded::Cached;
 use crate::host::row::{self, Row};
-use crate::host::store::{Repository, part, query};
+use crate::host::store::{OWNERS, Repository, part, query};
 use crate::host::{Hosting, Shared};
-use crate::{Facts, File, Kind, Result, rules};
+use crate::{Error, Facts, File, Kind, Result, rules};
 
 /// Larger facts are those of an index, which has them itself.
 const FACTS_BYTES_MAX: usize = 1024;
@@ -141,7 +143,11 @@ impl Remote {
 
 impl Shared {
     /// Deletes what was fetched of a package, or if that is empty of all. Returns the number of files.
-    pub(in crate::host) async fn purge(&self, repository: &Repository, package: &str) -> Result<usize> {
+    pub(in crate::host) async fn purge(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+    ) -> Result<usize> {
         // The files last: a purge that fails in between leaves what clients need in an outage.
         self.purge_indexes(repository, package).await?;
         let part = part(repository, FETCHED)?;
@@ -151,11 +157,23 @@ impl Shared {
         self.purge_part(repository, &part, "", |file| !names_path(package, &file.package)).await
     }
 
-    pub(in crate::host) async fn purge_indexes(&self, repository: &Repository, package: &str) -> Result<()> {
+    pub(in crate::host) async fn purge_indexes(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+    ) -> Result<()> {
+        let settings = self.settings(repository).await?;
+        if !settings.includes.is_empty() && settings.upstream.is_none() {
+            return Err(Error::conflict(
+                "a group has no cache of its own: purge the members that have an upstream",
+            ));
+        }
         // Indexes have the first sightings of their versions.
-        let keeps_indexes = self.settings(repository).await?.minimum_age_seconds > 0;
+        let keeps_indexes = settings.minimum_age_seconds > 0 || self.has_age_in_group(repository).await?;
         let is_index = |file: &File| file.name.split('/').nth(1) == Some("indexes");
-        let stays = |file: &File| age::is_sighting(file) || (keeps_indexes && is_index(file));
+        let stays = |file: &File| {
+            age::is_sighting(file) || file.name.starts_with(OWNERS) || (keeps_indexes && is_index(file))
+        };
         self.purge_part(repository, repository.metadata(), package, stays).await.map(drop)
     }
 

@@ -1,6 +1,6 @@
 //! An index of the upstream as the registry has it, and the forms in which an instance keeps it at hand.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -199,7 +199,7 @@ impl Remote {
         Ok((memory, packed.unpack().await?))
     }
 
-    /// `key` is the name of a file, or a [`version_key`].
+    /// `key` is the name of a file, a [`version_key`] or a [`package_key`].
     pub(super) async fn find_in(&self, index: Digest, key: &str) -> Result<Option<Listed>> {
         self.table(index).await?.find(key).await
     }
@@ -216,12 +216,16 @@ impl Remote {
             // A version is as old as its oldest file.
             files.sort_by_key(|file| file.published);
             let mut entries = Vec::new();
+            let mut packages = HashSet::new();
             for file in files.into_iter().filter(|file| file.kind != Kind::Pointer) {
                 let mut listed = Listed { is_open: dates.is_open(&file), file };
                 entries.push((listed.file.name.clone(), serde_json::to_string(&listed)?));
                 listed.file.facts = Facts::default();
                 listed.file.checksums.clear();
                 entries.push((version_key(&listed.file), serde_json::to_string(&listed)?));
+                if packages.insert(listed.file.package.clone()) {
+                    entries.push((package_key(&listed.file.package), serde_json::to_string(&listed)?));
+                }
             }
             Ok(scratch.put(&key, Table::new(entries, &scratch)))
         })
@@ -232,6 +236,10 @@ impl Remote {
 /// No file has such a name.
 pub(super) fn version_key(file: &File) -> String {
     format!("\n{}", dates::version_key(file))
+}
+
+pub(super) fn package_key(package: &str) -> String {
+    format!("\t{package}")
 }
 
 fn parse<T: serde::de::DeserializeOwned>(packed: &[u8]) -> Result<T> {

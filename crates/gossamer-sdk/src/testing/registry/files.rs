@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use gossamer_events::Action;
 use gossamer_oci::files::check::Growth;
+use gossamer_oci::files::survey::{Survey, Surveyed};
 use gossamer_oci::files::{
     CALLS_HEADER, Change, Commit, Committed, Expected, File, List, Package, Query, Source, Unmet,
 };
@@ -21,11 +22,12 @@ use crate::client::SEQUENCE_HEADER;
 
 type Refusal = (StatusCode, String);
 
-/// The parameters that make a GET one of a single file.
+/// The parameters that make a GET one of a single file, or a survey.
 #[derive(serde::Deserialize)]
 struct Selection {
     tag: Option<Tag>,
     name: Option<String>,
+    survey: Option<String>,
 }
 
 /// A tag with its manifest before and after a commit.
@@ -68,7 +70,18 @@ fn subjects(contents: &Contents, repository: &str, last: &str) -> Response {
 }
 
 fn read(contents: &mut Contents, repository: &str, request: &Request) -> Result<Response, Refusal> {
-    let Parameters(Selection { tag, name }) = Parameters::try_from_uri(request.uri()).map_err(invalid)?;
+    let Parameters(Selection { tag, name, survey }) =
+        Parameters::try_from_uri(request.uri()).map_err(invalid)?;
+    if let Some(survey) = survey {
+        let Survey { repositories, packages } = serde_json::from_str(&survey).map_err(invalid)?;
+        let answers = repositories.iter().map(|repository| {
+            let revisions = packages
+                .iter()
+                .map(|package| revision(&files(contents, repository.as_str(), package.as_ref())));
+            Surveyed { may_pull: true, revisions: revisions.collect() }
+        });
+        return Ok(Json(answers.collect::<Vec<_>>()).into_response());
+    }
     if let Some(tag) = tag {
         let file = contents
             .manifest(repository, tag.as_str())

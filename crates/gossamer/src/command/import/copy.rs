@@ -3,14 +3,15 @@
 use std::cell::Cell;
 use std::collections::HashSet;
 use std::fmt;
+use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use futures::TryStreamExt as _;
-use gossamer_egress::{RemoteRegistry, SendError, Status, is_manifest_type, read_manifest};
+use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_manifest};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
-use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
+use reqwest::header::{ACCEPT, IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, Method, Response, StatusCode};
 
 use crate::api::Api;
@@ -20,7 +21,9 @@ use crate::command::transfer::{self, digest};
 const DEPTH_MAX: u8 = 16;
 
 pub(super) struct Copier<'a> {
-    pub(super) source: RemoteRegistry,
+    pub(super) source: Rc<RemoteRegistry>,
+    /// The path that precedes `/v2` at the source, and what precedes its names here.
+    place: (String, String),
     pub(super) target: &'a Api,
     pub(super) overwrite: bool,
     /// The repository into which a manifest was last copied.
@@ -62,7 +65,33 @@ impl fmt::Display for Refusal {
 
 impl<'a> Copier<'a> {
     pub(super) fn new(source: RemoteRegistry, target: &'a Api, overwrite: bool) -> Self {
-        Self { source, target, overwrite, changed: Cell::default() }
+        Self::below(Rc::new(source), Default::default(), target, overwrite)
+    }
+
+    /// For one of the registries of a server that has several.
+    pub(super) fn below(
+        source: Rc<RemoteRegistry>,
+        place: (String, String),
+        target: &'a Api,
+        overwrite: bool,
+    ) -> Self {
+        Self { source, place, target, overwrite, changed: Cell::default() }
+    }
+
+    /// The source's path for something of a repository.
+    fn there(&self, repository: &str, rest: fmt::Arguments<'_>) -> String {
+        let (root, prefix) = &self.place;
+        format!("{root}/v2/{}/{rest}", repository.strip_prefix(prefix).unwrap_or(repository))
+    }
+
+    async fn manifest(
+        &self,
+        method: Method,
+        repository: &str,
+        reference: &str,
+    ) -> Result<Response, SendError> {
+        let path = self.there(repository, format_args!("manifests/{reference}"));
+        self.source.fetch(method, &path, |request| request.header(ACCEPT, MANIFEST_TYPES)).await
     }
 
     /// Also returns what the tag names at the source. If it names `earlier` here, this command may move it.
@@ -115,7 +144,7 @@ impl<'a> Copier<'a> {
         tag: &str,
         algorithm: Algorithm,
     ) -> anyhow::Result<Digest> {
-        let answer = self.source.manifest(Method::HEAD, repository, &tag).await?;
+        let answer = self.manifest(Method::HEAD, repository, tag).await?;
         match digest(&answer).filter(|told| answer.status().is_success() && told.algorithm() == algorithm) {
             Some(there) => Ok(there),
             None => Ok(Digest::of(algorithm, &self.fetch(repository, tag).await?.content)),
@@ -123,7 +152,7 @@ impl<'a> Copier<'a> {
     }
 
     pub(super) async fn fetch(&self, repository: &str, reference: &str) -> anyhow::Result<Fetched> {
-        parse(succeeded(self.source.manifest(Method::GET, repository, &reference).await?)?, reference).await
+        parse(succeeded(self.manifest(Method::GET, repository, reference).await?)?, reference).await
     }
 
     /// `reference` must name `here` until then, unless tags are overwritten.
@@ -149,7 +178,7 @@ impl<'a> Copier<'a> {
         // The upload would only say that it has failed, as if the target were at fault.
         let broken = Arc::new(OnceLock::new());
         let content = async || {
-            let path = format!("/v2/{from}/blobs/{}", blob.digest);
+            let path = self.there(from, format_args!("blobs/{}", blob.digest));
             let answer = succeeded(self.source.fetch(Method::GET, &path, |request| request).await?)?;
             let (url, broken) = (answer.url().clone(), Arc::clone(&broken));
             let note = move |error: &_| drop(broken.set(SendError::lost(&url, error).to_string()));
@@ -244,7 +273,7 @@ impl Walk<'_> {
                 found(self.by_digest(subject, depth + 1).await)
                     .with_context(|| format!("cannot copy its subject {subject}"))?;
             }
-            let path = format!("/v2/{}/referrers/{digest}", self.repository);
+            let path = self.copier.there(self.repository, format_args!("referrers/{digest}"));
             let referrers: Vec<Descriptor> = match self.copier.source.list(&path, "manifests").await? {
                 Ok(referrers) => referrers,
                 // They have tags then. It says nothing about other repositories, or even other subjects.

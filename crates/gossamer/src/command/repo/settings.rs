@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use reqwest::{Method, StatusCode};
 use serde_json::{Map, Value, json};
 
-use super::resource;
+use super::{members, resource};
 use crate::api::Api;
 use crate::cli::{Output, RepoSet};
 use crate::command::answer::{items, text};
@@ -120,6 +120,7 @@ pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settin
     // A resource has the URL beside its settings.
     let url = stored.get("upstream").or(answer.pointer("/upstream/url")).and_then(Value::as_str);
     change_upstream(&mut new, url, change)?;
+    members::change(&mut new, change)?;
     for (key, given) in [("minimum_age_seconds", &change.minimum_age), ("refresh_seconds", &change.refresh)] {
         if let Some(given) = given {
             let seconds = if given == "0" { 0 } else { duration::seconds(given)? };
@@ -205,7 +206,7 @@ pub(super) fn changed_options(
     Ok(options)
 }
 
-fn absent(name: &str, key: &str) -> Failure {
+pub(super) fn absent(name: &str, key: &str) -> Failure {
     Failure::new(Class::NotFound, format!("{name:?} is not in {key}, so nothing was changed"))
         .advise("Write it as `gossamer repo settings` shows it.")
 }

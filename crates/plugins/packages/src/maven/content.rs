@@ -28,15 +28,16 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
             file.description = Vec::from_iter(pom.text("description").split_whitespace().take(100)).join(" ");
         }
         "module" if classifier.is_empty() => check_module(&file, &xml::decode(body)?)?,
-        "jar" | "war" | "ear" | "aar" | "zip" => archive::zip(body, &mut |mut member| {
-            if (member.path, classifier, extension) == ("META-INF/maven/plugin.xml", "", "jar") {
-                plugin = plugin_prefix(artifact, &xml::parse(&xml::decode(&mut member.content)?, "plugin")?)?;
+        "jar" | "war" | "ear" | "aar" | "zip" => {
+            let descriptor = archive::check_zip(body, "META-INF/maven/plugin.xml")?;
+            let descriptor = descriptor.filter(|_| (classifier, extension) == ("", "jar"));
+            if let Some(descriptor) =
+                descriptor.and_then(|text| xml::parse(&xml::decode(&*text).ok()?, "plugin").ok())
+            {
+                plugin = plugin_prefix(artifact, &descriptor)?;
             }
-            Ok(())
-        })?,
-        "tar" | "tgz" | "tar.gz" | "tar.bz2" | "tar.xz" | "tar.zst" => {
-            archive::tar(body, size, &mut |_| Ok(()))?
         }
+        "tar" | "tgz" | "tar.gz" | "tar.bz2" | "tar.xz" | "tar.zst" => archive::check_tar(body, size)?,
         _ => {}
     }
     let prefix = format!("{}/{}/", directory.path, version::base(&file.version));

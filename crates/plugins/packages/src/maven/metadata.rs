@@ -7,6 +7,7 @@ use gossamer_format::{Error, Facts, File, Result};
 use serde::{Deserialize, Serialize};
 use time::macros::format_description;
 
+use super::deployment;
 use super::layout::{self, Artifact, Directory};
 use super::version::{self, Build, SNAPSHOT};
 
@@ -43,7 +44,21 @@ pub(super) fn render(path: &str, files: &[File]) -> Result<String> {
         }
     }
     artifacts.retain(|(it, _)| directory.version.is_none() || it.directory.version == directory.version);
-    let versioning = if directory.version.is_some() { builds(artifacts) } else { versions(&artifacts) };
+    let incomplete = deployment::incomplete(files);
+    let is_whole = |artifact: &Artifact| !incomplete.contains_key(artifact.version);
+    let versioning = if directory.version.is_some() {
+        // The last one of each kind counts.
+        artifacts.sort_by_cached_key(|(artifact, entry)| (is_whole(artifact), entry.updated.clone()));
+        builds(&artifacts)
+    } else {
+        // Some teams never deploy a POM.
+        if files.iter().any(|file| {
+            file.size.is_some() && file.name.ends_with(".pom") && !incomplete.contains_key(&file.version)
+        }) {
+            artifacts.retain(|(artifact, _)| is_whole(artifact));
+        }
+        versions(&artifacts)
+    };
     let (group, version) = (directory.group_path.replace('/', "."), directory.version.unwrap_or_default());
     let names = [("groupId", &*group), ("artifactId", directory.artifact_id), ("version", version)];
     let names = if versioning.is_empty() { &[] } else { names.as_slice() };
@@ -69,10 +84,9 @@ fn versions(artifacts: &[(Artifact, Entry)]) -> String {
     element("versioning", &fields, &element("versions", &versions, ""))
 }
 
-fn builds(mut artifacts: Vec<(Artifact, Entry)>) -> String {
-    artifacts.sort_by(|(_, left), (_, right)| left.updated.cmp(&right.updated));
+fn builds(artifacts: &[(Artifact, Entry)]) -> String {
     let (mut newest, mut build, mut updated) = (BTreeMap::new(), None, "");
-    for &(Artifact { classifier, extension, version, directory, .. }, ref entry) in &artifacts {
+    for &(Artifact { classifier, extension, version, directory, .. }, ref entry) in artifacts {
         let stem = directory.version.and_then(|base| base.strip_suffix(SNAPSHOT));
         build = stem.and_then(|stem| version.strip_prefix(stem)?.rsplit_once('-'));
         updated = entry.updated.as_deref().unwrap_or_default();

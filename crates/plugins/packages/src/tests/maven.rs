@@ -78,6 +78,7 @@ async fn metadata_and_checksums_are_derived_whatever_a_client_sends() {
             assert_checksum(&maven, path, algorithm).await;
         }
     }
+    maven.put("team/g/a/2/a-2.jar", jar()).await.ok();
     assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
 
     maven.put("team/g/b/1/b-1.pom", pom("g", "b", "${revision}", "")).await.ok();
@@ -100,7 +101,7 @@ async fn a_file_that_is_not_what_its_path_says_leaves_nothing() {
         ("3/a-3.module", module.into(), 400, "describes g:a:4"),
         ("3/a-3.pom", pom("g", "a", "3", "")[..70].into(), 400, "no XML <project>"),
         ("3/a-3.tar.gz", tgz("a", "a")[..50].into(), 400, "cut off"),
-        ("3/a-3.jar", endless_zip(""), 400, "inflates too much"),
+        ("3/a-3.jar", jar()[..60].into(), 400, "cut off"),
         ("3/b-3.jar", jar(), 400, "ARTIFACT-VERSION"),
     ];
     for (path, content, status, cause) in rows {
@@ -122,7 +123,14 @@ async fn retention_keeps_a_whole_release_and_the_last_build_of_each_classifier()
     }
     maven.put("team/g/a/2/a-2.jar.asc", "signed").await.ok();
     maven.keep("team", 1).await;
-    assert_eq!(listed(&maven, "team/g/a", "version").await, "2 2.1 3-rc1 3-SNAPSHOT", "2.1 lacks its jar");
+    let stored = async || {
+        maven.call("GET", "packages", "team", json!({})).await.json()["packages"][0]["versions"].take()
+    };
+    assert_eq!(
+        stored().await,
+        json!(["2", "2.1", "3-rc1", "3-20260101.120000-1", "3-20260101.120000-3"]),
+        "2.1 lacks its jar"
+    );
     assert_eq!(maven.get("team/g/a/2/a-2.jar.asc").await.text(), "signed");
     deploy(&maven, "a", "1.5").await.is_refused(409, "not among the 1 highest");
     assert_eq!(
@@ -134,7 +142,7 @@ async fn retention_keeps_a_whole_release_and_the_last_build_of_each_classifier()
     let snapshot = |is_exact: bool| json!({ "package": "g:a", "version": "3-SNAPSHOT", "exact": is_exact });
     maven.delete("team", snapshot(true)).await.is_refused(404, "g:a 3-SNAPSHOT does not exist");
     maven.delete("team", snapshot(false)).await.ok();
-    assert_eq!(listed(&maven, "team/g/a", "latest").await, "3-rc1");
+    assert_eq!(stored().await, json!(["2", "2.1", "3-rc1"]));
 
     maven.promote("team", "live", &[]).await.ok();
     maven.delete("live", json!({ "package": "g:a", "version": "2" })).await.ok();
@@ -327,4 +335,81 @@ async fn a_bucket_with_builds_that_are_named_by_commits_is_an_upstream() {
     maven.get("team/g/b/1/b-1.jar").await.is_refused(404, "403");
     upstream.handle(|_, _| Reply::status(403).body("<Code>AccessDenied</Code>"));
     maven.get("team/g/b/2/b-2.jar").await.is_refused(502, "403");
+}
+
+#[tokio::test(start_paused = true)]
+async fn half_a_deployment_is_not_offered_beside_a_whole_one() {
+    let maven = Instance::start::<Maven>().await;
+    let put = async |directory: &str, file: &str| {
+        let content = if file.ends_with(".pom") { pom("g", "a", directory, "").into() } else { jar() };
+        maven.put(&format!("team/g/a/{directory}/a-{file}"), content).await.ok();
+    };
+    put("1", "1.jar").await;
+    assert_eq!(listed(&maven, "team/g/a", "release").await, "1");
+    for (version, file) in [("1", "1.pom"), ("2", "2.jar"), ("3", "3.pom"), ("3", "3-sources.jar")] {
+        put(version, file).await;
+        assert_eq!(listed(&maven, "team/g/a", "version").await, "1");
+    }
+    let warning = maven.promote("team", "live", &[]).await.json()["warning"].take();
+    assert_eq!(warning, "g:a@2 lacks its POM; g:a@3 lacks a-3.jar");
+    put("3", "3-linux.jar").await;
+    assert_eq!(listed(&maven, "team/g/a", "version").await, "1 3");
+
+    for (file, build) in
+        [("1-1.jar", "1"), ("1-1.pom", "1"), ("2-2.jar", "1"), ("3-3.pom", "1"), ("3-3.jar", "3")]
+    {
+        put("4-SNAPSHOT", &format!("4-20260101.12000{file}")).await;
+        assert_eq!(listed(&maven, "team/g/a/4-SNAPSHOT", "buildNumber").await, build);
+        assert!(
+            listed(&maven, "team/g/a/4-SNAPSHOT", "value")
+                .await
+                .split(' ')
+                .all(|value| value.ends_with(build))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sound_archive_is_stored_whatever_unpacking_it_would_do() {
+    let maven = Instance::start::<Maven>().await;
+    let with_field = |offset: usize, value: u8| {
+        let mut archive = jar();
+        let entry = archive.windows(4).position(|bytes| bytes == b"PK\x01\x02").unwrap();
+        archive[entry + offset] = value;
+        archive
+    };
+    let [encrypted, with_lzma, with_wrong_crc] = [with_field(8, 1), with_field(10, 14), with_field(16, 0)];
+    let odd = zip(&[("/", b""), ("../a", b"a"), ("META-INF/maven/plugin.xml", b"${template}")]);
+    for (version, archive) in [odd, encrypted, with_lzma, endless_zip("")].iter().enumerate() {
+        maven.put(&format!("team/g/a/{version}/a-{version}.jar"), archive).await.ok();
+    }
+    maven.put("team/g/a/9/a-9.jar", with_wrong_crc).await.is_refused(400, "damaged");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_merges_upstreams_but_no_version_gets_past_the_one_that_withholds_it() {
+    let (maven, first) = with_upstream().await;
+    let second = Upstream::start();
+    maven.set("team", json!({ "minimum_age_seconds": 3 * DAY.as_secs() })).await;
+    maven.set("vendor", json!({ "upstream": second.url("") })).await;
+    maven.set("all", json!({ "includes": ["maven/team", "maven/vendor"] })).await;
+    first.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+    second.put(
+        "g/a/maven-metadata.xml",
+        TWO_VERSIONS.replace("<release>2", "<release>3").replace(">1<", ">3<"),
+    );
+    for (upstream, version, age) in
+        [(&first, "1", OLD), (&first, "2", DAY), (&second, "2", OLD), (&second, "3", OLD)]
+    {
+        offer(upstream, "a", version, Some(age));
+    }
+    assert_eq!(listed(&maven, "all/g/a", "version").await, "1 3");
+    assert_eq!(listed(&maven, "all/g/a", "release").await, "3");
+    maven.get("all/g/a/2/a-2.pom").await.is_refused(403, "minimum age");
+    for path in ["all/g/a/maven-metadata.xml", "all/g/a/1/a-1.pom", "all/g/a/3/a-3.pom"] {
+        assert_checksum(&maven, path, "sha1").await;
+    }
+    assert_eq!(first.count("g/a/3/a-3.pom"), 1, "a stored file is not looked for again");
+    maven.get("all/com/acme/x/1/x-1.pom").await.is_refused(404, "");
+    assert_never_asked(&second, &["acme"]);
 }

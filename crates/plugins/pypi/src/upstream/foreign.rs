@@ -35,7 +35,7 @@ struct File {
 }
 
 /// The page in the form that is stored: with absolute URLs, and with the one hash that is verified.
-pub(super) fn parse(content: &[u8], base: &Url, project: &Project) -> Result<ProjectPage, serde_json::Error> {
+pub(crate) fn parse(content: &[u8], base: &Url, project: &Project) -> Result<ProjectPage, serde_json::Error> {
     let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
     let (files, base) = if content.trim_ascii_start().starts_with(b"{") {
         (serde_json::from_slice::<Page>(content)?.files, base.clone())
@@ -48,6 +48,12 @@ pub(super) fn parse(content: &[u8], base: &Url, project: &Project) -> Result<Pro
         .filter_map(|file| entry(file, &base))
         .filter(|entry| seen.insert(entry.filename.clone()));
     Ok(ProjectPage::new(project, entries))
+}
+
+/// Where the links of any web page lead.
+pub fn targets(html: &[u8], url: &Url) -> Vec<Url> {
+    let (files, base) = links(html, url);
+    files.iter().filter_map(|file| base.join(file.url.as_str()?).ok()).collect()
 }
 
 fn links(html: &[u8], url: &Url) -> (Vec<File>, Url) {

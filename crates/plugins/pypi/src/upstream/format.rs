@@ -59,7 +59,7 @@ impl Format for Simple {
             entries.push(entry);
         }
         let page = ProjectPage::new(&project.parse().map_err(Error::invalid)?, entries);
-        Ok(vec![format.document(&page.relative())?])
+        Ok(vec![format.document(&page.relative(), ProjectPage::html)?])
     }
 
     fn upstream_index(&self, project: &str, upstream: &Upstream) -> Result<Vec<File>> {

@@ -1,6 +1,6 @@
 //! Which projects and files may come from a repository's upstream. Pure.
 
-use gossamer_format::embedded::Settings;
+use gossamer_format::embedded::{HidingUploads, Selection, Settings};
 use gossamer_format::rules::{check_patterns, split_version};
 use pep440_rs::Version;
 use serde::{Deserialize, Serialize};
@@ -30,6 +30,14 @@ pub(crate) struct Rules {
     pub(super) cache_of: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     checksum_exceptions: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) includes: Vec<Selection>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    assigned: Vec<Selection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    upload_to: Option<Selection>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hiding_uploads: Option<HidingUploads>,
 }
 
 impl Default for Rules {
@@ -44,6 +52,10 @@ impl Default for Rules {
             frozen: false,
             cache_of: None,
             checksum_exceptions: Vec::new(),
+            includes: Vec::new(),
+            assigned: Vec::new(),
+            upload_to: None,
+            hiding_uploads: None,
         }
     }
 }
@@ -74,10 +86,16 @@ impl Rules {
             || !self.reserved.is_empty()
             || !self.merged.is_empty()
             || self.cache_of.is_some()
+            || !self.includes.is_empty()
     }
 
     pub(crate) fn have_minimum_age(&self) -> bool {
         self.minimum_age_seconds > 0
+    }
+
+    /// With what the proxy completes or conceals.
+    pub(super) fn updated(self, Settings { cache_of, includes, assigned, upload_to, .. }: Settings) -> Self {
+        Self { cache_of, includes, assigned, upload_to, ..self }
     }
 
     /// With the names of projects as pages spell them.
@@ -97,6 +115,10 @@ impl Rules {
             frozen: self.frozen,
             cache_of: self.cache_of.clone(),
             checksum_exceptions: self.checksum_exceptions.clone(),
+            includes: self.includes.clone(),
+            assigned: self.assigned.clone(),
+            upload_to: self.upload_to.clone(),
+            hiding_uploads: self.hiding_uploads,
             ..Settings::default()
         }
     }

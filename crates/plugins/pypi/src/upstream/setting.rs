@@ -28,7 +28,7 @@ const RESTRICTED_TYPE: &str = "application/vnd.gossamer.pypi.upstream.restricted
 /// A layer of its own, because fetched files are tagged by the document's digest.
 const RULES_TYPE: &str = "application/vnd.gossamer.pypi.upstream.rules.v1+json";
 
-/// Tells the policy that some local projects are merged. It then leaves the pages of projects to the plugin.
+/// Tells the policy that some local projects are merged, or that this is a group. It then leaves pages to the plugin.
 const MERGED_TYPE: &str = "application/vnd.gossamer.pypi.upstream.merged.v1+json";
 
 /// The manifest that this one replaced, so that no revision comes back.
@@ -115,10 +115,21 @@ impl Upstreams {
     }
 
     /// The rules as they would be stored.
-    pub(crate) fn checked(&self, document: Option<&Document>, mut rules: Rules) -> Result<Rules, String> {
-        rules.check()?;
-        rules.cache_of = self.proxy.checked(rules.for_proxy(document))?.cache_of;
-        Ok(rules)
+    pub(crate) async fn checked(
+        &self,
+        repository: &Repository,
+        document: Option<&Document>,
+        rules: Rules,
+    ) -> Result<Rules, ApiError> {
+        rules.check().map_err(ApiError::Invalid)?;
+        let settings = self.proxy.checked(rules.for_proxy(document)).map_err(ApiError::Invalid)?;
+        Ok(rules.updated(self.proxy.with_members(repository.as_str(), settings).await?))
+    }
+
+    /// The rules as the caller may see them.
+    pub(crate) async fn shown(&self, rules: Rules) -> Result<Rules, ApiError> {
+        let shown = self.proxy.shown(rules.for_proxy(None)).await?;
+        Ok(rules.updated(shown))
     }
 
     /// None if the stored settings are not the expected ones.
@@ -204,7 +215,7 @@ async fn write(
     }
     if let Some(rules) = &rules {
         image.layers.push(write_layer(writer, repository, RULES_TYPE, rules).await?);
-        if upstream.is_some() && !rules.merged.is_empty() {
+        if (upstream.is_some() && !rules.merged.is_empty()) || !rules.includes.is_empty() {
             image.layers.push(write_layer(writer, repository, MERGED_TYPE, &rules.merged).await?);
         }
         if let Precondition::Only(previous) = expected {

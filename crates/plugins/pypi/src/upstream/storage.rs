@@ -4,14 +4,14 @@ use axum::body::to_bytes;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
-use gossamer_format::{Error, File, Result};
+use gossamer_format::{Download, Error, File, Result};
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
-use super::{CONFIG_TYPE, Document, Stored, format, version};
+use super::{CONFIG_TYPE, Document, METADATA, Stored, format, version};
 use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
 use crate::names::{Format, Place};
@@ -60,6 +60,35 @@ impl Storage for Stored {
             }
             let entries = self.index.files(&place(repository, package)?).await.map_err(ApiError::from)?;
             format::files(package, &entries)
+        }
+        .boxed()
+    }
+
+    fn own_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>> {
+        async move {
+            let repository = repository.parse().map_err(Error::invalid)?;
+            Ok(self.index.project_names(&repository).await.map_err(ApiError::from)?)
+        }
+        .boxed()
+    }
+
+    fn own_file<'a>(
+        &'a self,
+        part: &'a RepositoryName,
+        download: &'a Download,
+    ) -> BoxFuture<'a, Result<Option<Row>>> {
+        async move {
+            let described = download.name.strip_suffix(METADATA);
+            let Some(tag) = crate::filename::tag(described.unwrap_or(&download.name)) else {
+                return Ok(None);
+            };
+            let found = self.registry.manifest(part, &Reference::Tag(tag)).await?;
+            Ok(found.and_then(|(manifest, content)| {
+                let own = crate::file::File::read(&content).ok()?;
+                let blob = if described.is_some() { own.metadata? } else { own.content };
+                let file = format::named(&download.package, &download.name);
+                Some(Row { file, is_deleted: false, digest: blob.digest, manifest, time: own.uploaded })
+            }))
         }
         .boxed()
     }
@@ -173,7 +202,7 @@ pub(super) fn released(project: &str, page: &ProjectPage) -> Result<ReleasedInde
     Ok(ReleasedIndex { files: format::files(project, page.files())?, sightings })
 }
 
-fn place(repository: &str, project: &str) -> Result<Place, ApiError> {
+pub(super) fn place(repository: &str, project: &str) -> Result<Place, ApiError> {
     Ok(Place::new(repository.parse()?, project.parse()?)?)
 }
 

@@ -1,5 +1,6 @@
 //! The reads of files.
 
+use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
@@ -23,6 +24,13 @@ impl FileCatalog for SqlCatalog {
     fn files(&self, repository: &RepositoryName, query: &Query) -> Result<Option<List>, Error> {
         self.readers
             .with(|connection| connection.reading(|| read::files::list(connection, repository, query)))
+    }
+
+    fn revisions(&self, survey: &Survey) -> Result<Vec<Option<Vec<Digest>>>, Error> {
+        self.readers.with(|connection| {
+            let of = |repository| read::files::revisions(connection, repository, &survey.packages);
+            connection.reading(|| survey.repositories.iter().map(of).collect())
+        })
     }
 
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {

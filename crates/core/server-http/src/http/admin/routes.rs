@@ -27,7 +27,12 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>) -> Json<api::Routes> {
         Fields::<api::Routes> {
             digest: routes.digest.to_string(),
             routes: routes.plugins.iter().map(|route| show(&snapshot, route)).collect(),
-            mounts: snapshot.mounts().iter().map(Into::into).collect(),
+            mounts: snapshot
+                .mounts()
+                .iter()
+                .map(Into::into)
+                .chain(snapshot.repository_mounts().iter().map(of_repository))
+                .collect(),
             conflicts: snapshot.conflicts().iter().map(Into::into).collect(),
             cores: stream::iter(cores).buffered(ASKED_AT_ONCE).collect().await,
         }
@@ -117,6 +122,12 @@ fn difference(Difference { plugin, here, there }: &Difference) -> api::RouteDiff
         there: there.as_ref().map(routed),
     }
     .build()
+}
+
+fn of_repository((mount, repository): &(gossamer_policy::Mount, gossamer_oci::RepositoryName)) -> api::Mount {
+    let mut shown = api::Mount::from(mount);
+    shown.repository = Some(repository.to_string());
+    shown
 }
 
 #[cfg(test)]

@@ -11,10 +11,11 @@ use axum::extract::{Query as Parameters, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Json, Router};
+use gossamer_oci::files::survey::{Survey, Surveyed};
 use gossamer_oci::files::{CALLS_HEADER, Commit, PATH, Query, blobs};
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::files::FileError;
-use gossamer_server_access::access::Action;
+use gossamer_server_access::access::{Action, Principal};
 use http::request::Parts;
 use http::{HeaderValue, Method};
 
@@ -47,6 +48,7 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
     match (call.method(), call.query.get("tag")) {
         (&Method::GET, Some(tag)) => get(&call, &repository, tag.parse()?).await,
         (&Method::GET, None) if call.query.get("subjects").is_some() => subjects(&call, &repository).await,
+        (&Method::GET, None) if call.query.get("survey").is_some() => survey(&call).await,
         (&Method::GET, None) => list(&call, &repository).await,
         (&Method::POST, _) if call.query.get("check").is_some() => {
             check::answer(&call, &repository, body).await
@@ -68,6 +70,32 @@ async fn list(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, 
     let Parameters(query) = Parameters::<Query>::try_from_uri(&call.parts.uri)
         .map_err(|error| Failure::Invalid(error.body_text()))?;
     Ok(Json(call.registry().files(repository, &query).await?).into_response())
+}
+
+/// A plugin surveys only its own repositories. It learns of all, since a name stays hidden also from those who may not
+/// read the repository that has it.
+async fn survey(call: &Call<'_>) -> Result<Response, Failure> {
+    let survey: Survey = serde_json::from_str(call.query.get("survey").unwrap_or_default())
+        .map_err(|error| Failure::Invalid(error.to_string()))?;
+    let is_own = |repository: &RepositoryName| {
+        repository.plugin().map(Principal::Plugin).as_ref() == Some(call.principal)
+    };
+    if !survey.repositories.iter().all(is_own)
+        || survey.repositories.len() * survey.packages.len() > Survey::REVISIONS_MAX
+    {
+        return Err(Failure::Invalid(
+            "the survey is too large, or names another plugin's repository".to_owned(),
+        ));
+    }
+    let mut answers = Vec::new();
+    for (repository, revisions) in survey.repositories.iter().zip(call.registry().revisions(&survey).await?) {
+        let may_pull = match call.delegated {
+            Some(delegated) => delegated.may_pull(repository).await,
+            None => true,
+        };
+        answers.push(Surveyed { may_pull, revisions });
+    }
+    Ok(Json(answers).into_response())
 }
 
 /// Answers a page of the digests that have referrers, so that a promotion need not ask about each of its files.

@@ -118,6 +118,16 @@ pub(in crate::catalog::sql_catalog) fn head(
     head.optional()
 }
 
+/// `None` if the list is incomplete.
+pub(in crate::catalog::sql_catalog) fn revisions(
+    connection: &Connection,
+    repository: &RepositoryName,
+    packages: &[Option<Package>],
+) -> sql::Result<Option<Vec<Digest>>> {
+    let head = head(connection, repository)?;
+    packages.iter().map(|package| revision(connection, head.as_ref(), package.as_ref())).collect()
+}
+
 /// The revision of a package, or of the whole repository. `None` if the list is incomplete.
 ///
 /// Nothing is stored for it. A put brings a sequence that is newer than all others, and as long as the newest one stays

@@ -10,6 +10,7 @@ use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::{Action, Missing, Principal, Purpose};
+use gossamer_server_gateway::groups::Grouping;
 use gossamer_server_gateway::withholding::Withholding;
 use http::Method;
 
@@ -32,6 +33,9 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
             let checked = require_of_holder(call, Action::Update, &put.repository, &tag).await;
             call.refuse(checked.map_err(|missing| Box::new(missing.needed_to("change the settings"))))
                 .await?;
+            if let Some(manifest) = &manifest {
+                Box::pin(require_members(call, &part, manifest)).await?;
+            }
         } else if part.is_immutable()
             && !published::is_attachment(&tag)
             && let Some(manifest) = &manifest
@@ -50,6 +54,20 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
                 // The transaction refuses to move it, also if a file is published here in the meantime.
                 put.kept.push(tag);
             }
+        }
+    }
+    Ok(())
+}
+
+/// A group's settings name its members, so both to push and to pull them needs `pull` on each.
+async fn require_members(call: &Call<'_>, part: &Part, settings: &Manifest) -> Result<(), Failure> {
+    let Some(access) = call.state.guard.access() else { return Ok(()) };
+    let holder = call.user().holder();
+    for member in Grouping::read(call.registry(), part, settings).await?.members() {
+        if !access.may_on_whole(&holder, Action::Pull, &member).await {
+            let missing = Missing::new(&holder, Action::Pull, None)
+                .needed_to("read or push the settings of a group with a member that you may not read");
+            return Err(call.refusal(Box::new(missing)).await);
         }
     }
     Ok(())
@@ -96,6 +114,12 @@ pub(in crate::http::v2) async fn require_manifest(
     stored: &RepositoryName,
     reference: &Reference,
 ) -> Result<(), Failure> {
+    if let Some(part) = guarded(call, stored)
+        && part.settings().is_some_and(|(of_settings, _)| of_settings == *stored)
+        && let Ok(found) = call.registry().manifest(stored, reference).await
+    {
+        Box::pin(require_members(call, &part, &found.manifest)).await?;
+    }
     match withholding(call, stored).await? {
         Some(withholding) if Box::pin(withholding.withholds_manifest(reference)).await? => {
             Err(call.refusal(withholding.into_missing()).await)

@@ -1,0 +1,151 @@
+//! Routes the requests for a group: its plugin decides on all downloads, and uploads may go to a member.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use gossamer_oci::RepositoryName;
+use gossamer_policy::parts::Part;
+use gossamer_policy::routes::Right;
+use gossamer_policy::{Decision, Input, Trail};
+use gossamer_server_access::access::Action;
+use gossamer_server_base::headers::value;
+use gossamer_server_routing::directory::Snapshot;
+use http::StatusCode;
+use http::request::Parts;
+use tokio::time::Instant;
+
+use super::body::RequestBody;
+use super::canary::{PolicyRequest, Ruling};
+use super::record_builder::RecordBuilder;
+use super::{Gateway, access, rewrite};
+use crate::groups::Grouping;
+use crate::responses::problem::Problem;
+
+/// Formats acknowledge a change of the settings only after this time.
+const LEASE: Duration = Duration::from_millis(200);
+const LEASES_MAX: usize = 1024;
+/// Tells the plugin to which group the client has sent an upload.
+const GROUP: &str = "gossamer-group";
+/// Of groups that pass an upload on.
+const DEPTH_MAX: usize = 8;
+
+/// A core's address in this process, and a repository.
+type Key = (usize, RepositoryName);
+
+/// So that downloads share one look into the catalog. [`Gateway`] was released, and cannot gain a field.
+static LEASES: Mutex<BTreeMap<Key, (Instant, Arc<Grouping>)>> = Mutex::new(BTreeMap::new());
+
+impl Gateway {
+    /// The ruling that applies if the request is for a group. Rights are checked afterwards, by that ruling.
+    pub(super) async fn through_groups(
+        &self,
+        record: &mut RecordBuilder,
+        snapshot: &Snapshot,
+        mut ruling: Ruling,
+        (head, body): (&mut Parts, &mut RequestBody),
+    ) -> Result<Ruling, Problem> {
+        if head.method.is_safe() {
+            return self.leave_to_plugin(record, snapshot, ruling).await;
+        }
+        head.headers.remove(GROUP);
+        for _ in 0..DEPTH_MAX {
+            let Some((group, member)) = self.upload_target(snapshot, &ruling, head).await? else {
+                return Ok(ruling);
+            };
+            head.headers.entry(GROUP).or_insert(value(&group));
+            let mut input = Input::clone(&ruling.trail.input);
+            rewrite::replace_prefix(&format!("/{group}"), &format!("/{member}"), &mut input, head)?;
+            ruling = self.settle(record, snapshot, ruling.route, PolicyRequest { head, input, body }).await?;
+        }
+        Err(Problem::new(StatusCode::CONFLICT, "groups pass this upload on in a circle"))
+    }
+
+    /// Whether a request that is forwarded with this key reads from a group.
+    pub(super) async fn reads_group(&self, head: &Parts, key: Option<&str>) -> Result<bool, Problem> {
+        let part = part_of(&self.directory.snapshot(), key);
+        match part.filter(|_| head.method.is_safe() && !access::is_management(head.uri.path())) {
+            Some(part) => Ok(self.grouping(&part).await?.is_group()),
+            None => Ok(false),
+        }
+    }
+
+    /// A group's own file may have a name that belongs to a member.
+    async fn leave_to_plugin(
+        &self,
+        record: &mut RecordBuilder,
+        snapshot: &Snapshot,
+        ruling: Ruling,
+    ) -> Result<Ruling, Problem> {
+        let Decision::Blob { repository, .. } = &ruling.decision else { return Ok(ruling) };
+        let Some(part) = snapshot.part(repository).filter(Part::is_immutable) else { return Ok(ruling) };
+        if repository.plugin().as_ref() != Some(&ruling.route.plugin)
+            || !self.grouping(&part).await?.is_group()
+        {
+            return Ok(ruling);
+        }
+        let decision = Decision::Forward { key: Some(part.repository.to_string()) };
+        let trail = Arc::new(Trail { decision: decision.clone(), ..Trail::clone(&ruling.trail) });
+        record.uncounted(); // no version of the policy has decided this
+        Ok(Ruling { decision, trail, ..ruling })
+    }
+
+    /// The group that a write is for, and the member that takes it.
+    async fn upload_target(
+        &self,
+        snapshot: &Snapshot,
+        ruling: &Ruling,
+        head: &Parts,
+    ) -> Result<Option<(RepositoryName, RepositoryName)>, Problem> {
+        let Decision::Forward { key } = &ruling.decision else { return Ok(None) };
+        let Some(part) = part_of(snapshot, key.as_deref()) else { return Ok(None) };
+        let rest = ruling.trail.input.path.strip_prefix(&format!("/{}", part.repository));
+        let only_reads =
+            ruling.forwarding.as_ref().is_some_and(|forwarding| forwarding.rights == [Right::Pull]);
+        // pypi's released call for the upstream is no upload.
+        let is_setting = ruling.route.plugin.as_str() == "pypi" && rest == Some("/upstream");
+        if rest.is_none() || only_reads || is_setting || access::is_management(head.uri.path()) {
+            return Ok(None);
+        }
+        let member = self.grouping(&part).await?.upload_to();
+        let Some(member) = member.filter(|member| member.plugin() == part.repository.plugin()) else {
+            return Ok(None);
+        };
+        let principal = access::principal(head)?;
+        self.access
+            .require_on_whole(principal, &[Action::Pull], &part.repository)
+            .await
+            .map_err(|missing| Problem::lacking(principal, missing))?;
+        for action in [Action::Push, Action::Pull, Action::Delete] {
+            if self.access.may_on_whole(principal, action, &member).await {
+                return Ok(Some((part.repository, member)));
+            }
+        }
+        // The usual refusal would name the member.
+        Err(Problem::lacking(principal, "this group passes uploads to a member to which you may not push"))
+    }
+
+    async fn grouping(&self, part: &Part) -> Result<Arc<Grouping>, Problem> {
+        let leases = || LEASES.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (Arc::as_ptr(&self.access).addr(), part.repository.clone());
+        let now = Instant::now();
+        if let Some((_, known)) = leases().get(&key).filter(|(until, _)| now < *until) {
+            return Ok(Arc::clone(known));
+        }
+        let stored = Box::pin(Grouping::stored(&self.registry, part)).await;
+        let stored = Arc::new(
+            stored.map_err(|error| Problem::of_registry(&error, "cannot read the repository's settings"))?,
+        );
+        let mut leases = leases();
+        if leases.len() >= LEASES_MAX {
+            leases.clear();
+        }
+        leases.insert(key, (now + LEASE, Arc::clone(&stored)));
+        Ok(stored)
+    }
+}
+
+/// Any part of a repository of packages.
+fn part_of(snapshot: &Snapshot, key: Option<&str>) -> Option<Part> {
+    snapshot.part(&format!("{}/files", key?).parse().ok()?).filter(Part::is_immutable)
+}

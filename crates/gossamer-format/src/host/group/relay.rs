@@ -1,0 +1,126 @@
+//! Sends a request such as an audit to each upstream of a group, about the names that it may hear of.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::member::Member;
+use super::{Group, as_plugin};
+use crate::host::proxy::{NEEDS_MAX, Relayed, too_many_needs};
+use crate::{Document, Error, Fetch, Fetched, Need, Result, Upstream};
+
+/// The names that one upstream is asked about.
+struct Share<'a> {
+    member: &'a Member,
+    names: BTreeSet<String>,
+}
+
+impl Group {
+    pub(in crate::host) async fn relay(&self, relayed: &Relayed) -> Result<Document> {
+        as_plugin(async {
+            let choice = self.choose("").await?;
+            let readable = choice.upstreams.iter().filter(|member| choice.may_read(member));
+            let mut shares: Vec<_> =
+                readable.map(|member| Share { member, names: BTreeSet::new() }).collect();
+            let url =
+                shares.first().and_then(|share| share.member.settings.upstream.clone()).unwrap_or_default();
+            let mut all = Upstream { url, options: self.host.options(&self.settings), ..Upstream::default() };
+            for _ in 0..=NEEDS_MAX {
+                let need = match relayed.call(&self.host, all.clone()).await {
+                    Err(Error::Needs(need)) => *need,
+                    result => return result,
+                };
+                match need {
+                    Need::Public(names) => {
+                        self.share_out(names, &mut shares).await?;
+                        all.public = Some(shares.iter().flat_map(|share| share.names.clone()).collect());
+                    }
+                    Need::Fetch(fetch) => {
+                        let answer = self.ask_each(relayed, &all, &shares).await?;
+                        all.fetched.insert(fetch.url, answer);
+                    }
+                }
+            }
+            Err(too_many_needs())
+        })
+        .await
+    }
+
+    async fn share_out(&self, packages: Vec<String>, shares: &mut [Share<'_>]) -> Result<()> {
+        let names = self.names().await?;
+        for package in packages {
+            let choice = self.choose_among(&package, &names).await?;
+            // A result without it would pass for a clean one.
+            if !choice.upstreams.is_empty() && !choice.upstreams.iter().any(|member| choice.may_read(member))
+            {
+                return Err(choice.hidden());
+            }
+            for member in choice.upstreams {
+                if let Some(share) = shares.iter_mut().find(|share| share.member == member) {
+                    share.names.insert(package.clone());
+                }
+                // The names of a vendor are not for a public registry.
+                if member.is_limited() {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The answers as one. A vendor need not know such a request, but None is the result if a name went to upstreams for
+    /// all names, and none of those knows it.
+    async fn ask_each(
+        &self,
+        relayed: &Relayed,
+        all: &Upstream,
+        shares: &[Share<'_>],
+    ) -> Result<Option<Fetched>> {
+        let mut sum: Option<Fetched> = None;
+        let mut open: BTreeSet<_> =
+            shares.iter().filter(|it| !it.member.is_limited()).flat_map(|it| &it.names).collect();
+        for Share { member, names } in shares {
+            let url = member.settings.upstream.clone().unwrap_or_default();
+            let upstream = Upstream { url, public: Some(names.clone()), ..all.clone() };
+            let Err(Error::Needs(need)) = relayed.call(&self.host, upstream).await else { continue };
+            let Need::Fetch(fetch) = *need else { continue };
+            let remote = self.remote(member).await?;
+            let Some(answer) = remote.relay(&Fetch { optional: true, ..fetch }, relayed).await? else {
+                continue;
+            };
+            open.retain(|name| !names.contains(*name));
+            sum = Some(match sum {
+                Some(sum) => united(sum, &answer)?,
+                None => answer,
+            });
+        }
+        Ok(sum.filter(|_| open.is_empty()))
+    }
+}
+
+fn united(first: Fetched, next: &Fetched) -> Result<Fetched> {
+    let parse = |answer: &Fetched| {
+        serde_json::from_slice(&answer.content)
+            .map_err(|_| Error::new(502, "an upstream's answer is not JSON, so it cannot be merged"))
+    };
+    let mut sum = parse(&first)?;
+    add(&mut sum, parse(next)?);
+    Ok(Fetched { content: sum.to_string().into(), ..first })
+}
+
+/// Objects gain keys, and lists gain items. Of other values the first stays.
+fn add(sum: &mut Value, more: Value) {
+    match (sum, more) {
+        (Value::Object(sum), Value::Object(more)) => {
+            for (key, value) in more {
+                add(sum.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (Value::Array(sum), Value::Array(mut more)) => {
+            more.retain(|item| !sum.contains(item));
+            sum.append(&mut more);
+        }
+        (sum @ Value::Null, more) => *sum = more,
+        _ => {}
+    }
+}

@@ -1,0 +1,346 @@
+//! Checks what a new name or version, or the end of a member, does to those who get it from elsewhere.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_sdk::PluginError;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use tracing::warn;
+
+use super::member::Publication;
+use super::{Group, as_plugin, member, short};
+use crate::host::proxy::Remote;
+use crate::host::settings::{LEASE, Settings};
+use crate::host::store::Repository;
+use crate::host::{Shared, notes};
+use crate::{Error, Result, rules};
+
+/// The header in which a core names the group that has passed an upload on.
+pub const GROUP: &str = "gossamer-group";
+const READS_AT_ONCE: usize = 8;
+/// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.
+const KEPT_FACTOR: u32 = 20;
+
+/// What becomes of an upload whose name has been served from an upstream, and would hide that upstream's versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HidingUploads {
+    Warn,
+    Refuse,
+}
+
+/// In the cache.
+struct Groups {
+    until: Instant,
+    all: Vec<Repository>,
+}
+
+/// A repository whose clients lose the upstream's versions of a name.
+pub(super) struct Loss {
+    repository: Repository,
+    rule: HidingUploads,
+}
+
+impl HidingUploads {
+    /// For repositories that are no groups, and do not say.
+    pub(in crate::host) fn from_environment() -> Result<Self, PluginError> {
+        // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
+        // served from an upstream, unless the repository says otherwise: `warn`, which is the default, or `refuse`.
+        // `gossamer init` sets `refuse`, and so does `gossamer dev` with a new data directory.
+        match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
+            "" | "warn" => Ok(Self::Warn),
+            "refuse" => Ok(Self::Refuse),
+            other => Err(format!("GOSSAMER_HIDING_UPLOADS is {other:?}, but must be warn or refuse").into()),
+        }
+    }
+}
+
+impl Shared {
+    /// Every upload and every promotion passes here. `through` is the header [`GROUP`]. Returns a warning, which also
+    /// reaches the log and the client.
+    pub(in crate::host) async fn admit_name(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        versions: BTreeSet<String>,
+        through: &str,
+    ) -> Result<Option<String>> {
+        if let Ok(through) = self.repository(through)
+            && let Some(group) = self.group(&through).await?
+            && !group.has(repository, package)
+        {
+            return Err(Error::conflict(format!(
+                "{} does not include {} for {package}, and so would not serve it",
+                short(&through),
+                short(repository)
+            )));
+        }
+        let groups = self.groups_with(repository, package).await?;
+        let mut warning = as_plugin(self.admit_versions(repository, package, &versions, &groups)).await?;
+        if !as_plugin(self.is_local(repository, package)).await? {
+            warning = self.admit_new_name(repository, package, &groups).await?.or(warning);
+        }
+        if let Some(warning) = &warning {
+            warn!(%repository, package, warning, "A new name or version is in use elsewhere");
+            notes::warn(warning);
+        }
+        Ok(warning)
+    }
+
+    /// Of a merged name, a published version takes the place of the upstream's, whose checksum lock files have.
+    async fn admit_versions(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        versions: &BTreeSet<String>,
+        groups: &[Group],
+    ) -> Result<Option<String>> {
+        let mut warning = None;
+        for (remote, rule) in self.merged_upstreams(repository, package, groups).await? {
+            let served = remote.served_versions(package).await?;
+            let own = self.own_rows(repository, package).await?;
+            let replaces = |version: &&String| {
+                let is_same = |other: &String| self.is_same_version(other, version);
+                served.iter().any(is_same) && !own.all.iter().any(|row| is_same(&row.file.version))
+            };
+            let Some(version) = versions.iter().find(replaces) else { continue };
+            let reason =
+                format!("{package} {version} replaces the upstream's version, which builds have used");
+            if rule == HidingUploads::Refuse {
+                let allow = format!("gossamer repo set {} --hiding-uploads warn", short(repository));
+                return Err(Error::conflict(format!("{reason}: choose another version, or run `{allow}`")));
+            }
+            warning = Some(reason);
+        }
+        Ok(warning)
+    }
+
+    /// Those whose versions of a name stand beside the repository's own.
+    async fn merged_upstreams(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        groups: &[Group],
+    ) -> Result<Vec<(Remote, HidingUploads)>> {
+        let settings = self.leased_settings(repository).await?;
+        let mut merged = Vec::new();
+        if let Some(remote) = self.sole_upstream(repository, package).await?
+            && !remote.is_exclusive(package)
+        {
+            merged.push((remote, settings.hiding_uploads.unwrap_or(self.hiding_uploads)));
+        }
+        for group in groups {
+            let ways = group
+                .members
+                .iter()
+                .filter(|member| member.repository == *repository && member.admits(package));
+            let publications: Vec<_> =
+                ways.map(|member| Publication { member, name: package.to_owned() }).collect();
+            for member in member::upstreams(&group.members, package, &publications) {
+                merged.push((group.remote(member).await?, group.rule_for(&settings)));
+            }
+        }
+        Ok(merged)
+    }
+
+    /// The upstream of a repository that is no group, unless the name is reserved.
+    async fn sole_upstream(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+    ) -> Result<Option<Remote>> {
+        let settings = self.leased_settings(repository).await?;
+        if !settings.includes.is_empty() || rules::is_reserved(&settings.reserved, package) {
+            return Ok(None);
+        }
+        self.remote(repository, settings).await
+    }
+
+    /// Refuses to delete a member, whose names would go to strangers.
+    pub(in crate::host) async fn require_no_member(self: &Arc<Self>, repository: &Repository) -> Result<()> {
+        self.forget_groups();
+        for group in &self.groups().await?.all {
+            let member = short(repository);
+            if self.settings(group).await?.includes.iter().any(|it| it.repository == member) {
+                let name = self.name_for_caller(group, repository).await?;
+                return Err(Error::conflict(format!(
+                    "{member} is in a group, whose upstreams would then answer for its names: first run \
+                     `gossamer repo set {name} --remove --include {member}`"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    async fn admit_new_name(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        groups: &[Group],
+    ) -> Result<Option<String>> {
+        let losses = as_plugin(self.losses(repository, package, groups)).await?;
+        if let Some(loss) = losses.iter().find(|loss| loss.rule == HidingUploads::Refuse) {
+            return Err(Error::conflict(self.advice(repository, package, loss).await?));
+        }
+        let mut warning = None;
+        for group in groups {
+            if as_plugin(group.keeps_from(repository, package)).await? {
+                let name = self.name_for_caller(&group.repository, repository).await?;
+                let reason = format!(
+                    "in {name}, {package} belongs to another member; `gossamer repo set {name} --assign {}={package}` changes that",
+                    short(repository)
+                );
+                // No URL would serve it.
+                if group.repository == *repository {
+                    return Err(Error::conflict(reason));
+                }
+                warning = Some(reason);
+            }
+        }
+        if let Some(loss) = losses.first() {
+            self.findings.hiding(repository, package);
+            warning = Some(self.advice(repository, package, loss).await?);
+        }
+        Ok(warning)
+    }
+
+    async fn advice(&self, repository: &Repository, package: &str, loss: &Loss) -> Result<String> {
+        let settings = self.leased_settings(repository).await?;
+        let own = short(repository);
+        let losing = self.name_for_caller(&loss.repository, repository).await?;
+        let merging = if settings.upstream.is_none() && settings.includes.is_empty() { own } else { losing };
+        Ok(format!(
+            "{package} hides the upstream's versions from the users of {losing}. Keep them with `gossamer repo set \
+             {merging} --merge {package}`, or hide them with `gossamer repo set {own} --reserve {package}`"
+        ))
+    }
+
+    /// Who uploads to `own` need not be allowed to know the groups that include it.
+    async fn name_for_caller<'a>(&self, group: &'a Repository, own: &Repository) -> Result<&'a str> {
+        let is_known = group == own || self.unreadable_among(&[group.clone()].into()).await?.is_empty();
+        Ok(if is_known { short(group) } else { "GROUP" })
+    }
+
+    /// The same whether or not the repository has the name already.
+    pub(super) async fn losses(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        groups: &[Group],
+    ) -> Result<Vec<Loss>> {
+        let mut losses = Vec::new();
+        let settings = self.leased_settings(repository).await?;
+        if let Some(remote) = self.sole_upstream(repository, package).await?
+            && remote.is_exclusive(package)
+            && remote.has_served(package).await?
+        {
+            losses.push(Loss {
+                repository: repository.clone(),
+                rule: settings.hiding_uploads.unwrap_or(self.hiding_uploads),
+            });
+        }
+        for group in groups {
+            if group.loses(repository, package).await? {
+                let rule = group.rule_for(&settings);
+                losses.push(Loss { repository: group.repository.clone(), rule });
+            }
+        }
+        Ok(losses)
+    }
+
+    /// The groups in which the repository supplies the name. That may be the repository itself.
+    pub(super) async fn groups_with(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+    ) -> Result<Vec<Group>> {
+        let mut found = Vec::from_iter(self.group(repository).await?);
+        for other in &self.groups().await?.all {
+            if other != repository {
+                found.extend(unless_broken(self.group(other).await)?.flatten());
+            }
+        }
+        found.retain(|group| group.has(repository, package));
+        Ok(found)
+    }
+
+    /// Whether a group applies a minimum age to the repository's upstream.
+    pub(in crate::host) async fn has_age_in_group(self: &Arc<Self>, repository: &Repository) -> Result<bool> {
+        Ok(self.groups_with(repository, "").await?.iter().any(|group| group.settings.minimum_age_seconds > 0))
+    }
+
+    async fn groups(&self) -> Result<Arc<Groups>> {
+        let _lock = self.permits.acquire("groups".into(), 1).await;
+        let began = Instant::now();
+        if let Some(known) = self.cache.get::<Groups>("").filter(|known| began < known.until) {
+            return Ok(known);
+        }
+        let read = |repository: Repository| async move {
+            let settings = unless_broken(self.settings(&repository).await)?;
+            Result::<_>::Ok(settings.filter(|settings| !settings.includes.is_empty()).map(|_| repository))
+        };
+        let all: Vec<_> =
+            stream::iter(self.with_settings().await?).map(read).buffered(READS_AT_ONCE).try_collect().await?;
+        let all: Vec<_> = all.into_iter().flatten().collect();
+        let until = began + LEASE.max(began.elapsed() * KEPT_FACTOR);
+        Ok(self.cache.put("", 256 * all.len(), Groups { until, all }))
+    }
+
+    pub(in crate::host) fn forget_groups(&self) {
+        self.cache.remove::<Groups>("");
+    }
+}
+
+impl Group {
+    fn rule_for(&self, publisher: &Settings) -> HidingUploads {
+        publisher.hiding_uploads.or(self.settings.hiding_uploads).unwrap_or(HidingUploads::Refuse)
+    }
+
+    /// Whether the publisher's name hides an upstream that has served it.
+    pub(super) async fn loses(&self, publisher: &Repository, package: &str) -> Result<bool> {
+        let concerned = member::concerned(&self.members, package);
+        let Some(publisher) = concerned.into_iter().find(|member| member.repository == *publisher) else {
+            return Ok(false);
+        };
+        let mut others = self.choose(package).await?.publications;
+        others.retain(|publication| publication.member != publisher || publication.name != package);
+        for member in member::upstreams(&self.members, package, &others) {
+            if !publisher.opens_to(member, package) && self.remote(member).await?.has_served(package).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn has(&self, repository: &Repository, package: &str) -> bool {
+        self.members.iter().any(|member| member.repository == *repository && member.admits(package))
+    }
+
+    /// Whether the name would stay with another member.
+    async fn keeps_from(&self, publisher: &Repository, package: &str) -> Result<bool> {
+        let choice = self.choose(package).await?;
+        let Some(&owner) = choice.owners.first().filter(|owner| owner.repository != *publisher) else {
+            return Ok(false);
+        };
+        if choice.publications.iter().all(|publication| publication.member == owner) {
+            self.record(package, owner).await;
+        }
+        let mut publishers = choice.owners;
+        publishers.extend(self.members.iter().filter(|member| member.repository == *publisher));
+        let assigned = member::assigned(&self.members, owner, &publishers, package);
+        if assigned.is_none() && self.repository != *publisher {
+            self.host.findings.contested(&self.repository, package, owner.name(), short(publisher));
+        }
+        Ok(!assigned.iter().flatten().any(|member| member.repository == *publisher))
+    }
+}
+
+/// None after an error that lasts. Such a group has no users to protect, and must not stop the uploads of others.
+fn unless_broken<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.status() != 503 => Ok(None),
+        result => result.map(Some),
+    }
+}

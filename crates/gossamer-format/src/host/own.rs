@@ -1,0 +1,77 @@
+//! What was published in a repository, whether the host has taken the uploads or an embedding plugin.
+
+use std::sync::Arc;
+
+use gossamer_sdk::files::calls::Query;
+use gossamer_sdk::{Digest, RepositoryName};
+
+use super::Shared;
+use super::row::Row;
+use super::store::{Repository, Rows, part, query};
+use crate::{Download, File, Result};
+
+impl Shared {
+    /// What was published of a package, or if that is empty of all.
+    pub(super) async fn own_rows(&self, repository: &Repository, package: &str) -> Result<Arc<Rows>> {
+        let Some(storage) = self.storage() else { return self.rows(repository.content(), package, "").await };
+        let files = storage.own_files(repository.as_str(), package).await?;
+        let deleted = storage.deleted_versions(repository.as_str(), package).await?;
+        let digest = Digest::sha256(&serde_json::to_vec(&(&files, &deleted))?);
+        let row = |file, is_deleted| Row { file, is_deleted, digest, manifest: digest, time: self.started };
+        let mut all: Vec<_> = files.into_iter().map(|file| row(file, false)).collect();
+        all.extend(deleted.into_iter().map(|version| row(File::new("", package, version), true)));
+        Ok(Arc::new(Rows { all, revision: digest, fingerprint: digest }))
+    }
+
+    /// Whether a package is or was published.
+    pub(super) async fn is_local(&self, repository: &Repository, package: &str) -> Result<bool> {
+        match self.storage() {
+            Some(storage) => storage.is_local(repository.as_str(), package).await,
+            None => Ok(self.peek(repository.content(), query(package, "")?).await?.1),
+        }
+    }
+
+    pub(super) async fn has_version(&self, repository: &Repository, download: &Download) -> Result<bool> {
+        let rows = self.own_rows(repository, &download.package).await?;
+        Ok(rows.files().any(|file| file.version == download.version))
+    }
+
+    pub(super) fn is_same_version(&self, one: &str, other: &str) -> bool {
+        one == other || self.storage().is_some_and(|storage| storage.is_same_version(one, other))
+    }
+
+    pub(super) async fn own_names(&self, repository: &Repository) -> Result<Vec<String>> {
+        match self.storage() {
+            Some(storage) => storage.own_names(repository.as_str()).await,
+            None => Ok(self.catalog(repository).await?.packages.keys().cloned().collect()),
+        }
+    }
+
+    /// With the part that has it.
+    pub(super) async fn own_file(
+        &self,
+        repository: &Repository,
+        download: &Download,
+    ) -> Result<Option<(RepositoryName, Row)>> {
+        let part = self.own_part(repository, &download.package)?;
+        let row = match self.storage() {
+            Some(storage) => storage.own_file(&part, download).await?,
+            None => self.row(&part, &download.name).await?,
+        };
+        Ok(row.map(|row| (part, row)))
+    }
+
+    /// The part with the files of a package. If that is empty, one that stands for the whole repository.
+    pub(super) fn own_part(&self, repository: &Repository, package: &str) -> Result<RepositoryName> {
+        match self.storage() {
+            Some(storage) if package.is_empty() => part(repository, storage.settings_part()),
+            Some(_) => part(repository, package),
+            None => Ok(repository.content().clone()),
+        }
+    }
+
+    /// Lists the package's files in that part.
+    pub(super) fn own_query(&self, package: &str) -> Result<Query> {
+        query(if self.storage().is_some() { "" } else { package }, "")
+    }
+}

@@ -1,0 +1,98 @@
+//! What a group needs to know of an upstream to choose between it and others.
+
+use gossamer_sdk::Digest;
+
+use super::stored_index::{IndexName, package_key};
+use super::waiting::Fallback;
+use super::{Remote, misses};
+use crate::{Download, File, Result, Source};
+
+impl Remote {
+    /// Whether an index has any version of the package.
+    pub(in crate::host) async fn lists(&self, index: Digest, package: &str) -> Result<bool> {
+        Ok(self.find_in(index, &package_key(package)).await?.is_some())
+    }
+
+    /// Asks the upstream for the download's index, but not for its file.
+    pub(in crate::host) async fn has_package(&self, download: &Download, package: &str) -> Result<bool> {
+        let Some(name) = index_of(download) else { return Ok(false) };
+        if !self.is_public(package).await? {
+            return Ok(false);
+        }
+        if self.has_stored(download).await? {
+            return Ok(true);
+        }
+        match self.index(&name, Fallback::Nothing).await {
+            Err(error) if error.is_miss() => Ok(false),
+            digest => self.lists(digest?, package).await,
+        }
+    }
+
+    /// A file that is found by its path may be in no index.
+    pub(in crate::host) async fn has_package_or_file(
+        &self,
+        download: &Download,
+        package: &str,
+    ) -> Result<bool> {
+        let has_package = self.has_package(download, package).await?;
+        if has_package || !matches!(download.source, Source::Path { index: Some(_) }) {
+            return Ok(has_package);
+        }
+        match self.file(download).await {
+            Err(error) if error.is_miss() => Ok(false),
+            Err(error) if error.status() != 403 => Err(error),
+            Ok(_) | Err(_) => Ok(true),
+        }
+    }
+
+    /// The download's file as it is stored, or as its index has it.
+    pub(in crate::host) async fn describe(&self, download: &Download) -> Result<Option<File>> {
+        if let Some(stored) = self.fetched_file(&download.package, &download.name).await? {
+            return Ok(Some(stored.file));
+        }
+        let Source::Index(index) = &download.source else { return Ok(None) };
+        self.require_public(&download.package, "").await?;
+        match self.find_listed(&IndexName::new(index, &download.package), &download.name).await {
+            Err(error) if error.is_miss() => Ok(None),
+            listed => Ok(listed?.map(|listed| listed.file)),
+        }
+    }
+
+    /// Whether the upstream lacked the download when it was last asked. It is not asked now.
+    pub(in crate::host) async fn has_lacked(&self, download: &Download, is_merged: bool) -> Result<bool> {
+        let is_merged = is_merged || self.host.description.merges_upstreams;
+        let is_by_index = matches!(download.source, Source::Index(_));
+        let index = index_of(download).filter(|_| is_by_index || !is_merged);
+        if let Some(index) = index
+            && !self.is_missing(&index.record()).await?
+        {
+            // Unless upstreams merge, one that has the package decides on all its files.
+            let Some(stored) = self.stored_index(&index).await?.filter(|_| is_merged) else {
+                return Ok(false);
+            };
+            return Ok(
+                self.find_in(stored, &download.name).await?.is_none() && !self.has_stored(download).await?
+            );
+        }
+        Ok(is_by_index || self.is_missing(&misses::of_file(&download.name, "")).await?)
+    }
+
+    pub(in crate::host) async fn has_stored(&self, download: &Download) -> Result<bool> {
+        Ok(self.fetched_file(&download.package, &download.name).await?.is_some())
+    }
+
+    /// Whether a client has got some version of the package.
+    pub(in crate::host) async fn has_served(&self, package: &str) -> Result<bool> {
+        Ok(!self.served_versions(package).await?.is_empty())
+    }
+
+    pub(in crate::host) async fn served_versions(&self, package: &str) -> Result<Vec<String>> {
+        let versions = self.fetched_files(package).await?.into_iter().map(|file| file.version);
+        Ok(versions.filter(|version| !version.is_empty()).collect())
+    }
+}
+
+fn index_of(download: &Download) -> Option<IndexName> {
+    let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else { return None };
+    Some(IndexName::new(name, &download.package))
+}

@@ -1,0 +1,154 @@
+//! Shows the plan, counts what was copied, and says in the end whether all is here.
+
+use std::collections::BTreeSet;
+
+use anyhow::{anyhow, ensure};
+use gossamer_egress::SendError;
+use serde_json::{Value, json};
+
+use super::plan::{Repository, Role};
+use crate::cli::{Import, Output};
+use crate::command::import::copy::Outcome;
+use crate::exit::{Class, Failure};
+use crate::print;
+
+/// Further ones are only printed and counted.
+const LISTED_MAX: usize = 1000;
+/// So many in a row mean that a server is gone or refuses everything.
+const OUTAGES_MAX: u32 = 100;
+const NEVER_BROUGHT: &str = "users, rights, tokens, tasks and webhooks; what proxies have cached; the dates of images, RPMs and plain files";
+
+#[derive(Default)]
+pub(super) struct Tally {
+    copied: u64,
+    present: u64,
+    failed: u64,
+    failures: Vec<String>,
+    /// By their names at the source.
+    incomplete: BTreeSet<String>,
+    outages_in_a_row: u32,
+    pub(super) warnings: Vec<String>,
+}
+
+impl Tally {
+    /// Fails if it is no use to go on with the repository.
+    pub(super) fn add(
+        &mut self,
+        repository: &Repository,
+        path: &str,
+        outcome: anyhow::Result<Outcome>,
+    ) -> anyhow::Result<()> {
+        self.outages_in_a_row =
+            if outcome.as_ref().is_err_and(is_outage) { self.outages_in_a_row + 1 } else { 0 };
+        match outcome {
+            Ok(Outcome::Copied) => self.copied += 1,
+            Ok(Outcome::Present) => self.present += 1,
+            Ok(Outcome::Kept) => {
+                self.fail(repository, &anyhow!("{path} has other content here: use --overwrite, or for a package `gossamer package delete --forget`"))
+            }
+            Err(error) => self.fail(repository, &error.context(path.to_owned())),
+        }
+        ensure!(self.outages_in_a_row < OUTAGES_MAX, "it stopped after {OUTAGES_MAX} failures in a row");
+        Ok(())
+    }
+
+    /// None after a failure, which is noted.
+    pub(super) fn check<T>(&mut self, repository: &Repository, result: anyhow::Result<T>) -> Option<T> {
+        result.inspect_err(|error| self.fail(repository, error)).ok()
+    }
+
+    pub(super) fn fail(&mut self, repository: &Repository, error: &anyhow::Error) {
+        let line = format!("{}: {error:#}", repository.source_name);
+        eprintln!("Cannot import {}", print::visible(&line));
+        self.failed += 1;
+        self.failures.extend((self.failures.len() < LISTED_MAX).then_some(line));
+        self.incomplete.insert(repository.source_name.clone());
+    }
+
+    pub(super) fn has_failed(&self, repository: &Repository) -> bool {
+        self.incomplete.contains(&repository.source_name)
+    }
+
+    pub(super) fn handled(&self) -> u64 {
+        self.copied + self.present
+    }
+
+    /// A second pass meets the files of the first again.
+    pub(super) fn count_once(&mut self, handled: u64) {
+        self.present = handled.saturating_sub(self.copied);
+    }
+
+    pub(super) fn end(self, plan: &[Repository], options: &Import, output: Output) -> anyhow::Result<()> {
+        let Self { copied, present, failed, failures, warnings, .. } = self;
+        let notes =
+            plan.iter().flat_map(|it| it.notes.iter().map(|note| format!("{}: {note}", it.source_name)));
+        let left: Vec<_> = notes
+            .chain([if options.into.is_some() { "users and rights" } else { NEVER_BROUGHT }.to_owned()])
+            .collect();
+        let mounts = mounts(plan);
+        warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
+        if output == Output::Json {
+            print::json(&json!({
+                "repositories": plan.iter().map(as_json).collect::<Vec<_>>(), "copied": copied, "present": present,
+                "failed": failed, "failures": failures, "warnings": warnings, "not_imported": left, "mounts": mounts,
+            }))?;
+        } else {
+            println!("\nNot imported:");
+            left.iter().for_each(|note| println!("  {}", print::visible(note)));
+            if !options.dry_run {
+                println!("\nCopied {copied} files or tags; {present} were here already.");
+            }
+        }
+        if let Some(path) = &options.mounts_file {
+            std::fs::write(path, toml::to_string(&json!({ "gateway": { "mounts": mounts } }))?)
+                .map_err(|error| anyhow!("cannot write {}: {error}", path.display()))?;
+        }
+        let verb = if options.dry_run { "would be" } else { "is" };
+        let advice =
+            "Remove their causes, or leave them out with --exclude. The same command then continues.";
+        ensure!(
+            failed == 0,
+            Failure::new(Class::Failed, format!("the import {verb} incomplete; failures: {failed}"))
+                .advise(advice)
+        );
+        Ok(())
+    }
+}
+
+fn is_outage(error: &anyhow::Error) -> bool {
+    let is_of_target = error
+        .downcast_ref::<Failure>()
+        .is_some_and(|failure| failure.status.is_none_or(|status| status == 401 || status.is_server_error()));
+    is_of_target || error.is::<SendError>() || format!("{error:#}").contains("the source answers 5")
+}
+
+pub(super) fn print_plan(plan: &[Repository]) {
+    let row = |repository: &Repository| {
+        let content = match &repository.role {
+            Role::Hosted => repository.files.map_or("?".to_owned(), |count| format!("{count} files or tags")),
+            Role::Proxy { upstream } => format!("a cache of {upstream}"),
+            Role::Group { members, .. } => format!("a group of {}", members.join(", ")),
+        };
+        let target = if repository.check().is_ok() { repository.target() } else { "-".to_owned() };
+        [&repository.source_name, &repository.source_format, &target, &content]
+            .map(|cell| print::visible(cell).to_string())
+    };
+    print::table(["SOURCE", "FORMAT", "BECOMES", "CONTENT"], &plan.iter().map(row).collect::<Vec<_>>());
+}
+
+fn as_json(repository: &Repository) -> Value {
+    let Repository { source_name, source_format, role, files, .. } = repository;
+    let target = repository.check().ok().map(|()| repository.target());
+    json!({ "source": source_name, "format": source_format, "repository": target, "role": role, "files": files })
+}
+
+/// The entries of `gateway.mounts` with which the source's URLs keep working.
+fn mounts(plan: &[Repository]) -> Vec<Value> {
+    let mounted = plan.iter().filter(|it| !it.plugin().is_empty() && it.check().is_ok());
+    let all = mounted.flat_map(|it| {
+        it.prefixes
+            .iter()
+            .map(|prefix| json!({ "prefix": prefix, "plugin": it.plugin(), "repository": it.name }))
+    });
+    all.collect()
+}

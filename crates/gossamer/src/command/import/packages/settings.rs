@@ -1,0 +1,100 @@
+//! Turns the source's proxies and groups into settings here. What a repository has already stays.
+
+use anyhow::{Context as _, ensure};
+use reqwest::Method;
+use serde_json::{Map, Value, json};
+
+use super::outcome::Tally;
+use super::plan::{Format, Repository, Role};
+use crate::api::Api;
+use crate::command::answer::text;
+use crate::command::managed::Managed;
+use crate::command::resource::Resource;
+
+/// Refuses a target in which imported files would not stay.
+pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::Result<()> {
+    if repository.format == Some(Format::Images) {
+        return Ok(());
+    }
+    let target = Managed::new(api, repository.plugin(), &repository.name);
+    let retention =
+        target.read("/retention").await.with_context(|| format!("cannot ask the plugin about {target}"))?;
+    let keeps_all = retention.get("keep").is_none() && text(&retention, "keep_versions") == "0";
+    ensure!(
+        keeps_all,
+        "the clean-up of {target} could delete what is imported: run `gossamer repo keep {target} 0` first"
+    );
+    if repository.format != Some(Format::Yum) {
+        let passes_on = target.settings().await?.pointer("/settings/upload_to").is_some();
+        ensure!(!passes_on, "{target} passes its uploads to a member: import into that");
+    }
+    Ok(())
+}
+
+pub(super) async fn bring(
+    api: &Api,
+    repository: &Repository,
+    plan: &[Repository],
+    tally: &mut Tally,
+) -> anyhow::Result<()> {
+    let wanted = match &repository.role {
+        Role::Hosted => return Ok(()),
+        Role::Proxy { upstream } if repository.format == Some(Format::Images) => {
+            let add = |fields: &mut Map<String, Value>| {
+                fields.entry("upstream").or_insert(json!({ "url": upstream }));
+                Ok(())
+            };
+            return Resource::new(api, "repository", &repository.name).change(add).await.map(drop);
+        }
+        Role::Proxy { upstream } => vec![(
+            "upstream",
+            json!(gossamer_format::rules::upstream_url(upstream).map_err(anyhow::Error::msg)?.as_str()),
+        )],
+        Role::Group { members, upload_to } => of_group(members, upload_to.as_ref(), plan, tally)?,
+    };
+    let target = Managed::new(api, repository.plugin(), &repository.name);
+    let stored = target.settings().await?;
+    let mut settings = stored.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
+    if let Some((key, value)) = wanted.first()
+        && let Some(own) = settings.get(*key).filter(|own| !own.is_null())
+    {
+        tally.warnings.extend(
+            (own != value).then(|| format!("{target} keeps its own setting {key}; the source has {value}")),
+        );
+        return Ok(());
+    }
+    settings.extend(wanted.into_iter().map(|(key, value)| (key.to_owned(), value)));
+    target
+        .call(
+            Method::PUT,
+            "/settings",
+            json!({ "settings": settings, "revision": text(&stored, "revision") }),
+        )
+        .await
+        .map(drop)
+}
+
+fn of_group(
+    members: &[String],
+    upload_to: Option<&String>,
+    plan: &[Repository],
+    tally: &Tally,
+) -> anyhow::Result<Vec<(&'static str, Value)>> {
+    let find = |name: &String| {
+        // Without a member's packages, an upstream would be asked for their names.
+        let member =
+            plan.iter().find(|it| it.source_name == *name && it.format.is_some() && !tally.has_failed(it));
+        member.with_context(|| format!("it waits until all of its member {name} is here"))
+    };
+    let members = members.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    let mut settings = vec![("includes", members.iter().map(|member| member.target()).collect())];
+    // The source has merged them, and releases and snapshots of one artifact are usually in two members.
+    let publishers: Vec<_> =
+        members.iter().filter(|member| !matches!(member.role, Role::Proxy { .. })).collect();
+    if publishers.len() > 1 {
+        settings
+            .push(("assigned", publishers.iter().map(|member| format!("{}=*", member.target())).collect()));
+    }
+    settings.extend(upload_to.map(find).transpose()?.map(|member| ("upload_to", json!(member.target()))));
+    Ok(settings)
+}

@@ -1,0 +1,143 @@
+//! Groups with real clients, and with the rights and guards that only a core has.
+
+use super::{URL, World, blocks, npm};
+
+/// `publish` makes the package `$name` and uploads it to `$url`. `build` begins with an empty client cache, and needs
+/// the packages `own`, `bought` and `free` from `$url`. An upstream's index is at `index` below its repository.
+pub(super) fn assert_builds(world: &World, format: &str, index: &str, publish: &str, build: &str) {
+    let front = |port| format!("socat tcp-listen:{port},reuseaddr,fork,backlog=64 tcp:127.0.0.1:5000");
+    let _fronts = [8001, 8002].map(|port| world.listen(&format!("front-{port}"), port, &front(port)));
+    let run = |repository: &str, name: &str, script: &str| {
+        world.sh(&format!("export url={URL}/artifacts/{format}/{repository} name={name}\n{script}"))
+    };
+    for (name, port) in [("bought", 8001), ("free", 8002)] {
+        run(&format!("far-{name}"), name, publish);
+        world.sh(&format!(
+            "GOSSAMER_TOKEN_FILE=admin.token gossamer repo set {format}/far-{name} --readers anonymous
+            gossamer repo set {format}/{name} --refresh 0s --upstream http://127.0.0.1:{port}/artifacts/{format}/far-{name}/{index}"
+        ));
+    }
+    world.sh(&format!(
+        "gossamer repo set {format}/outside --include {format}/bought --include {format}/free
+        gossamer repo set {format}/all --include {format}/outside --include {format}/shop --upload-to {format}/shop"
+    ));
+    run("all", "own", publish);
+    for repository in ["shop", "all"] {
+        assert!(world.sh(&format!("gossamer package search {format}/{repository}")).contains("own"));
+    }
+    run("all", "", build);
+    world.sh("nft 'add table inet outage; add chain inet outage in { type filter hook input priority 0; }
+        add rule inet outage in tcp dport 8001 reject with tcp reset'");
+    run("all", "", build);
+}
+
+/// After the commands of the manual. `shop` has `ours`, and so has the upstream of `public`, besides `free`.
+fn world(settings: &str, prepare: impl FnOnce(&World)) -> Option<World> {
+    let world = npm::with_clients(World::new(&["nginx"])?)?;
+    prepare(&world);
+    let world = world.with_packages(settings, &["npm"]);
+    ["ours", "free"].into_iter().for_each(|name| npm::mirror(&world, name));
+    world.sh(&blocks("formats/groups", "sh"));
+    world.sh(&publish("all", "ours", "3.0.0"));
+    Some(world)
+}
+
+fn publish(repository: &str, name: &str, version: &str) -> String {
+    format!(
+        "TEAM={URL}/artifacts/npm/{repository}; package package {name} {version}; tar czf p.tgz package; put {name} {version} p.tgz"
+    )
+}
+
+/// The head and the body of an answer.
+fn answer(world: &World, options: &str, path: &str) -> String {
+    world.sh(&format!("curl -sSi --http1.1 {options} '{URL}{path}' | tr -cd '[:print:]\\n'"))
+}
+
+#[test]
+fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
+    let Some(world) = world("", |_| ()) else { return };
+    world.sh("for name in all public; do GOSSAMER_TOKEN_FILE=admin.token gossamer repo set npm/$name --readers anonymous; done
+        GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create part --rights pull,push \
+            --repositories 'artifacts/npm/all/**' --repositories 'artifacts/npm/public/**' --repositories 'artifacts/npm/new/**' >part
+        GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create writer --rights push --repositories '**' >writer");
+    assert!(world.get("/artifacts/npm/all/ours").contains("3.0.0"));
+    let settings = format!(
+        "/v2/artifacts/npm/all/settings/manifests/{}",
+        world.sh("printf settings | sha256sum | cut -c-64")
+    );
+    for (caller, refusal) in [("", 401), ("-u token:$(cat part)", 403), ("-u token:$(cat writer)", 403)] {
+        for (path, status) in [
+            ("/artifacts/npm/all/ours", refusal),
+            ("/artifacts/npm/all/ours/-/ours-3.0.0.tgz", refusal),
+            ("/artifacts/npm/all/ours/-/ours-1.0.0.tgz", refusal),
+            ("/artifacts/npm/all/free/-/free-1.0.0.tgz", 200),
+            ("/artifacts/npm/all/-/v1/search?text=ours", 200),
+            ("/artifacts/npm/api/v1/repository/settings?repository=artifacts/npm/all", 200),
+            (&settings, refusal),
+        ] {
+            let said = answer(&world, caller, path);
+            assert!(said.starts_with(&format!("HTTP/1.1 {status}")), "{caller} {path}: {said}");
+            assert!(!said.contains("shop") && !said.contains("3.0.0"), "{caller} {path}: {said}");
+        }
+    }
+    assert!(!world.read("mirror.log").contains("ours"));
+
+    let part = "export GOSSAMER_TOKEN_FILE=part TOKEN=$(cat part)";
+    world.refuses(
+        &format!("{part}; {} >&2", publish("all", "ours", "4.0.0")),
+        "a member to which you may not push",
+    );
+    for member in ["shop", "all"] {
+        world.refuses(
+            &format!("{part}; gossamer repo set npm/new --include npm/{member}"),
+            "you need the right pull",
+        );
+    }
+    world.sh(&format!("{part}; gossamer repo set npm/all --include npm/new"));
+    let members = world.sh(
+        "gossamer repo settings npm/all --output json | jq -r '.settings | .includes[], .upload_to' | xargs",
+    );
+    assert_eq!(members, "npm/shop npm/vendor=@vendor/* npm/public npm/new npm/shop");
+
+    let said = world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer explain GET /artifacts/npm/all/free");
+    for line in [
+        "npm/shop has not published",
+        "npm/vendor is not included for this name",
+        "npm/public answers from its upstream",
+    ] {
+        assert!(said.contains(line), "{said}");
+    }
+}
+
+#[test]
+fn a_members_admission_rule_holds_and_a_groups_own_file_does_not_stand_in_for_a_members() {
+    let policy = r#"package admission
+        import rego.v1
+        output := {"action": "deny", "reason": "it is blocked"} if {
+            input.access.action == "pull"
+            input.access.artifact.package.version in {"1.0.0", "3.0.0"}
+            not contains(input.access.repository, "/all/")
+        } else := {"action": "forward"}"#;
+    let Some(world) =
+        world("admission.policy = 'admission.rego'", |world| world.write("admission.rego", policy))
+    else {
+        return;
+    };
+    let status = |path: &str| world.status("", &format!("/artifacts/npm/{path}.tgz"));
+    assert_eq!(
+        ["all/free/-/free-1.0.0", "all/ours/-/ours-3.0.0", "all/free/-/free-2.0.0"].map(status),
+        ["403", "403", "200"]
+    );
+    let explained = world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer explain GET /artifacts/npm/all/free/-/free-1.0.0.tgz || true");
+    assert!(explained.contains("it is blocked"), "{explained}");
+
+    world.sh(&publish("late", "ours", "5.0.0"));
+    assert_eq!(status("late/ours/-/ours-5.0.0"), "200");
+    world.sh("gossamer repo set npm/late --include npm/shop");
+    assert_eq!(status("late/ours/-/ours-5.0.0"), "404");
+    world.eventually(
+        "{ GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true; } | grep 'ours stays with npm/shop'",
+    );
+    world.sh("gossamer repo set npm/late --assign npm/late=ours");
+    assert_eq!(status("late/ours/-/ours-5.0.0"), "200");
+}
