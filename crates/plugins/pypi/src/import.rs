@@ -27,7 +27,7 @@ pub fn files(page: &[u8], url: &Url, project: &str) -> Result<Vec<Listed>, Strin
     let listed = |entry: &Entry| Listed {
         name: entry.filename.clone(),
         url: entry.url.clone(),
-        hashes: entry.hashes.clone(),
+        hashes: entry.hashes.clone().into(),
         published: entry.published(),
         yanked: entry.yanked.reason(),
     };

@@ -61,8 +61,7 @@ struct Listed {
 pub(crate) struct Entry {
     pub(crate) filename: String,
     pub(crate) url: String,
-    /// In hex, by algorithm.
-    pub(crate) hashes: BTreeMap<String, String>,
+    pub(crate) hashes: HashList,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) requires_python: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -74,10 +73,15 @@ pub(crate) struct Entry {
     pub(crate) first_seen: Option<OffsetDateTime>,
     /// Whether the file's metadata is available at its URL with `.metadata` appended, and the hashes of that metadata.
     #[serde(default, skip_serializing_if = "FlagOr::is_no")]
-    pub(crate) core_metadata: FlagOr<BTreeMap<String, String>>,
+    pub(crate) core_metadata: FlagOr<HashList>,
     #[serde(default, skip_serializing_if = "FlagOr::is_no")]
     pub(crate) yanked: FlagOr<String>,
 }
+
+/// In hex, by algorithm. A map would take half a kilobyte for each file of a page.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "BTreeMap<String, String>", into = "BTreeMap<String, String>")]
+pub(crate) struct HashList(Box<[(String, String)]>);
 
 /// `false`, `true`, or a more precise value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,22 +95,25 @@ pub(crate) enum FlagOr<T> {
 
 impl ProjectPage {
     pub(crate) fn new(project: &Project, files: impl IntoIterator<Item = Entry>) -> Self {
-        let mut files: Vec<(Option<Version>, Entry)> =
-            files.into_iter().map(|entry| (entry.version(), entry)).collect();
-        files.sort_by(|(left, one), (right, other)| (left, &one.filename).cmp(&(right, &other.filename)));
-        let mut versions: Vec<_> = files.iter().filter_map(|(version, _)| version.as_ref()).collect();
+        let mut files = Vec::from_iter(files);
+        files.sort_by_cached_key(|entry| (entry.version(), entry.filename.clone()));
+        let mut versions: Vec<_> = files.iter().filter_map(Entry::version).collect();
         versions.dedup();
         Self {
             meta: Meta::default(),
             name: project.to_string(),
-            versions: versions.into_iter().map(ToString::to_string).collect(),
-            files: files.into_iter().map(|(_, entry)| entry).collect(),
+            versions: versions.iter().map(ToString::to_string).collect(),
+            files,
             unlisted: Vec::new(),
         }
     }
 
     pub(crate) fn files(&self) -> &[Entry] {
         &self.files
+    }
+
+    pub(crate) fn into_files(self) -> Vec<Entry> {
+        self.files
     }
 
     pub(crate) fn versions(&self) -> &[String] {
@@ -188,7 +195,7 @@ impl Entry {
 
     fn write_link(&self, html: &mut String) {
         let Self { filename, url, hashes, requires_python, core_metadata, yanked, .. } = self;
-        let hash = hashes.iter().next().map(|(algorithm, hex)| format!("#{algorithm}={hex}"));
+        let hash = hashes.first().map(|(algorithm, hex)| format!("#{algorithm}={hex}"));
         let mut link = format!("<a href=\"{}{}\"", escaped(url), escaped(&hash.unwrap_or_default()));
         let mut attribute = |name: &str, value: &str| {
             // Writing to a string cannot fail.
@@ -200,7 +207,7 @@ impl Entry {
         let metadata = match core_metadata {
             FlagOr::Flag(false) => None,
             FlagOr::Flag(true) => Some("true".to_owned()),
-            FlagOr::More(hashes) => hashes.iter().next().map(|(algorithm, hex)| format!("{algorithm}={hex}")),
+            FlagOr::More(hashes) => hashes.first().map(|(algorithm, hex)| format!("{algorithm}={hex}")),
         };
         if let Some(metadata) = metadata {
             attribute("core-metadata", &metadata);
@@ -240,8 +247,32 @@ fn relative(name: &str) -> String {
     escape::component(name).to_string()
 }
 
-fn hashes(digest: &Digest) -> BTreeMap<String, String> {
-    BTreeMap::from([(digest.algorithm().to_string(), digest.hex())])
+fn hashes(digest: &Digest) -> HashList {
+    HashList::one(&digest.algorithm().to_string(), &digest.hex())
+}
+
+// === impl HashList ===
+
+impl HashList {
+    pub(crate) fn one(algorithm: &str, hex: &str) -> Self {
+        Self([(algorithm.to_owned(), hex.to_owned())].into())
+    }
+
+    pub(crate) fn first(&self) -> Option<&(String, String)> {
+        self.0.first()
+    }
+}
+
+impl From<BTreeMap<String, String>> for HashList {
+    fn from(hashes: BTreeMap<String, String>) -> Self {
+        Self(hashes.into_iter().collect())
+    }
+}
+
+impl From<HashList> for BTreeMap<String, String> {
+    fn from(hashes: HashList) -> Self {
+        hashes.0.into_iter().collect()
+    }
 }
 
 // === impl FlagOr ===

@@ -24,6 +24,9 @@ const SLOW_AFTER: Duration = Duration::from_secs(1);
 const CHUNKS_AT_ONCE: usize = 32;
 /// An index that names other files is mostly compressed to this part of its size.
 const COMPRESSION: u64 = 6;
+/// Some are compressed far more, so all but small ones count as so large that only two are read at once.
+const LARGE_INDEX_BYTES: u64 = 20 << 20;
+const SMALL_INDEX_BYTES_MAX: u64 = 32 << 10;
 
 /// A file that a client gets although it is not stored. Its last byte comes once it is verified.
 #[derive(Clone)]
@@ -137,7 +140,7 @@ impl Remote {
             self.require_secure(&received.url)?;
         }
         let may_be_index = file.kind == Kind::Mutable && !self.host.is_embedded();
-        let _memory = Memory::for_text(if may_be_index { received.size() * COMPRESSION } else { 0 }).await;
+        let _memory = Memory::for_text(if may_be_index { unpacked_size(received.size()) } else { 0 }).await;
         let algorithms = self.host.description.checksums.clone();
         let directory = self.host.context.directory.clone();
         let verified = self.host.call(move |format| {
@@ -162,6 +165,12 @@ impl Remote {
     pub(super) async fn push(&self, Verified { file, content, .. }: &Verified) -> Result<()> {
         content::push(&self.host.as_plugin, &self.fetched_part(&file.package)?, file, content).await
     }
+}
+
+/// An estimate for an index.
+fn unpacked_size(packed: u64) -> u64 {
+    let usual = packed * COMPRESSION;
+    if packed <= SMALL_INDEX_BYTES_MAX { usual } else { usual.max(LARGE_INDEX_BYTES) }
 }
 
 fn with_advice(error: Error) -> Error {

@@ -1,6 +1,6 @@
 //! Reads the page of a project on another index, as leniently as pip does: HTML (PEP 503) or JSON (PEP 691). Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use gossamer_sdk::Checksum;
 use html5gum::{Token, Tokenizer};
@@ -10,7 +10,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::names::Project;
-use crate::page::{Entry, FlagOr, ProjectPage};
+use crate::page::{Entry, FlagOr, HashList, ProjectPage};
 
 #[derive(Deserialize)]
 struct Page {
@@ -44,8 +44,8 @@ pub(crate) fn parse(content: &[u8], base: &Url, project: &Project) -> Result<Pro
     };
     let mut seen = BTreeSet::new();
     let entries = files
-        .iter()
-        .filter_map(|file| entry(file, &base))
+        .into_iter()
+        .filter_map(|file| entry(&file, &base))
         .filter(|entry| seen.insert(entry.filename.clone()));
     Ok(ProjectPage::new(project, entries))
 }
@@ -120,11 +120,11 @@ fn entry(file: &File, base: &Url) -> Option<Entry> {
 }
 
 /// SHA-256, which lock files have, or else the strongest.
-fn best(hashes: &Value) -> Option<BTreeMap<String, String>> {
+fn best(hashes: &Value) -> Option<HashList> {
     let known = hashes
         .as_object()?
         .iter()
         .filter_map(|(algorithm, hex)| Checksum::new(algorithm, hex.as_str()?).ok());
     let best = known.max_by_key(|checksum| (checksum.digest().is_some(), checksum.strength()))?;
-    Some([(best.algorithm().to_owned(), best.hex().to_owned())].into())
+    Some(HashList::one(best.algorithm(), best.hex()))
 }

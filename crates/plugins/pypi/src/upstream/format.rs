@@ -1,5 +1,6 @@
 //! The simple API as the proxy needs it: reads an upstream's pages, and renders ours. Pure.
 
+use std::borrow::Borrow;
 use std::collections::HashSet;
 use std::fs;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -79,12 +80,12 @@ impl Format for Simple {
         if page.files().is_empty() && !marks.into_iter().any(has) {
             return Err(Error::invalid("its page does not list any file"));
         }
-        files(project, page.files())
+        files(project, page.into_files())
     }
 
     /// What is stored is served for good, so without a hash there are at least these checks.
     fn verify(&self, file: &File, content: &mut fs::File) -> Result<Option<Listing>> {
-        if file.facts.parse::<Option<Entry>>()?.is_none_or(|entry| !entry.hashes.is_empty()) {
+        if file.facts.parse::<Option<Entry>>()?.is_none_or(|entry| entry.hashes.first().is_some()) {
             return Ok(None);
         }
         let mut beginning = Vec::new();
@@ -109,21 +110,22 @@ pub(super) fn named(project: &str, name: &str) -> File {
     File::new(name, project, version(name).map_or_else(|| name.to_owned(), |version| version.to_string()))
 }
 
-pub(super) fn files(project: &str, entries: &[Entry]) -> Result<Vec<File>> {
+pub(super) fn files(project: &str, entries: impl IntoIterator<Item: Borrow<Entry>>) -> Result<Vec<File>> {
     let mut files = Vec::new();
     for entry in entries {
+        let entry: &Entry = entry.borrow();
         let mut file = named(project, &entry.filename);
         file.published = entry.published();
         if let Some(hashes) = entry.core_metadata.more() {
             let mut metadata = file.clone();
             metadata.name.push_str(METADATA);
-            metadata.checksums.clone_from(hashes);
+            metadata.checksums = hashes.clone().into();
             metadata.url = metadata_url(&entry.url);
             files.push(metadata);
         }
         file.url = Some(entry.url.clone());
         file.size = entry.size;
-        file.checksums.clone_from(&entry.hashes);
+        file.checksums = entry.hashes.clone().into();
         file.facts = Facts::new(&Entry { url: String::new(), ..entry.clone() })?;
         files.push(file);
     }

@@ -94,7 +94,8 @@ fn the_attributes_of_a_link_are_read() {
     let page = read(HTML);
     let [old, new] = page.files() else { panic!("{page:?}") };
     assert_eq!((old.requires_python.as_deref(), old.yanked.reason()), (Some(">=3.8"), Some(String::new())));
-    assert_eq!((new.core_metadata.more().unwrap()["sha256"].len(), new.yanked.reason()), (64, None));
+    let hashes = json!(new.core_metadata.more().unwrap());
+    assert_eq!((hashes["sha256"].as_str().unwrap().len(), new.yanked.reason()), (64, None));
 }
 
 #[test]
