@@ -149,6 +149,12 @@ impl Shared {
             let plan =
                 changes::of_deletion(named.filter(|row| forgets || !row.is_deleted).collect(), forgets)?;
             let count = plan.steps.len();
+            if count == 0 && !self.leased_settings(repository).await?.includes.is_empty() {
+                return Err(Error::new(
+                    404,
+                    format!("this group has not stored that itself: delete {package} in its member"),
+                ));
+            }
             if count == 0 {
                 return Err(Error::not_found(
                     version.map_or(package.into(), |version| format!("{package} {version}")),

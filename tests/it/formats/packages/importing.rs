@@ -186,6 +186,10 @@ fn an_import_from_artifactory_fails_until_all_is_here_and_then_continues() {
     world.refuses(&format!("{import} files"), "has other content here");
     world.sh(&format!("{import} --exclude 'nuget-*' --exclude 'files/*.txt'; {import} files --overwrite"));
     assert_eq!(world.get("/artifactory/files/a%20b%231.txt"), "changed");
+
+    let inner = json!({ "name": "inner", "format": "npm", "type": "proxy", "proxy": { "remoteUrl": "http://192.168.77.1/" } });
+    world.write("old/repositories.json", json!([inner]).to_string());
+    world.refuses(&format!("{import} --dry-run"), "--upstream-allow");
 }
 
 #[test]

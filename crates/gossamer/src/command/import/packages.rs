@@ -125,6 +125,9 @@ impl Importer<'_> {
         if repository.files > Some(0) {
             settings::check_target(self.api, repository).await?;
         }
+        if self.options.dry_run {
+            settings::check_upstream(self.api, repository).await?;
+        }
         Ok(inventory)
     }
 

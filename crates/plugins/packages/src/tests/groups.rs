@@ -286,6 +286,7 @@ async fn a_member_neither_comes_nor_goes_unnoticed() {
     include(&npm, "all", &["public", "late"]).await;
     npm.until_found("npm/late: a").await;
 
+    npm.delete("all", json!({ "package": "a" })).await.is_refused(404, "in its member");
     let delete = || as_time_passes(npm.call("DELETE", "", "late", json!({})));
     delete().await.is_refused(409, "gossamer repo set npm/all --remove --include npm/late");
     assert_eq!(versions(&npm, "all/a").await, ["2.0.0"]);

@@ -31,6 +31,19 @@ pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::
     Ok(())
 }
 
+/// Refuses an upstream that the format would refuse, such as one in a private network. Changes nothing.
+pub(super) async fn check_upstream(api: &Api, repository: &Repository) -> anyhow::Result<()> {
+    let Role::Proxy { upstream } = &repository.role else { return Ok(()) };
+    let target = Managed::new(api, repository.plugin(), &repository.name);
+    if repository.format == Some(Format::Images)
+        || target.settings().await?.pointer("/settings/upstream").is_some_and(Value::is_string)
+    {
+        return Ok(());
+    }
+    let trial = json!({ "settings": { "upstream": upstream }, "dry_run": true });
+    target.call(Method::PUT, "/settings", trial).await.map(drop)
+}
+
 pub(super) async fn bring(
     api: &Api,
     repository: &Repository,
