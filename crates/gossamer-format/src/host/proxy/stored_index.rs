@@ -82,6 +82,13 @@ impl IndexName {
     }
 }
 
+impl Listed {
+    /// A copy, which has no spare capacity.
+    fn json(&self) -> Result<String> {
+        Ok(serde_json::to_string(self)?.as_str().to_owned())
+    }
+}
+
 impl Packed {
     /// The caller has the memory for it.
     pub(super) async fn unpack(&self) -> Result<UpstreamIndex> {
@@ -214,17 +221,20 @@ impl Remote {
         let scratch = Arc::clone(&self.host.scratch);
         blocking(move || {
             // A version is as old as its oldest file.
-            files.sort_by_key(|file| file.published);
+            files.sort_by_cached_key(|file| file.published);
+            files.retain(|file| file.kind != Kind::Pointer);
+            let open: Vec<_> = files.iter().map(|file| dates.is_open(file)).collect();
+            drop(dates); // before the entries take their memory
             let mut entries = Vec::new();
             let mut packages = HashSet::new();
-            for file in files.into_iter().filter(|file| file.kind != Kind::Pointer) {
-                let mut listed = Listed { is_open: dates.is_open(&file), file };
-                entries.push((listed.file.name.clone(), serde_json::to_string(&listed)?));
+            for (file, is_open) in files.into_iter().zip(open) {
+                let mut listed = Listed { file, is_open };
+                entries.push((listed.file.name.clone(), listed.json()?));
                 listed.file.facts = Facts::default();
                 listed.file.checksums.clear();
-                entries.push((version_key(&listed.file), serde_json::to_string(&listed)?));
+                entries.push((version_key(&listed.file), listed.json()?));
                 if packages.insert(listed.file.package.clone()) {
-                    entries.push((package_key(&listed.file.package), serde_json::to_string(&listed)?));
+                    entries.push((package_key(&listed.file.package), listed.json()?));
                 }
             }
             Ok(scratch.put(&key, Table::new(entries, &scratch)))
