@@ -2,6 +2,7 @@
 
 mod beskar;
 mod copy;
+mod groups;
 mod packages;
 mod report;
 mod retention;
@@ -50,6 +51,9 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
         report.copy(&copier, &works, options.jobs.into()).await;
         // What is deleted before this is missed by the next pass.
         retention::losses(&copier, &works).await.iter().for_each(|(name, error)| report.fail(name, error));
+        if !options.repositories.is_empty() {
+            report.warnings.extend(groups::members_left_out(api, &works).await);
+        }
         match copier.changed.take().filter(|_| !report.has_failed()) {
             Some(name) if pass == PASSES_MAX => {
                 report.fail(

@@ -141,3 +141,10 @@ fn a_members_admission_rule_holds_and_a_groups_own_file_does_not_stand_in_for_a_
     world.sh("gossamer repo set npm/late --assign npm/late=ours");
     assert_eq!(status("late/ours/-/ours-5.0.0"), "200");
 }
+
+#[test]
+fn an_import_of_a_group_names_the_members_that_it_leaves_out() {
+    let Some(world) = world("", |_| {}) else { return };
+    let said = world.sh(&format!("gossamer import {URL} npm/all npm/public --credentials-file token 2>&1"));
+    assert!(said.contains("npm/all includes npm/shop") && !said.contains("includes npm/public"), "{said}");
+}

@@ -45,7 +45,7 @@ pub(super) struct Loss {
 
 impl HidingUploads {
     /// For repositories that are no groups, and do not say.
-    pub(in crate::host) fn from_environment() -> Result<Self, PluginError> {
+    pub fn from_environment() -> Result<Self, PluginError> {
         // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
         // served from an upstream, unless the repository says otherwise: `warn`, which is the default, or `refuse`.
         // `gossamer init` sets `refuse`, and so does `gossamer dev` with a new data directory.

@@ -12,8 +12,8 @@ use crate::{logging, print};
 /// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
 const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_PLATFORM \
                      BATCH_PUBLIC_IP BATCH_QUEUE BIND CONFIG CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL \
-                     HEALTH JOIN JOIN_FILE KUBERNETES_PULL_SECRETS KUBERNETES_SERVICE_ACCOUNT LISTEN LOG MESH_CA_FILE \
-                     MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE \
+                     HEALTH HIDING_UPLOADS JOIN JOIN_FILE KUBERNETES_PULL_SECRETS KUBERNETES_SERVICE_ACCOUNT LISTEN LOG \
+                     MESH_CA_FILE MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE \
                      SIDECAR_RESTART SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_UNSIGNED";
 
 pub(super) fn is_read(name: &str) -> bool {
@@ -44,6 +44,7 @@ fn check() -> Verdict {
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }
     gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
+    gossamer_format::embedded::HidingUploads::from_environment().map_err(|error| anyhow!(error))?;
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let mut warnings = Vec::new();
     for variable in variables.filter(|name| is_signing_key(name)) {
