@@ -11,6 +11,7 @@ use super::{metadata, version};
 pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload> {
     let Artifact { directory, classifier, extension, .. } = *artifact;
     let (mut file, mut plugin, size) = (artifact.file(), None, body.metadata()?.len());
+    file.facts = Facts::new(&json!({ "listed_when_whole": true }))?;
     match extension {
         "pom" if classifier.is_empty() => {
             let pom = xml::parse(&xml::decode(body)?, "project")?;
@@ -24,7 +25,9 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
             };
             let main = directory.file_name(&file.version, &format!(".{main}"));
             let dependencies = Facts::shortened(pom.children("dependencies").iter().map(coordinates));
-            file.facts = Facts::new(&json!({ "main_file": main, "dependencies": dependencies }))?;
+            file.facts = Facts::new(
+                &json!({ "main_file": main, "dependencies": dependencies, "listed_when_whole": true }),
+            )?;
             file.description = Vec::from_iter(pom.text("description").split_whitespace().take(100)).join(" ");
         }
         "module" if classifier.is_empty() => check_module(&file, &xml::decode(body)?)?,

@@ -22,6 +22,9 @@ struct Entry {
     never_release: bool,
     /// It stands for a build whose files the upstream does not list.
     unlisted: bool,
+    /// Not so for what 0.2.0 has stored, which stays listed.
+    #[serde(skip_serializing)]
+    listed_when_whole: bool,
 }
 
 pub(super) fn render(path: &str, files: &[File]) -> Result<String> {
@@ -55,7 +58,7 @@ pub(super) fn render(path: &str, files: &[File]) -> Result<String> {
         if files.iter().any(|file| {
             file.size.is_some() && file.name.ends_with(".pom") && !incomplete.contains_key(&file.version)
         }) {
-            artifacts.retain(|(artifact, _)| is_whole(artifact));
+            artifacts.retain(|(artifact, entry)| is_whole(artifact) || !entry.listed_when_whole);
         }
         versions(&artifacts)
     };
@@ -130,7 +133,8 @@ pub(super) fn read(directory: Directory, metadata: &Element) -> Result<Vec<File>
             mark.as_ref().is_some_and(|(highest, like)| key > *highest || !group.is_empty() && group != like)
         });
         let updated = updated.clone();
-        file.facts = Facts::new(&Entry { plugin: None, updated, never_latest, never_release, unlisted })?;
+        file.facts =
+            Facts::new(&Entry { updated, never_latest, never_release, unlisted, ..Entry::default() })?;
         files.push(file);
     }
     for plugin in metadata.children("plugins") {
