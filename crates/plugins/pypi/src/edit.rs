@@ -82,7 +82,7 @@ impl Pypi {
                 self.untag(place, &tag).await?;
             }
         }
-        let was_there = self.index.release(place).await?;
+        let was_there = self.release(place).await?;
         info!(%place, "Removed");
         Ok(was_there)
     }
@@ -103,13 +103,20 @@ impl Pypi {
             files += usize::from(self.untag(place, tag).await?);
         }
         self.index.refresh(place, &Changed::Files(tags)).await?;
-        let is_released = release && (files > 0 || version.is_none()) && self.index.release(place).await?;
+        let is_released = release && (files > 0 || version.is_none()) && self.release(place).await?;
         if files == 0 && !is_released {
             let version = version.map(|version| format!(" {version}")).unwrap_or_default();
             return Err(ApiError::NotFound(format!("{place}{version}")));
         }
         info!(%place, files, "Removed");
         Ok(files)
+    }
+
+    /// The proxy must forget what it has refused while the name was taken.
+    async fn release(&self, place: &Place) -> Result<bool, ApiError> {
+        let was_there = self.index.release(place).await?;
+        self.upstreams.proxy.settings_changed(place.repository.as_str()).await;
+        Ok(was_there)
     }
 
     async fn untag(&self, place: &Place, tag: &Tag) -> Result<bool, ClientError> {
