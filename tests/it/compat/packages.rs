@@ -120,6 +120,10 @@ async fn refusals_still_hold(mesh: &Recording) {
         let upload = Client::new().put(mesh.url(&jar(repository, version))).body(other.clone());
         assert_eq!(upload.send().await.unwrap().status(), status, "{repository} {version}");
     }
+    // A new version is listed once it is whole.
+    let pom = gossamer_test_stores::packages::pom("org.example", "sample", "3.0.0", "");
+    let upload = Client::new().put(mesh.url(&jar("team", "3.0.0").replace(".jar", ".pom"))).body(pom);
+    assert_eq!(upload.send().await.unwrap().status(), 201);
     let metadata = text(mesh, "/artifacts/maven/team/org/example/sample/maven-metadata.xml").await;
     assert!(metadata.contains("<version>1.0.0<") && metadata.contains("<version>3.0.0<"), "{metadata}");
 }
