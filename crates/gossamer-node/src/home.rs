@@ -4,7 +4,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use gossamer_disk::Format;
+use gossamer_disk::{Format, Locked};
 use gossamer_identity::JoinToken;
 use gossamer_wire::Generation;
 
@@ -24,7 +24,7 @@ const GENERATION: &str = "generation";
 pub struct Home {
     directory: PathBuf,
     generation: Generation,
-    _lock: File,
+    _lock: Locked,
 }
 
 /// Why the data directory or its content cannot be used.
@@ -55,7 +55,7 @@ impl Home {
             Err(TryLockError::Error(source)) => return Err(HomeError::File { path, source }),
         }
         let generation = counted(&directory, generation::begin)?;
-        Ok(Self { directory, generation, _lock: lock })
+        Ok(Self { directory, generation, _lock: Locked(lock) })
     }
 
     /// The current generation of this directory, which is already on disk.

@@ -1,7 +1,7 @@
 //! The registry handle: its parts, and how it opens and closes.
 
 use std::collections::HashSet;
-use std::fs::{self, File};
+use std::fs;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -77,7 +77,7 @@ pub(crate) struct Inner {
     /// What the marker of the store must name.
     catalog_id: String,
     /// Keeps other processes out while it is open.
-    _lock: File,
+    _lock: gossamer_disk::Locked,
 }
 
 // === impl Config ===

@@ -6,7 +6,6 @@
 //! From then on, cores of the old place refuse to write, and new ones refuse to start. If the move is interrupted
 //! before, the old place is unchanged, and the next attempt continues with the blobs already copied.
 
-use std::fs::File;
 use std::io;
 use std::sync::Arc;
 use std::thread;
@@ -132,7 +131,7 @@ pub(crate) struct Relocation {
     runtime: Handle,
     on_progress: ProgressCallback,
     done: RelocationReport,
-    _lock: Option<File>,
+    _lock: Option<gossamer_disk::Locked>,
 }
 
 type Outcome<T> = Result<T, RelocationError>;

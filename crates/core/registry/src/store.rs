@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use futures::{StreamExt, TryStreamExt, future};
-use gossamer_disk::{Format, NewerFormat, Readers};
+use gossamer_disk::{Format, Locked, NewerFormat, Readers};
 use gossamer_oci::Digest;
 use serde::Deserialize;
 
@@ -181,11 +181,11 @@ impl Store {
     }
 }
 
-/// Keeps other processes out while the file is open.
-pub(crate) fn lock(path: &Path) -> Result<File, Error> {
+/// Keeps other processes out until the result is dropped.
+pub(crate) fn lock(path: &Path) -> Result<Locked, Error> {
     let file = File::options().create(true).truncate(false).write(true).open(path)?;
     match file.try_lock() {
-        Ok(()) => Ok(file),
+        Ok(()) => Ok(Locked(file)),
         Err(TryLockError::WouldBlock) => Err(Error::Locked),
         Err(TryLockError::Error(error)) => Err(error.into()),
     }

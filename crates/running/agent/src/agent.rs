@@ -167,7 +167,7 @@ struct Owner {
     commands: mpsc::Receiver<Command>,
     tasks: TaskTracker,
     /// Held for as long as this agent uses the directory.
-    _lock: std::fs::File,
+    _lock: gossamer_disk::Locked,
 }
 
 /// A run as its owner sees it.
@@ -197,7 +197,7 @@ impl Agent {
             let path = path.to_owned();
             |source| StartError::Directory { path, source }
         };
-        let lock = take(&data)?;
+        let lock = gossamer_disk::Locked(take(&data)?);
         let processes = config.processes.iter().map(|process| usize::from(process.instances.get())).sum();
         Reserve::of(&data, processes).make_room();
         ["runs", "notify", "logs", "mesh"]

@@ -3,6 +3,7 @@
 use std::fs::{File, TryLockError};
 
 use futures::{TryStreamExt, future};
+use gossamer_disk::Locked;
 use tracing::warn;
 
 use super::directory::HEADER;
@@ -21,7 +22,7 @@ pub(super) enum Access {
 /// Keeps other commands out until it is dropped.
 pub(super) enum Lock {
     File {
-        _header: File,
+        _header: Locked,
     },
     Lease(Lease),
     /// The bucket takes no lease: it is full, or this reader may not write.
@@ -37,7 +38,7 @@ impl Target {
             let header =
                 self.on_disk(HEADER, |path| File::options().read(true).write(is_exclusive).open(path))?;
             return match if is_exclusive { header.try_lock() } else { header.try_lock_shared() } {
-                Ok(()) => Ok(Lock::File { _header: header }),
+                Ok(()) => Ok(Lock::File { _header: Locked(header) }),
                 Err(TryLockError::WouldBlock) => Err(in_use()),
                 Err(TryLockError::Error(source)) => {
                     Err(BackupError::File { path: self.name.join(HEADER), source })
