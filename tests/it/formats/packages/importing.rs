@@ -218,6 +218,11 @@ fn verdaccio_and_its_storage_are_imported_with_dates_tags_and_deprecations() {
             world.sh(&format!("{essence} storage/@s/p/package.json"))
         );
     }
+    world.write("www/bare/-/all", r#"{"_updated": 99999, "free": {}}"#);
+    world.refuses(
+        "gossamer import https://mirror.example.org/bare --from npm --into npm/team",
+        "without its web interface",
+    );
     world.refuses("gossamer import storage --from npm --into npm/team", "from an upstream of Verdaccio");
     assert_eq!(world.status("", "/artifacts/npm/team/free"), "404");
 }
@@ -275,5 +280,6 @@ fn devpi_web_servers_and_directories_are_imported() {
         "echo >>tree/maven/g/a/1/a-1.pom; gossamer import tree/maven --from maven --into maven/bad",
         "does not match the checksum",
     );
+    world.refuses("gossamer import tree --from maven --into maven/bad", "name the repository's root");
     world.refuses("mkdir none; gossamer import none --from maven --into maven/bad", "lists no package");
 }

@@ -163,7 +163,7 @@ impl<'a> Plugins<'a> {
             return Ok(None);
         }
         let is_beskar = !answer.headers().contains_key("gossamer-decision");
-        let content = read(succeeded(answer)?, ANSWER_BYTES_MAX).await?;
+        let content = read(succeeded(answer).await?, ANSWER_BYTES_MAX).await?;
         Ok(Some((
             serde_json::from_slice(&content).context("the source's answer is not that of a plugin")?,
             is_beskar,

@@ -19,6 +19,7 @@ use crate::command::transfer::{self, digest};
 
 /// How deep indexes and referrers may be nested.
 const DEPTH_MAX: u8 = 16;
+const REASON_CHARS_MAX: usize = 400;
 
 pub(super) struct Copier<'a> {
     pub(super) source: Rc<RemoteRegistry>,
@@ -55,11 +56,12 @@ struct Walk<'a> {
 }
 
 #[derive(Debug)]
-struct Refusal(Status);
+struct Refusal(Status, Option<String>);
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the source answers {}", self.0)
+        write!(f, "the source answers {}", self.0)?;
+        self.1.iter().try_for_each(|reason| write!(f, ": {reason:.REASON_CHARS_MAX$}"))
     }
 }
 
@@ -152,7 +154,7 @@ impl<'a> Copier<'a> {
     }
 
     pub(super) async fn fetch(&self, repository: &str, reference: &str) -> anyhow::Result<Fetched> {
-        parse(succeeded(self.manifest(Method::GET, repository, reference).await?)?, reference).await
+        parse(succeeded(self.manifest(Method::GET, repository, reference).await?).await?, reference).await
     }
 
     /// `reference` must name `here` until then, unless tags are overwritten.
@@ -179,7 +181,7 @@ impl<'a> Copier<'a> {
         let broken = Arc::new(OnceLock::new());
         let content = async || {
             let path = self.there(from, format_args!("blobs/{}", blob.digest));
-            let answer = succeeded(self.source.fetch(Method::GET, &path, |request| request).await?)?;
+            let answer = succeeded(self.source.fetch(Method::GET, &path, |request| request).await?).await?;
             let (url, broken) = (answer.url().clone(), Arc::clone(&broken));
             let note = move |error: &_| drop(broken.set(SendError::lost(&url, error).to_string()));
             Ok(Body::wrap_stream(answer.bytes_stream().inspect_err(note)))
@@ -307,7 +309,9 @@ async fn parse(answer: Response, reference: &str) -> anyhow::Result<Fetched> {
 fn found(copied: anyhow::Result<()>) -> anyhow::Result<bool> {
     match copied {
         Err(error)
-            if error.downcast_ref().is_some_and(|Refusal(status)| status.code() == StatusCode::NOT_FOUND) =>
+            if error
+                .downcast_ref()
+                .is_some_and(|Refusal(status, _)| status.code() == StatusCode::NOT_FOUND) =>
         {
             Ok(false)
         }
@@ -315,7 +319,18 @@ fn found(copied: anyhow::Result<()>) -> anyhow::Result<bool> {
     }
 }
 
-pub(super) fn succeeded(answer: Response) -> anyhow::Result<Response> {
-    anyhow::ensure!(answer.status().is_success(), Refusal(Status::of(&answer)));
-    Ok(answer)
+pub(super) async fn succeeded(answer: Response) -> anyhow::Result<Response> {
+    if answer.status().is_success() {
+        return Ok(answer);
+    }
+    let status = Status::of(&answer);
+    let reason = if status.code() == StatusCode::FORBIDDEN { reason_of(answer).await } else { None };
+    anyhow::bail!(Refusal(status, reason))
+}
+
+/// Tells a missing right from a policy's refusal.
+async fn reason_of(answer: Response) -> Option<String> {
+    let body: serde_json::Value =
+        serde_json::from_slice(&gossamer_egress::read(answer, 64 << 10).await.ok()?).ok()?;
+    Some(crate::print::visible(body.pointer("/errors/0/message")?.as_str()?).to_string())
 }

@@ -122,6 +122,9 @@ impl Importer<'_> {
         }
         repository.notes.extend(inventory.iter().flat_map(|it| it.notes.clone()));
         repository.check()?;
+        if let (SourceKind::Maven, Some(inventory)) = (self.kind, &inventory) {
+            trees::check_maven_root(&self.source, inventory).await?;
+        }
         if repository.files > Some(0) {
             settings::check_target(self.api, repository).await?;
         }

@@ -144,7 +144,7 @@ impl Source {
             let modified = file.metadata()?.modified().ok().map(Into::into);
             (file, modified)
         } else {
-            spool(succeeded(self.get(&asset.url, "*/*").await?)?).await?
+            spool(succeeded(self.get(&asset.url, "*/*").await?).await?).await?
         };
         let expected = checksums.iter().max_by_key(|checksum| checksum.strength()).cloned();
         let published = asset.published.or(modified);
@@ -157,7 +157,8 @@ impl Document {
         let url = answer.url().clone();
         let advice =
             if matches!(answer.status().as_u16(), 401 | 403) { " (check --credentials-file)" } else { "" };
-        let answer = succeeded(answer).with_context(|| format!("cannot read {}{advice}", url.path()))?;
+        let answer =
+            succeeded(answer).await.with_context(|| format!("cannot read {}{advice}", url.path()))?;
         Ok(Self { url, content: gossamer_egress::read(answer, DOCUMENT_BYTES_MAX).await?.into() })
     }
 

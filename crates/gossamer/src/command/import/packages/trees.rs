@@ -17,6 +17,7 @@ use crate::command::transfer::digest;
 
 /// A link may lead to its own directory.
 const DEPTH_MAX: usize = 32;
+const POMS_TRIED: usize = 5;
 
 /// All below these directories, or below the source.
 pub(super) async fn list(
@@ -54,6 +55,29 @@ pub(super) async fn list(
         }
     }
     Ok(())
+}
+
+/// From a directory above or below the root, the POMs would be refused, but the jars would get wrong coordinates.
+pub(super) async fn check_maven_root(source: &Source, inventory: &Inventory) -> anyhow::Result<()> {
+    let poms = inventory.read()?.flatten().filter(|asset| asset.path.ends_with(".pom"));
+    let mut misplaced = None;
+    for pom in poms.take(POMS_TRIED) {
+        // The copy reports what cannot be read.
+        let Ok(Some(document)) = source.find(&pom.url, "*/*").await else { return Ok(()) };
+        let text = String::from_utf8_lossy(&document.content);
+        let by_path = pom.path.rsplitn(4, '/').nth(3).unwrap_or_default().replace('/', ".");
+        let named: Vec<_> =
+            text.split("<groupId>").skip(1).filter_map(|rest| rest.split('<').next()).collect();
+        if named.first().is_none_or(|first| first.contains('$'))
+            || named.iter().any(|name| name.trim() == by_path)
+        {
+            return Ok(());
+        }
+        misplaced = Some(pom.path);
+    }
+    misplaced.map_or(Ok(()), |path| {
+        Err(anyhow!("{path} is not where its groupId belongs: name the repository's root, which has directories such as com and org"))
+    })
 }
 
 /// The names in a directory. Those of directories end with a slash.
