@@ -17,6 +17,8 @@ pub mod check;
 mod commit;
 mod list;
 #[doc(hidden)]
+pub mod supplied;
+#[doc(hidden)]
 pub mod survey;
 mod text;
 

@@ -34,6 +34,8 @@ use crate::{
 /// [`commit_files`](crate::RegistryClient::commit_files).
 pub mod calls {
     #[doc(hidden)]
+    pub use gossamer_oci::files::supplied;
+    #[doc(hidden)]
     pub use gossamer_oci::files::survey::{Survey, Surveyed};
     pub use gossamer_oci::files::{
         Change, Commit, Committed, CopyFile, Cursor, DeleteFile, Expected, Facts, File, InvalidCommit,

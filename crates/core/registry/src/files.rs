@@ -49,6 +49,11 @@ impl Registry {
         }
     }
 
+    /// Grows before a change of one of the repositories is acknowledged. None if other cores write to the catalog too.
+    pub fn generation(&self, repositories: &[RepositoryName]) -> Option<u64> {
+        self.inner.index.generations.newest(repositories).filter(|_| !self.inner.is_shared)
+    }
+
     /// The revisions that lists would have, by repository and package.
     pub async fn revisions(&self, survey: &Survey) -> Result<Vec<Vec<Digest>>, FileError> {
         let deadline = Instant::now() + CATCH_UP_MAX;

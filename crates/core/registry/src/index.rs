@@ -20,9 +20,11 @@ use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 
 use crate::model::{StoredBlob, StoredManifest};
 
+mod generations;
 mod layer;
 mod shard;
 
+use generations::Generations;
 pub(crate) use layer::OnlyLayer;
 use shard::{Shard, Slot};
 
@@ -59,6 +61,7 @@ pub(crate) enum Value {
 pub(crate) struct Index {
     shards: Vec<RwLock<Shard>>,
     leases: AtomicU64,
+    pub(crate) generations: Generations,
 }
 
 /// The result of a lookup.
@@ -145,7 +148,11 @@ impl Index {
     /// An empty index that takes at most `bytes_max`.
     pub(crate) fn new(bytes_max: usize) -> Self {
         let shard = || RwLock::new(Shard::new(bytes_max / SHARDS));
-        Self { shards: (0..SHARDS).map(|_| shard()).collect(), leases: AtomicU64::new(0) }
+        Self {
+            shards: (0..SHARDS).map(|_| shard()).collect(),
+            leases: AtomicU64::new(0),
+            generations: Generations::new(),
+        }
     }
 
     /// The value, if it is known.
@@ -203,6 +210,7 @@ impl Index {
         let wholly: Vec<_> =
             effects.keys().filter(|key| key.item == Item::All).map(|key| key.repository.clone()).collect();
         for (key, value) in effects {
+            self.generations.advance(&key.repository);
             let value = value.filter(|_| committed && !wholly.contains(&key.repository));
             self.with(&key.clone(), |shard| match value {
                 Some(value) => shard.fill(key, value),

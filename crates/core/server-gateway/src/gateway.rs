@@ -24,6 +24,7 @@ mod replicas;
 mod rewrite;
 mod small_files;
 pub mod store;
+mod supplied;
 mod unanswered;
 
 use std::sync::Arc;
@@ -36,7 +37,7 @@ use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Principal};
 use gossamer_server_base::warn;
 use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
-use gossamer_server_routing::directory::{Directory, Instance, Route};
+use gossamer_server_routing::directory::{Directory, Instance, Route, Snapshot};
 use gossamer_server_routing::proxy::Pool;
 use gossamer_server_routing::trials::Trials;
 use http::header::{self, HeaderMap, HeaderValue};
@@ -206,6 +207,7 @@ impl Gateway {
                     Some(_) | None => self.foresee(record, instances),
                 },
                 Decision::Forward { key } => {
+                    let download = self.download(record, &route, &head);
                     let request = Request::from_parts(head, body.into_inner());
                     let destination = Destination {
                         plugin: &route.plugin,
@@ -214,10 +216,14 @@ impl Gateway {
                         route: Some(&route),
                     };
                     // Boxed, because the future of every download would otherwise have room for them.
-                    match upload {
-                        Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await,
-                        None => Box::pin(self.forward(record, destination, request)).await,
+                    let response = match upload {
+                        Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await?,
+                        None => Box::pin(self.forward(record, destination, request)).await?,
+                    };
+                    if let Some(download) = download {
+                        self.remember_choice(download, &route, &trail, &response);
                     }
+                    Ok(response)
                 }
                 Decision::Deny { status, reason } => {
                     Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
@@ -225,6 +231,20 @@ impl Gateway {
                 Decision::NotFound { reason } => Err(Problem::new(StatusCode::NOT_FOUND, reason)),
             }
         })
+    }
+
+    /// The file for a request that would be forwarded, if the core can tell it alone.
+    async fn without_plugin(
+        &self,
+        record: &mut RecordBuilder,
+        snapshot: &Snapshot,
+        route: &Route,
+        (head, trail): (&Parts, &Trail),
+    ) -> Option<fetched::StoredFile> {
+        match self.supplied_file(record, route, head, trail).await {
+            None => self.stored_file(snapshot, route, head, trail).await,
+            supplied => supplied,
+        }
     }
 
     /// What forwarding would come to if the first instance answered with 200.
@@ -288,7 +308,8 @@ impl Gateway {
         let Ruling { route, mut decision, mut trail, forwarding } = settled;
         let mut published = None;
         if matches!(decision, Decision::Forward { .. })
-            && let Some(stored) = Box::pin(self.stored_file(&snapshot, &route, &head, &trail)).await
+            && let Some(stored) =
+                Box::pin(self.without_plugin(record, &snapshot, &route, (&head, &trail))).await
         {
             decision = stored.trail.decision.clone();
             trail = Arc::new(stored.trail);

@@ -18,7 +18,9 @@ function member(inclusion) {
 async function explanation(repository, path) {
   const lines = (/** @type {string | null} */ text) => text && h("ul", {}, text.split("; ").map((line) => h("li", {}, line)));
   try {
-    const answer = await callPlugin(repository, "HEAD", filled("/{name}/{path}", { name: ownName(repository), path: path.replace(/^\/+/, "") }));
+    // Admission lets some HEAD requests pass, and without a query a core may answer alone.
+    const answer = await callPlugin(repository, "GET", filled("/{name}/{path}?explain", { name: ownName(repository), path: path.replace(/^\/+/, "") }));
+    answer.body?.cancel();
     return lines(answer.headers.get("gossamer-members")) ?? "The group itself answers.";
   } catch (error) {
     return [failure(error), error instanceof Refusal && lines(error.members)];

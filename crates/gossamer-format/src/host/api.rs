@@ -172,7 +172,12 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
     host.settings_changed(&repository);
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
-    show(&host, host.settings(&repository).await?, call.defaults).await
+    let mut shown = show(&host, host.settings(&repository).await?, call.defaults).await?;
+    let warnings = host.warnings_of_members(&repository).await;
+    if let Some(fields) = shown.0.as_object_mut().filter(|_| !warnings.is_empty()) {
+        fields.insert("warnings".to_owned(), warnings.into());
+    }
+    Ok(shown)
 }
 
 async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {

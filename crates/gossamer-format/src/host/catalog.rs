@@ -24,7 +24,7 @@ pub(super) struct Package {
     pub(super) versions: Vec<String>,
     /// That of the highest version.
     description: String,
-    /// In a group: who has it.
+    /// In a group: who has the highest version.
     #[serde(skip)]
     pub(super) member: Option<Repository>,
 }
@@ -38,12 +38,16 @@ impl Shared {
         let Some(group) = self.group(repository).await? else { return self.catalog(repository).await };
         let visible = group.visible().await?;
         let mut packages = BTreeMap::new();
-        for member in BTreeSet::from_iter(visible.values()) {
+        for member in BTreeSet::from_iter(visible.values().flatten()) {
             let catalog = self.catalog(member).await?;
-            for (name, package) in
-                catalog.packages.iter().filter(|(name, _)| visible.get(*name) == Some(member))
-            {
-                packages.insert(name.clone(), Package { member: Some(member.clone()), ..package.clone() });
+            let supplies = |name: &String| visible.get(name).is_some_and(|members| members.contains(member));
+            for (name, package) in catalog.packages.iter().filter(|(name, _)| supplies(name)) {
+                let mut package = Package { member: Some(member.clone()), ..package.clone() };
+                if let Some(other) = packages.remove(name) {
+                    package =
+                        self.call_in(repository, move |format| united(format, &other, &package)).await?;
+                }
+                packages.insert(name.clone(), package);
             }
         }
         Ok(Arc::new(Catalog { revision: Digest::sha256(b""), packages }))
@@ -85,6 +89,16 @@ impl Catalog {
         found.sort_by_cached_key(|package| (fold(&package.name) != words, !has_all(&fold(&package.name))));
         found
     }
+}
+
+/// Of a name that a group assigns to several members.
+fn united(format: &dyn Format, one: &Package, other: &Package) -> Result<Package> {
+    let all: BTreeSet<_> = one.versions.iter().chain(&other.versions).map(String::as_str).collect();
+    let ranks = functions::ranks(format, all.clone())?;
+    let mut versions: Vec<_> = all.into_iter().map(str::to_owned).collect();
+    versions.sort_by_key(|version| ranks.get(version));
+    let highest = if versions.last() == one.versions.last() { one } else { other };
+    Ok(Package { versions, ..highest.clone() })
 }
 
 fn packages(format: &dyn Format, all: &Descriptions) -> Result<BTreeMap<String, Package>> {

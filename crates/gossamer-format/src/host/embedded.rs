@@ -168,6 +168,12 @@ impl Proxy {
         self.0.with_members(&self.0.repository(repository)?, settings).await
     }
 
+    /// What the author of a group's new settings should know.
+    pub async fn warnings(&self, repository: &str) -> Vec<String> {
+        let Ok(repository) = self.0.repository(repository) else { return Vec::new() };
+        self.0.warnings_of_members(&repository).await
+    }
+
     /// Without the names of members that the caller may not read.
     pub async fn shown(&self, settings: Settings) -> Result<Settings> {
         self.0.shown(settings).await
@@ -196,9 +202,8 @@ impl Proxy {
     pub async fn packages_of_group(&self, repository: &str) -> Result<Option<Vec<(String, String)>>> {
         let Ok(repository) = self.0.repository(repository) else { return Ok(None) };
         let Some(group) = self.0.group(&repository).await? else { return Ok(None) };
-        Ok(Some(
-            group.visible().await?.into_iter().map(|(name, member)| (name, member.to_string())).collect(),
-        ))
+        let visible = group.visible().await?.into_iter();
+        Ok(Some(visible.filter_map(|(name, members)| Some((name, members.first()?.to_string()))).collect()))
     }
 
     /// `allow` takes the place of the repository's stored leave to reach private networks.

@@ -11,6 +11,7 @@ mod member;
 mod owners;
 mod relay;
 mod settings;
+mod supplied;
 mod uploads;
 
 use std::sync::Arc;

@@ -25,7 +25,11 @@ pub async fn noting(work: impl Future<Output = Response>) -> Response {
 pub(super) fn set(header: &'static str, text: &str) {
     let printable =
         text.chars().take(CHARS_MAX).map(|letter| if letter.is_ascii_graphic() { letter } else { ' ' });
-    if let Ok(value) = HeaderValue::try_from(printable.collect::<String>()) {
+    set_verbatim(header, printable.collect());
+}
+
+pub(super) fn set_verbatim(header: &'static str, text: String) {
+    if let Ok(value) = HeaderValue::try_from(text) {
         NOTES.try_with(|notes| notes.borrow_mut().insert(header, value)).ok();
     }
 }

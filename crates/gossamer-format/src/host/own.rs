@@ -17,7 +17,14 @@ impl Shared {
         let files = storage.own_files(repository.as_str(), package).await?;
         let deleted = storage.deleted_versions(repository.as_str(), package).await?;
         let digest = Digest::sha256(&serde_json::to_vec(&(&files, &deleted))?);
-        let row = |file, is_deleted| Row { file, is_deleted, digest, manifest: digest, time: self.started };
+        let row = |file, is_deleted| Row {
+            file,
+            is_deleted,
+            digest,
+            manifest: digest,
+            tag: None,
+            time: self.started,
+        };
         let mut all: Vec<_> = files.into_iter().map(|file| row(file, false)).collect();
         all.extend(deleted.into_iter().map(|version| row(File::new("", package, version), true)));
         Ok(Arc::new(Rows { all, revision: digest, fingerprint: digest }))

@@ -5,8 +5,9 @@ use std::io::{Read as _, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gossamer_sdk::Digest;
+use gossamer_sdk::files::calls::supplied::Tagged;
 use gossamer_sdk::files::calls::{self, DeleteFile, Naming, PutFile};
+use gossamer_sdk::{Digest, RepositoryName, Tag};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
@@ -28,6 +29,8 @@ pub struct Row {
     pub is_deleted: bool,
     pub digest: Digest,
     pub manifest: Digest,
+    /// None if it was not read from the registry.
+    pub tag: Option<Tag>,
     /// When it was stored here.
     pub time: OffsetDateTime,
 }
@@ -58,6 +61,10 @@ pub(super) struct Stored {
 }
 
 impl Row {
+    pub(super) fn tagged(&self, part: &RepositoryName) -> Option<Tagged> {
+        Some(Tagged { part: part.clone(), tag: self.tag.clone()?, manifest: self.manifest })
+    }
+
     /// None for what the host has not written, such as a signature.
     pub(super) fn read(listed: &calls::File) -> Result<Option<Self>> {
         let Some(json) = listed.facts.as_ref().filter(|_| listed.naming == Some(Naming::Sha256)) else {
@@ -103,6 +110,7 @@ impl Row {
             is_deleted,
             digest: listed.digest,
             manifest: listed.manifest,
+            tag: Some(listed.tag.clone()),
             // A copy or a restore must not make such a file younger.
             time: published.filter(|_| undated).unwrap_or(listed.time),
         }))

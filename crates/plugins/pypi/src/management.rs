@@ -129,7 +129,12 @@ async fn change(
         ));
     }
     let stored = plugin.upstreams.store(&repository, document, Some(rules), expected).await?;
-    answer(&plugin, stored.ok_or_else(outdated)?, change.defaults).await
+    let mut shown = answer(&plugin, stored.ok_or_else(outdated)?, change.defaults).await?;
+    let warnings = plugin.upstreams.warnings(repository.as_str()).await;
+    if let Some(fields) = shown.0.as_object_mut().filter(|_| !warnings.is_empty()) {
+        fields.insert("warnings".to_owned(), warnings.into());
+    }
+    Ok(shown)
 }
 
 fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {

@@ -148,3 +148,53 @@ fn an_import_of_a_group_names_the_members_that_it_leaves_out() {
     let said = world.sh(&format!("gossamer import {URL} npm/all npm/public --credentials-file token 2>&1"));
     assert!(said.contains("npm/all includes npm/shop") && !said.contains("includes npm/public"), "{said}");
 }
+
+/// The status, and whether the core has answered without the plugin.
+pub(super) fn download(world: &World, options: &str, path: &str) -> (u16, bool) {
+    let said = answer(world, options, &format!("/artifacts/{path}")).to_lowercase();
+    assert!(!said.contains("gossamer-supplied"), "{said}");
+    (said.split(' ').nth(1).unwrap().parse().unwrap(), !said.contains("gossamer-members"))
+}
+
+#[test]
+fn a_core_repeats_a_choice_only_until_something_changes_that_it_depended_on() {
+    let Some(world) = world("", |_| {}) else { return };
+    let get = |file: &str| download(&world, "-u ada:$TOKEN", &format!("npm/outer/{file}.tgz"));
+    let set =
+        |flags: &str| world.sh(&format!("GOSSAMER_TOKEN_FILE=admin.token gossamer repo set {flags} 2>&1"));
+    let assert_repeated = |file| assert_eq!([get(file), get(file)], [(200, false), (200, true)], "{file}");
+    let (ours, free) = ("ours/-/ours-3.0.0", "free/-/free-2.0.0");
+    set("npm/outer --include npm/all --readers anonymous");
+    set("npm/all --include npm/vendor");
+    [ours, free].into_iter().for_each(assert_repeated);
+    world.sh(&publish("shop", "unrelated", "1.0.0"));
+    assert_eq!([ours, free].map(get), [(200, true); 2]);
+
+    set("npm/shop --readers anonymous");
+    assert_eq!(download(&world, "", &format!("npm/outer/{ours}.tgz")).0, 401, "the inner group is private");
+    world.sh("gossamer package delete npm/shop ours@3.0.0");
+    assert_eq!(get(ours).0, 404);
+
+    for (change, status, undo) in [
+        ("npm/public --minimum-age 1d", 403, "npm/public --minimum-age 0"),
+        ("npm/all --minimum-age 1d", 403, "npm/all --minimum-age 0"),
+        ("npm/shop --reserve free", 404, "npm/shop --remove --reserve free"),
+        ("npm/all --remove --include npm/public", 404, "npm/all --include npm/public"),
+    ] {
+        set(change);
+        assert_eq!(get(free).0, status, "{change}");
+        set(undo);
+        assert_eq!((get(free).0, get(free)), (200, (200, true)), "{undo}");
+    }
+
+    world.sh(&publish("patched", "free", "9.0.0"));
+    let said = set("npm/second --include npm/public --include npm/patched --include npm/typo");
+    assert!(said.contains("free of npm/patched hides") && said.contains("npm/typo has neither"), "{said}");
+    set("npm/shop --hiding-uploads warn");
+    assert_repeated(free);
+    world.sh(&publish("shop", "free", "8.0.0"));
+    assert_eq!(get(free).0, 404);
+    set("npm/second --include npm/shop --assign npm/shop=free --assign npm/patched=free");
+    let found = world.sh("gossamer package search npm/second --output json");
+    assert!(found.contains("8.0.0") && found.contains("9.0.0"), "{found}");
+}

@@ -5,7 +5,7 @@ mod commands;
 use gossamer_tests::python::Distribution;
 use serde_json::json;
 
-use super::groups::assert_builds;
+use super::groups::{assert_builds, download};
 use super::outages::assert_outlasted;
 use super::{URL, World};
 
@@ -189,4 +189,15 @@ fn a_build_gets_three_members_through_one_url() {
         for name in own bought free; do test -s installed/$name.py; test -s by-uv/$name.py; done", uv.get_program());
     assert_builds(&world, "pypi", "simple/", publish, &build);
     assert!(world.get("/artifacts/pypi/all/simple/").contains("own/"));
+    for name in ["own", "bought", "free"] {
+        let wheel = format!("pypi/all/simple/{name}/{name}-1.0-py3-none-any.whl");
+        assert_eq!(download(&world, "-u ada:$TOKEN", &wheel), (200, true), "{name}");
+    }
+    world.refuses("gossamer repo delete pypi/shop --yes", "pypi/shop is in a group");
+    world.refuses(
+        &format!(
+            "gossamer repo set pypi/shop --merge free; url={URL}/artifacts/pypi/all name=free; {publish} >&2"
+        ),
+        "replaces",
+    );
 }

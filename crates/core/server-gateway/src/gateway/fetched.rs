@@ -91,19 +91,8 @@ impl Gateway {
             return None;
         }
 
-        let lookup = Lookup::BlobDigest {
-            reference: ArtifactReference { repository: fetched.clone(), reference: tag.into() },
-            selector: Selector::Annotation { key: TITLE.to_owned(), value: title },
-        };
-        let found = FoundBlob { digest: layer.digest, media_type: layer.media_type.clone() };
-        let decision = Decision::Blob {
-            repository: fetched,
-            digest: layer.digest,
-            media_type: Some(content_type.unwrap_or(layer.media_type)),
-            cache_control: Some("no-cache".to_owned()),
-        };
-        let trail =
-            Trail { lookups: [(lookup, Answer::BlobDigest(Some(found)))].into(), decision, ..trail.clone() };
+        let found = FoundBlob { digest: layer.digest, media_type: content_type.unwrap_or(layer.media_type) };
+        let trail = finding(trail, (fetched, tag), title, found);
         access::check_decision(&self.access, head, &route.plugin, &trail).await.ok()?;
         Some(StoredFile { trail, published: facts.published })
     }
@@ -132,6 +121,26 @@ impl Gateway {
         }
         Some(false)
     }
+}
+
+/// The trail of a policy that has found this file.
+pub(super) fn finding(
+    trail: &Trail,
+    (part, tag): (RepositoryName, Tag),
+    title: String,
+    found: FoundBlob,
+) -> Trail {
+    let lookup = Lookup::BlobDigest {
+        reference: ArtifactReference { repository: part.clone(), reference: tag.into() },
+        selector: Selector::Annotation { key: TITLE.to_owned(), value: title },
+    };
+    let decision = Decision::Blob {
+        repository: part,
+        digest: found.digest,
+        media_type: Some(found.media_type.clone()),
+        cache_control: Some("no-cache".to_owned()),
+    };
+    Trail { lookups: [(lookup, Answer::BlobDigest(Some(found)))].into(), decision, ..trail.clone() }
 }
 
 impl Settings {

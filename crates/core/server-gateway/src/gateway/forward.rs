@@ -89,6 +89,7 @@ impl Gateway {
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
         let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
+        answered.iter_mut().for_each(super::supplied::set_aside);
         let status = answered.as_ref().ok().map(Response::status);
         if let Some(members) =
             answered.as_ref().ok().and_then(|response| response.headers().get("gossamer-members"))

@@ -13,13 +13,14 @@ use gossamer_server_base::headers::value;
 use gossamer_server_routing::directory::Snapshot;
 use http::StatusCode;
 use http::request::Parts;
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use super::body::RequestBody;
 use super::canary::{PolicyRequest, Ruling};
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access, rewrite};
-use crate::groups::Grouping;
+use crate::groups::{Grouping, Members};
 use crate::responses::problem::Problem;
 
 /// Formats acknowledge a change of the settings only after this time.
@@ -34,7 +35,12 @@ const DEPTH_MAX: usize = 8;
 type Key = (usize, RepositoryName);
 
 /// So that downloads share one look into the catalog. [`Gateway`] was released, and cannot gain a field.
-static LEASES: Mutex<BTreeMap<Key, (Instant, Arc<Grouping>)>> = Mutex::new(BTreeMap::new());
+static LEASES: Mutex<BTreeMap<Key, (Instant, Arc<Leased>)>> = Mutex::new(BTreeMap::new());
+
+struct Leased {
+    grouping: Grouping,
+    members: OnceCell<Option<Arc<Members>>>,
+}
 
 impl Gateway {
     /// The ruling that applies if the request is for a group. Rights are checked afterwards, by that ruling.
@@ -65,7 +71,7 @@ impl Gateway {
     pub(super) async fn reads_group(&self, head: &Parts, key: Option<&str>) -> Result<bool, Problem> {
         let part = part_of(&self.directory.snapshot(), key);
         match part.filter(|_| head.method.is_safe() && !access::is_management(head.uri.path())) {
-            Some(part) => Ok(self.grouping(&part).await?.is_group()),
+            Some(part) => Ok(self.leased(&part).await?.grouping.is_group()),
             None => Ok(false),
         }
     }
@@ -80,7 +86,7 @@ impl Gateway {
         let Decision::Blob { repository, .. } = &ruling.decision else { return Ok(ruling) };
         let Some(part) = snapshot.part(repository).filter(Part::is_immutable) else { return Ok(ruling) };
         if repository.plugin().as_ref() != Some(&ruling.route.plugin)
-            || !self.grouping(&part).await?.is_group()
+            || !self.leased(&part).await?.grouping.is_group()
         {
             return Ok(ruling);
         }
@@ -107,7 +113,7 @@ impl Gateway {
         if rest.is_none() || only_reads || is_setting || access::is_management(head.uri.path()) {
             return Ok(None);
         }
-        let member = self.grouping(&part).await?.upload_to();
+        let member = self.leased(&part).await?.grouping.upload_to();
         let Some(member) = member.filter(|member| member.plugin() == part.repository.plugin()) else {
             return Ok(None);
         };
@@ -125,7 +131,13 @@ impl Gateway {
         Err(Problem::lacking(principal, "this group passes uploads to a member to which you may not push"))
     }
 
-    async fn grouping(&self, part: &Part) -> Result<Arc<Grouping>, Problem> {
+    pub(super) async fn members(&self, group: &Part) -> Option<Arc<Members>> {
+        let leased = self.leased(group).await.ok()?;
+        let read = || Box::pin(async { Members::stored(&self.registry, group).await.map(Arc::new) });
+        leased.members.get_or_init(read).await.clone()
+    }
+
+    async fn leased(&self, part: &Part) -> Result<Arc<Leased>, Problem> {
         let leases = || LEASES.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (Arc::as_ptr(&self.access).addr(), part.repository.clone());
         let now = Instant::now();
@@ -133,9 +145,9 @@ impl Gateway {
             return Ok(Arc::clone(known));
         }
         let stored = Box::pin(Grouping::stored(&self.registry, part)).await;
-        let stored = Arc::new(
-            stored.map_err(|error| Problem::of_registry(&error, "cannot read the repository's settings"))?,
-        );
+        let grouping =
+            stored.map_err(|error| Problem::of_registry(&error, "cannot read the repository's settings"))?;
+        let stored = Arc::new(Leased { grouping, members: OnceCell::new() });
         let mut leases = leases();
         if leases.len() >= LEASES_MAX {
             leases.clear();

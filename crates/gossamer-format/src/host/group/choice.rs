@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_sdk::Digest;
-use gossamer_sdk::files::calls::{Survey, Surveyed};
+use gossamer_sdk::files::calls::{Package, Survey, Surveyed};
 
 use super::member::{self, Member, Publication};
 use super::{Group, as_plugin, short};
@@ -42,11 +42,13 @@ impl Group {
             .iter()
             .map(|member| self.host.own_part(&member.repository, package))
             .collect::<Result<_>>()?;
-        let names = self.containing(package)?.into_iter().chain(has_all.then_some(""));
-        let names = names.map(|name| self.host.own_query(name));
-        let packages = names.map(|query| Ok(query?.package)).collect::<Result<_>>()?;
-        let survey = Survey { repositories, packages };
+        let survey = Survey { repositories, packages: self.surveyed_packages(package, has_all)? };
         Ok(self.caller.clone().scope(self.host.context.registry.survey(&survey)).await?)
+    }
+
+    pub(super) fn surveyed_packages(&self, package: &str, has_all: bool) -> Result<Vec<Option<Package>>> {
+        let names = self.containing(package)?.into_iter().chain(has_all.then_some(""));
+        names.map(|name| Ok(self.host.own_query(name)?.package)).collect()
     }
 
     /// The package, and the names that hide it.
@@ -121,15 +123,16 @@ impl Group {
             .collect()
     }
 
-    /// The published names that the caller gets, each with the first member that supplies it.
-    pub(in crate::host) async fn visible(&self) -> Result<BTreeMap<String, Repository>> {
+    /// The published names that the caller gets, each with the members that supply it.
+    pub(in crate::host) async fn visible(&self) -> Result<BTreeMap<String, Vec<Repository>>> {
         as_plugin(async {
             let names = self.names().await?;
             let mut visible = BTreeMap::new();
             for (name, publishers) in &names.published {
                 let suppliers = self.choose_among(name, &names).await?.readable_owners();
-                let supplier = suppliers.into_iter().find(|owner| publishers.contains(owner));
-                visible.extend(supplier.map(|member| (name.clone(), member.repository.clone())));
+                for supplier in suppliers.into_iter().filter(|owner| publishers.contains(owner)) {
+                    visible.entry(name.clone()).or_insert_with(Vec::new).push(supplier.repository.clone());
+                }
             }
             Ok(visible)
         })

@@ -15,7 +15,9 @@ impl Group {
             return Err(Self::unsupported());
         }
         as_plugin(async {
-            let mut choice = self.choose(&self.package_of(download).await?).await?;
+            let package = self.package_of(download).await?;
+            let surveyed = self.survey(&package, false).await?;
+            let mut choice = self.choose_by(&package, &surveyed).await?;
             let is_general = choice.package.is_empty() && !matches!(download.source, Source::Local);
             let found = if is_general {
                 self.find_anywhere(download, &mut choice).boxed().await
@@ -23,6 +25,9 @@ impl Group {
                 self.find_by(download, &mut choice).await
             };
             self.explain(&choice);
+            if let Ok(Found::Stored(part, row)) = &found {
+                self.tell_core(download, &choice, &surveyed, (part, row)).boxed().await;
+            }
             found
         })
         .await

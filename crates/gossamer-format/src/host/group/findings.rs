@@ -2,16 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use gossamer_sdk::Finding;
 
-use super::{Group, short};
+use super::choice::Names;
+use super::member::Member;
+use super::{Group, as_plugin, short};
 use crate::Result;
 use crate::host::Shared;
 use crate::host::store::Repository;
 
 /// More than `doctor` shows.
 const LINES_MAX: usize = 1000;
+const WARNINGS_MAX: usize = 20;
+/// Then the answer to new settings leaves the rest to `doctor`.
+const WARNING_TIME_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Cause {
@@ -96,6 +102,23 @@ impl Findings {
 }
 
 impl Shared {
+    /// For the author of new settings, about the members that they may read.
+    pub(in crate::host) async fn warnings_of_members(
+        self: &Arc<Self>,
+        repository: &Repository,
+    ) -> Vec<String> {
+        let mut warnings = Vec::new();
+        let Ok(Some(group)) = self.group(repository).await else { return warnings };
+        let warned = tokio::time::timeout(WARNING_TIME_MAX, as_plugin(group.warn(&mut warnings))).await;
+        if !matches!(warned, Ok(Ok(()))) || warnings.len() > WARNINGS_MAX {
+            warnings.truncate(WARNINGS_MAX);
+            warnings.push(
+                "`gossamer doctor` will show whether further names hide an upstream's versions".to_owned(),
+            );
+        }
+        warnings
+    }
+
     /// A new member hides what an upload would. This costs requests for each name, so it follows only new settings.
     pub(in crate::host) async fn examine_members(self: &Arc<Self>, repository: &Repository) -> Result<()> {
         let Some(group) = self.group(repository).await? else { return Ok(()) };
@@ -130,6 +153,26 @@ impl Shared {
 }
 
 impl Group {
+    async fn warn(&self, warnings: &mut Vec<String>) -> Result<()> {
+        let readable = self.readable(&self.survey("", false).await?);
+        let names = self.names().await?;
+        for member in readable.iter().filter(|member| is_absent(member, &names)) {
+            warnings.push(format!("{} has neither packages nor settings yet: check its name", member.name()));
+        }
+        for (name, publishers) in &names.published {
+            for publisher in publishers.iter().filter(|publisher| readable.contains(publisher)) {
+                if self.loses(&publisher.repository, name).await? {
+                    let keep = format!("gossamer repo set {} --merge {name}", short(&self.repository));
+                    warnings.push(format!(
+                        "{name} of {} hides the upstream's versions, which builds have used; `{keep}` keeps them",
+                        publisher.name()
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
     async fn examine(&self) -> Result<()> {
         let findings = &self.host.findings;
         let names = self.names().await?;
@@ -138,9 +181,7 @@ impl Group {
             findings.add(Cause::Member, &self.repository, "", circle.clone());
         }
         for member in &self.members {
-            if member.settings.revision.is_none()
-                && !names.published.values().any(|all| all.contains(&member))
-            {
+            if is_absent(member, &names) {
                 findings.add(
                     Cause::Member,
                     &self.repository,
@@ -155,4 +196,8 @@ impl Group {
         }
         Ok(())
     }
+}
+
+fn is_absent(member: &Member, names: &Names<'_>) -> bool {
+    member.settings.revision.is_none() && !names.published.values().any(|all| all.contains(&member))
 }

@@ -2,6 +2,7 @@
 //!
 //! Whoever may pull can ask for any name. So the hashes of the names share 256 records, each with the latest of them.
 
+use gossamer_sdk::files::calls::supplied::Tagged;
 use tracing::warn;
 
 use super::Remote;
@@ -14,6 +15,14 @@ impl Remote {
     pub(super) async fn is_missing(&self, what: &str) -> Result<bool> {
         let (record, hash) = place(what);
         Ok(self.misses(&record).await?.contains(&hash))
+    }
+
+    /// The record by which something is missing.
+    pub(super) async fn record_of_miss(&self, what: &str) -> Option<Tagged> {
+        let (record, hash) = place(what);
+        let row = self.find_record(&record).await.ok()??;
+        let hashes: Vec<String> = row.file.facts.parse().ok()?;
+        row.tagged(self.repository.metadata()).filter(|_| hashes.contains(&hash))
     }
 
     /// Notes whether the upstream has had something. Other errors than a miss say nothing about that.

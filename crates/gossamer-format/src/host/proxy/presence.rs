@@ -1,5 +1,7 @@
 //! What a group needs to know of an upstream to choose between it and others.
 
+use gossamer_sdk::files::calls::supplied::Tagged;
+
 use gossamer_sdk::Digest;
 
 use super::stored_index::{IndexName, package_key};
@@ -75,6 +77,21 @@ impl Remote {
             );
         }
         Ok(is_by_index || self.is_missing(&misses::of_file(&download.name, "")).await?)
+    }
+
+    /// The records that are enough for [`has_lacked`](Self::has_lacked), whoever asks.
+    pub(in crate::host) async fn records_of_lack(&self, download: &Download) -> Option<Vec<Tagged>> {
+        let is_by_index = matches!(download.source, Source::Index(_));
+        let mut records = Vec::new();
+        if let Some(index) =
+            index_of(download).filter(|_| is_by_index || !self.host.description.merges_upstreams)
+        {
+            records.push(self.record_of_miss(&index.record()).await?);
+        }
+        if !is_by_index {
+            records.push(self.record_of_miss(&misses::of_file(&download.name, "")).await?);
+        }
+        Some(records)
     }
 
     pub(in crate::host) async fn has_stored(&self, download: &Download) -> Result<bool> {

@@ -23,7 +23,7 @@ impl Remote {
         Cached { repository: self.repository.as_str(), upstream: &self.cache_url, package }
     }
 
-    pub(super) fn fetched_part(&self, package: &str) -> Result<RepositoryName> {
+    pub(in crate::host) fn fetched_part(&self, package: &str) -> Result<RepositoryName> {
         match self.host.storage() {
             Some(storage) => storage.fetched_part(self.cached(package)),
             None => part(&self.repository, FETCHED),

@@ -53,6 +53,9 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
         }
         None => (json!({}), Some(resource::set(api, name, change).await?)),
     };
+    for warning in items(&answer, "warnings").filter_map(Value::as_str) {
+        eprintln!("Warning: {}", print::visible(warning));
+    }
     let is_offline = answer.pointer("/settings/offline") == Some(&json!(true));
     if (change.upstream.is_some() || change.access.is_about_upstream())
         && !is_offline

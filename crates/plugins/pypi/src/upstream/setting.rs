@@ -132,6 +132,10 @@ impl Upstreams {
         Ok(rules.updated(shown))
     }
 
+    pub(crate) async fn warnings(&self, repository: &str) -> Vec<String> {
+        self.proxy.warnings(repository).await
+    }
+
     /// None if the stored settings are not the expected ones.
     pub(crate) async fn store(
         &self,

@@ -82,12 +82,19 @@ impl Storage for Stored {
             let Some(tag) = crate::filename::tag(described.unwrap_or(&download.name)) else {
                 return Ok(None);
             };
-            let found = self.registry.manifest(part, &Reference::Tag(tag)).await?;
+            let found = self.registry.manifest(part, &Reference::Tag(tag.clone())).await?;
             Ok(found.and_then(|(manifest, content)| {
                 let own = crate::file::File::read(&content).ok()?;
                 let blob = if described.is_some() { own.metadata? } else { own.content };
                 let file = format::named(&download.package, &download.name);
-                Some(Row { file, is_deleted: false, digest: blob.digest, manifest, time: own.uploaded })
+                Some(Row {
+                    file,
+                    is_deleted: false,
+                    digest: blob.digest,
+                    manifest,
+                    tag: Some(tag),
+                    time: own.uploaded,
+                })
             }))
         }
         .boxed()
@@ -114,7 +121,7 @@ impl Storage for Stored {
                 file.published = listed.map(|listed| listed.time);
             }
             let time = file.published.unwrap_or_else(OffsetDateTime::now_utc);
-            Ok(Some(Row { file, is_deleted: false, digest: layer.digest, manifest, time }))
+            Ok(Some(Row { file, is_deleted: false, digest: layer.digest, manifest, tag: Some(tag), time }))
         }
         .boxed()
     }
