@@ -41,16 +41,20 @@ gossamer_presentation := {
 	"sync": true,
 	"commands": [
 		{
-			"title": "Create a local repository with this remote",
+			"title": "Write the settings and the login",
 			"step": "setup",
-			"text": add_remote,
-			"note": concat(" ", [
-				"Get the public keys from the publisher. Keyfile is that of the commits; if they are unsigned, answer none, and they are not checked.",
-				"A summary with an OpenPGP signature is always checked, with Summarykey if it has a key of its own.",
-			]),
+			"text": "gossamer setup ostree/{repository} --address {core} --directory {ask DIRECTORY} --key {ask KEYFILE}",
+			"note": "DIRECTORY is your local repository, and KEYFILE has the publisher's keys. For unsigned commits, write --no-gpg-verify in place of --key.",
 		},
-		{"title": "List the refs", "text": `ostree remote refs --repo={id} origin`},
-		{"title": "Pull a ref", "text": `ostree pull --repo={id} origin {ask REF}`},
+		{
+			"title": "The remote",
+			"step": "setup",
+			"file": "{ask DIRECTORY}/config",
+			"text": "[remote \"{id}\"]\nurl={scheme}://{if login}token:{token}@{end}{address}/repo\ngpgkeypath={ask KEYFILE}",
+			"note": "For a signed summary, add gpg-verify-summary=true.",
+		},
+		{"title": "List the refs", "text": `ostree remote refs --repo={ask DIRECTORY} {id}`},
+		{"title": "Pull a ref", "text": `ostree pull --repo={ask DIRECTORY} {id} {ask REF}`},
 		{
 			"title": "Push a local repository",
 			"step": "publish",
@@ -58,36 +62,6 @@ gossamer_presentation := {
 		},
 	],
 }
-
-# Only our own 404 says that something is absent. Any other failure ends the command, so that it turns no check off.
-add_remote := `(
-  fail() { echo "$*" >&2; exit 1; }
-  work=$(mktemp -d) || exit; trap 'rm -r "$work"' EXIT
-  has() {
-    code=$({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sSL -w '%{http_code}' -o "$work/got" "$1") || exit
-    test $code = 200 && return
-    test $code = 404 && grep -q 'no such file' "$work/got" || fail "Cannot get $1: status $code"
-    return 1
-  }
-  repo={id} key={ask KEYFILE} other={ask SUMMARYKEY same} commits=true summary=true keys=()
-  test "$other" = same && other=$key
-  if test "$key" = none; then
-    commits=false; echo 'The signatures of commits will NOT be checked.'
-  else
-    test -s "$key" || fail 'Name the file with the key of the commits, or answer none.'
-    keys+=(-k "$key")
-  fi
-  if has {url}/repo/summary.sig && grep -qa ostree.gpgsigs "$work/got"; then
-    test -s "$other" || fail 'The summary is signed: name the file with its key.'
-    keys+=(-k "$other")
-  else
-    summary=false; echo 'The summary has no OpenPGP signature, and will NOT be checked.'
-  fi
-  ostree init --repo=$repo --mode=archive &&{if login} chmod 600 $repo/config &&{end}
-  printf '%s\n' '[remote "origin"]' gpg-verify=$commits gpg-verify-summary=$summary \
-    "url={scheme}://{if login}token:{token}@{end}{address}/repo" >>$repo/config &&
-  if $commits || $summary; then ostree remote gpg-import --repo=$repo "${keys[@]}" origin; fi
-)`
 
 default output := {
 	"action": "not_found",

@@ -56,7 +56,36 @@ gossamer_presentation := {
 	},
 	"sync": true,
 	"commands": [
-		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{
+			"title": "Write the settings and the login",
+			"step": "setup",
+			"text": "gossamer setup pypi/{repository} --address {core}",
+		},
+		{
+			"title": "pip",
+			"step": "setup",
+			"file": "~/.config/pip/pip.conf",
+			"text": "[global]\nindex-url = {url}/simple/{if http}\ntrusted-host = {host}{end}",
+			"note": "On Windows, that is %APPDATA%/pip/pip.ini.",
+		},
+		{
+			"title": "The login",
+			"step": "setup",
+			"file": "~/.netrc",
+			"text": "{if login}machine {hostname} login token password {token}{end}",
+		},
+		{
+			"title": "Or the login in a CI script",
+			"step": "setup",
+			"text": "{if login}{if hostname}(umask 077; echo \"machine {hostname} login token password {token}\" >>~/.netrc){end}{end}",
+			"note": "{if login}{if hostname}With the token in GOSSAMER_TOKEN, on a fresh machine.{end}{end}",
+		},
+		{
+			"title": "twine",
+			"step": "setup",
+			"file": "~/.pypirc",
+			"text": "[distutils]\nindex-servers = {id}\n[{id}]\nrepository = {url}/\nusername ={if user} __token__{end}\npassword ={if user} {token}{end}",
+		},
 		{
 			"title": "Install",
 			"text": `pip install --index-url {url}/simple/{if http} --trusted-host {host}{end} {package}{if version}=={version}{end}`,
@@ -64,7 +93,7 @@ gossamer_presentation := {
 		{
 			"title": "Upload what is in dist",
 			"step": "publish",
-			"text": `{if login}TWINE_PASSWORD="{token}" {end}twine upload -u {if login}__token__{end}{if anonymous}'' -p ''{end} --repository-url {url}/ dist/*`,
+			"text": `twine upload -r {id} dist/*`,
 		},
 	],
 }

@@ -38,7 +38,17 @@ gossamer_presentation := {
 	},
 	"sync": true,
 	"commands": [
-		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{
+			"title": "Write the settings and the login",
+			"step": "setup",
+			"text": "gossamer setup static/{repository} --address {core}",
+		},
+		{
+			"title": "The login",
+			"step": "setup",
+			"file": "~/.netrc",
+			"text": "{if user}machine {hostname} login token password {token}{end}",
+		},
 		{
 			"title": "Download all files",
 			# wget would save each directory's page as index.html, which a real file may be called.

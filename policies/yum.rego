@@ -48,58 +48,27 @@ gossamer_presentation := {
 	"sync": true,
 	"commands": [
 		{
-			"title": "Add the repository",
+			"title": "Write the settings and the login",
 			"step": "setup",
-			"text": add_repository,
-			"note": concat(" ", [
-				"As root. dnf checks the metadata if it is signed, and packages with the keys in the repository's settings, or in a file that you name.",
-				"Without such keys, as in a snapshot, or if you answer none, the signatures of packages are not checked. The command says what stays unchecked.",
-			]),
+			"text": "gossamer setup yum/{repository} --address {core}",
+			"note": "As root. If the repository's settings have no key for the packages, add --key FILE or --no-gpg-verify.",
 		},
-		{"title": "Log in", "step": "login", "text": `{netrc}`},
+		{
+			"title": "dnf",
+			"step": "setup",
+			"file": "/etc/yum.repos.d/{id}.repo",
+			"text": "[{id}]\nname={id}\nbaseurl={url}/repo\ngpgcheck=1\ngpgkey=file://{ask KEYFILE}{if login}\nusername=token\npassword={token}{end}",
+			"note": "KEYFILE has the key that signs the packages. For signed metadata, add its key and repo_gpgcheck=1.",
+		},
 		{"title": "Install", "text": `dnf install --refresh {package}{if version}-{version}{end}`},
-		{"title": "Download", "text": `curl -fL{if login} --netrc{end} -o ./{file} {url}/repo/{path}`},
+		{"title": "Download", "text": `curl -fL{if login} -u token{end} -o ./{file} {url}/repo/{path}`},
 		{
 			"title": "Upload a package",
 			"step": "publish",
-			"text": `curl --fail-with-body{if login} --netrc{end} -gT {ask FILE} {url}/repo/`,
+			"text": `gossamer push yum --address {core} --repo {repository} {ask FILE}`,
 		},
 	],
 }
-
-# Only our own 404 says that something is absent. Any other failure ends the command, so that it turns no check off.
-add_repository := `(
-  fail() { echo "$*" >&2; exit 1; }
-  work=$(mktemp -d) || exit; trap 'rm -r "$work"' EXIT
-  has() {
-    code=$({if login}echo "Authorization: Bearer {token}" | {end}curl{if login} -H @-{end} -sSL -w '%{http_code}' -o "$work/got" "$1") || exit
-    test $code = 200 && return
-    test $code = 404 && grep -q 'no such file' "$work/got" || fail "Cannot get $1: status $code"
-    return 1
-  }
-  url={url}/repo to=/etc/yum.repos.d/{id} key={ask KEYFILE auto} packages=1 metadata=0
-  has $url/repodata/repomd.xml || fail 'There is no metadata yet: upload or sync first.'
-  if test "$key" = auto; then
-    has '{core}/artifacts/yum/api/v1/repository?repository=artifacts/yum/{repository}' &&
-      key=$(grep -o '"gpg_key": *"[^"]*"' "$work/got") || fail 'Cannot read the settings: name a key file, or answer none.'
-    echo "$key" | cut -d '"' -f 4 | base64 -d >"$work/keys" || exit
-    test -s "$work/keys" || { packages=0; echo 'No key for packages: their signatures will NOT be checked.'; }
-  elif test "$key" = none; then
-    packages=0; : >"$work/keys"; echo 'The signatures of packages will NOT be checked.'
-  else
-    cat -- "$key" >"$work/keys" || exit
-  fi
-  if has $url/repodata/repomd.xml.asc; then
-    metadata=1
-    has $url/repodata/repomd.xml.key && { echo; cat "$work/got"; } >>"$work/keys"
-    test -s "$work/keys" || fail 'The metadata is signed, but its key is not here: name a key file.'
-  else
-    echo 'The metadata is not signed, and will NOT be checked.'
-  fi
-  cp "$work/keys" $to.asc &&{if login} umask 077 && rm -f $to.repo &&{end}
-  printf '%s\n' '[{id}]' name={id} baseurl=$url \
-    gpgcheck=$packages repo_gpgcheck=$metadata gpgkey=file://$to.asc{if login} username=token "password={token}"{end} >$to.repo
-)`
 
 default output := {
 	"repository": "",

@@ -18,6 +18,7 @@ mod nomad;
 mod programs;
 mod providers;
 mod routes;
+mod serving;
 mod sso;
 mod troubles;
 mod unruly;

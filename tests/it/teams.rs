@@ -164,7 +164,8 @@ async fn an_owner_runs_a_team_without_an_administrator() {
     );
     admin.run("user remove bob");
     assert_eq!(admin.add_user("bob").push("shop/web", "v2", "").await, 403, "a namesake gets no role");
-    admin.run("team delete shop");
+    admin.is_refused("team delete shop", "--yes");
+    admin.run("team delete shop --yes");
     assert_eq!(olga.status(Method::GET, "/v2/shop/web/manifests/v1").await, 403);
     assert_eq!(admin.status(Method::GET, "/v2/shop/web/manifests/v1").await, 200);
     assert_eq!(activity(&admin, "shop").iter().filter(|line| *line == "admin delete team/shop").count(), 1);
@@ -289,7 +290,8 @@ async fn apply_makes_all_changes_or_none_and_nothing_the_second_time() {
     admin.run("apply -f registry.toml");
     assert_eq!(admin.run("apply -f registry.toml"), "Nothing to change.\n");
     assert_eq!(bob.push("shop/web", "v1", "").await, 201);
-    let pruned = admin.run("apply -f registry.toml --prune");
+    admin.is_refused("apply -f registry.toml --prune", "--yes");
+    let pruned = admin.run("apply -f registry.toml --prune --yes");
     assert_eq!(pruned, "delete user bob\ndelete team shop\ndelete rule public\nMade 3 changes.\n");
     assert!(!bob.may_log_in().await);
 }

@@ -1,5 +1,6 @@
 //! What a format supplies.
 
+mod about;
 mod description;
 mod encoding;
 mod error;
@@ -17,6 +18,8 @@ use axum::response::Response;
 use serde_json::Value;
 use time::OffsetDateTime;
 
+#[doc(hidden)]
+pub use about::{About, Mark, Readme};
 pub use description::{Command, Description, Route};
 pub use error::{Error, Need, Result};
 pub use file::{Content, Facts, File, Kind};
@@ -72,6 +75,33 @@ pub trait Format: Send + Sync + 'static {
     #[doc(hidden)]
     fn incomplete(&self, _files: &[File]) -> BTreeMap<String, String> {
         BTreeMap::new()
+    }
+
+    /// The versions of a package that should not be used. The files come as in an [`Index`].
+    #[doc(hidden)]
+    fn marks(&self, files: &[File]) -> Result<BTreeMap<String, Mark>> {
+        let incomplete = |(version, lacking)| {
+            (version, Mark { word: "incomplete", reason: format!("It lacks {lacking}.") })
+        };
+        Ok(self.incomplete(files).into_iter().map(incomplete).chain(about::marks_by_facts(files)).collect())
+    }
+
+    /// The name by which users know a pointer, such as `latest`.
+    #[doc(hidden)]
+    fn tag<'a>(&self, _pointer: &'a File) -> Option<&'a str> {
+        None
+    }
+
+    /// The endings of the files that [`about`](Self::about) reads, the best first.
+    #[doc(hidden)]
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// What a stored file says of its version.
+    #[doc(hidden)]
+    fn about(&self, _file: &File, _body: &mut fs::File) -> Result<About> {
+        Err(Error::unsupported("about"))
     }
 
     /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.

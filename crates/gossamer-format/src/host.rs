@@ -1,5 +1,6 @@
 //! The plugin that runs a format: how its parts fit together.
 
+mod about;
 mod answer;
 mod api;
 mod cache;
@@ -19,6 +20,7 @@ mod own;
 mod permits;
 mod proxy;
 mod publish;
+mod readme;
 mod requests;
 mod row;
 mod scratch;

@@ -141,7 +141,7 @@ impl Api {
         if response.status().is_success() {
             return Ok(response);
         }
-        Err(refusal(response).await.into())
+        Err(refusal(response, self.token.is_some()).await.into())
     }
 
     /// Calls have no time limit, since some take hours. A core that is stopping refuses probes, and still answers its calls.
@@ -219,7 +219,7 @@ pub(crate) fn is_loopback(address: &str) -> bool {
     address.parse().is_ok_and(|url| gossamer_egress::is_loopback(&url))
 }
 
-async fn refusal(response: Response) -> Failure {
+async fn refusal(response: Response, is_logged_in: bool) -> Failure {
     let status = response.status();
     let class = match status {
         StatusCode::NOT_FOUND => Class::NotFound,
@@ -240,8 +240,8 @@ async fn refusal(response: Response) -> Failure {
         Class::Refused if reason.contains("the admission policy") => {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }
-        Class::Refused if status == StatusCode::FORBIDDEN && reason.contains("user/") => {
-            failure.advise("Ask the team's owner or an administrator for that, or use `gossamer login` as another user.")
+        Class::Refused if status == StatusCode::FORBIDDEN && is_logged_in => {
+            failure.advise("Ask the team's owner or an administrator. `gossamer whoami` shows who you are.")
         }
         Class::Refused => failure.advise(
             "Run `gossamer login`, or set GOSSAMER_TOKEN to an access token or user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",

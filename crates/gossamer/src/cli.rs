@@ -6,6 +6,7 @@ mod backup;
 mod bridge;
 mod driver;
 mod events;
+mod headings;
 mod import;
 mod install;
 mod job;
@@ -49,13 +50,13 @@ pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVers
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
 pub(crate) use repo::{Repo, RepoKeep, RepoSet};
 pub(crate) use search::Search;
-pub(crate) use setup::{Config, Init, Login};
+pub(crate) use setup::{Config, Format, FormatChange, Init, Login, Setup};
 pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use webhook::{Webhook, WebhookSet};
 pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
 
-/// A gossip-clustered plugin mesh beside an artifact registry.
+/// A registry for images and packages of every format, which plugins extend.
 #[derive(Debug, Parser)]
 #[command(name = "gossamer", version, propagate_version = true)]
 pub(crate) struct Cli {
@@ -92,6 +93,7 @@ impl Typed {
                 .subcommand_required(true);
             command = command.subcommand(Admin::augment_subcommands(admin));
         }
+        command = headings::apply(command);
         let matches = command.clone().get_matches();
         let typed = match matches.subcommand() {
             Some(("admin", matches)) => Admin::from_arg_matches(matches).map(Self::Admin),
@@ -127,6 +129,17 @@ pub(crate) enum Command {
     /// Write the configuration for a private registry on this machine: a core, its first user, and an agent with
     /// plugins.
     Init(Init),
+    /// Run the core and the agent of a directory that `init` has written, and stop them in order.
+    Serve {
+        /// The directory with `core.toml`.
+        #[arg(default_value = ".")]
+        directory: PathBuf,
+    },
+    /// Add a bundled format to a directory that `init` has written, or remove one.
+    #[command(subcommand)]
+    Format(Format),
+    /// Write the settings and the login with which a client such as npm, pip or Maven uses a repository.
+    Setup(Setup),
     /// Check configuration files as the programs that read them would.
     #[command(subcommand)]
     Config(Config),

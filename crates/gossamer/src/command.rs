@@ -15,6 +15,7 @@ mod doctor;
 mod driver;
 mod events;
 mod explain;
+mod format;
 mod gc;
 mod import;
 mod init;
@@ -39,6 +40,8 @@ mod resource;
 mod rule;
 mod run;
 mod search;
+mod serve;
+mod setup;
 mod sidecar;
 mod stages;
 mod team;
@@ -95,6 +98,9 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Sidecar(options) => finish(sidecar::run(options)),
         Command::Core(options) => block_on(core::run(options, output)),
         Command::Init(options) => block_on(init::run(options, output)),
+        Command::Serve { directory } => block_on(serve::run(&directory, output)),
+        Command::Format(command) => block_on(format::run(command, &address, output)),
+        Command::Setup(options) => block_on(setup::run(options, &Api::new(&address)?, output)),
         Command::Config(command) => finish(config::run(command, output)),
         Command::Login(options) => block_on(login::log_in(options, &address, output)),
         Command::Logout => block_on(login::log_out(&address, output)),

@@ -74,7 +74,7 @@ pub(crate) async fn kill(child: &mut Child) {
     drop(child.wait().await);
 }
 
-fn pid(child: &Child) -> Option<Pid> {
+pub(crate) fn pid(child: &Child) -> Option<Pid> {
     Pid::from_raw(child.id()?.try_into().ok()?)
 }
 

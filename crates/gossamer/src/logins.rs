@@ -66,6 +66,10 @@ impl Logins {
 }
 
 fn path() -> Option<PathBuf> {
+    Some(config_home()?.join("gossamer/logins.json"))
+}
+
+pub(crate) fn config_home() -> Option<PathBuf> {
     let base = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(base.or_else(|| Some(std::env::home_dir()?.join(".config")))?.join("gossamer/logins.json"))
+    base.or_else(|| Some(std::env::home_dir()?.join(".config")))
 }

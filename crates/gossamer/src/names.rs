@@ -111,6 +111,15 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
     Ok(Filter { repository: tell(repository), name })
 }
 
+/// Any name has settings, which are the defaults, so a typing error would pass unnoticed. `name` is in full.
+pub(crate) async fn warn_if_absent(api: &Api, name: &str) {
+    let asked = api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", name)]);
+    // An older core answers 404 to the call itself.
+    if api.send(asked).await.is_err_and(|error| error.to_string().contains("there is no repository")) {
+        eprintln!("Warning: {} does not exist yet. `gossamer repo list` shows the names.", short(name));
+    }
+}
+
 /// For settings, which releases took only for formats: whether `given` names images. An older core has none for those.
 pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
     let given = given.trim_matches('/');

@@ -111,6 +111,39 @@ impl<'a> Browser<'a> {
         self.post("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": strokes }] }));
     }
 
+    /// Gives each field with such a label its value, and presses the button. While a dialog is open, only that counts.
+    #[track_caller]
+    pub(super) fn submit(&self, fields: &[(&str, &str)], button: &str) {
+        const REACHABLE: &str = "[ancestor::dialog or not(//dialog)]";
+        for (label, value) in fields {
+            let element = json!({ "element-6066-11e4-a52e-4f735466cecf": self.find(&format!("label{REACHABLE}"), label) });
+            let script =
+                "const [{ control }, value] = arguments; control.value = value; return control.value";
+            assert_eq!(
+                self.post("/execute/sync", &json!({ "script": script, "args": [element, value] })),
+                *value
+            );
+        }
+        self.click(&format!("button[not(@disabled)]{REACHABLE}"), button);
+    }
+
+    /// What axe finds in the page, if that is installed.
+    fn violations(&self) -> Value {
+        let Some(tools) = gossamer_tests::tool::find_node("axe-core") else { return json!([]) };
+        if self.script("return !window.axe") == true {
+            self.script(&std::fs::read_to_string(tools.join("node_modules/axe-core/axe.min.js")).unwrap());
+        }
+        self.script("return axe.run().then(all => all.violations.map(({ id, nodes }) => [id, nodes[0].html, nodes[0].failureSummary]))")
+    }
+
+    /// Like [`shows`](Self::shows), and checks that everybody can use the page.
+    #[track_caller]
+    pub(super) fn is_accessible(&self, name: &str, tag: &str, text: &str) -> String {
+        let page = self.shows(name, tag, text);
+        assert_eq!(self.violations(), json!([]), "{name}");
+        page
+    }
+
     /// Waits for an element, and checks the page in both widths. With SCREENSHOTS, keeps pictures in that directory.
     #[track_caller]
     pub(super) fn shows(&self, name: &str, tag: &str, text: &str) -> String {

@@ -3,8 +3,10 @@
 mod actions;
 mod artifact;
 mod lists;
+mod packages;
 mod search;
 mod shell;
+mod teams;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
@@ -99,7 +101,7 @@ fn as_a_user(browser: &Browser<'_>) {
     browser.shows("files", "a", HOSTILE);
     browser.click("a", "hello.txt");
     browser.find("dt", "Admission");
-    let command = browser.script("return document.querySelector('.command pre').innerText");
+    let command = browser.script("return document.querySelector('.commands > .command pre').innerText");
     browser.site.write(".netrc", "machine registry.example.org login bob password a-long-password");
     assert_eq!(browser.site.run(HOST, &format!("{}; cat hello.txt", command.as_str().unwrap())), "hello");
     browser.script("location.hash = '#/mesh'");

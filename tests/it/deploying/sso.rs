@@ -24,8 +24,19 @@ const WITH_TOKEN: &str = "GOSSAMER_TOKEN_FILE=token gossamer";
 
 /// The provider comes last.
 fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Process>, Site)> {
-    let tools = tool::find_node("oidc-provider")?;
     let site = site(&[HOST], programs)?;
+    let (provider, settings) = provider(&site)?;
+    let all = vec![
+        core(&site, HOST, &format!("{LOOPBACK}{}", change(settings))),
+        plain_proxy(&site, HOST),
+        provider,
+    ];
+    Some((all, site))
+}
+
+/// Also returns the manual's settings for it.
+pub(super) fn provider(site: &Site) -> Option<(Process, String)> {
+    let tools = tool::find_node("oidc-provider")?;
     site.write("provider.mjs", include_str!("../../fixtures/oidc/provider.mjs"));
     site.write("sso.secret", "a+b%c/d:e\r\n");
     site.write("users.json", r#"{"ann": ["dev", "support"]}"#);
@@ -44,13 +55,17 @@ fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Pr
         .unwrap();
     let settings =
         manual.replace("https://sso.example.org", "http://127.0.0.1:3000").replace("https:", "http:");
-    let all = vec![
-        core(&site, HOST, &format!("{LOOPBACK}{}", change(settings))),
-        plain_proxy(&site, HOST),
-        provider,
-    ];
     site.until(HOST, "curl -f 127.0.0.1:3000/jwks");
-    Some((all, site))
+    Some((provider, settings))
+}
+
+/// As `ann`, from the console's page for logging in.
+pub(super) fn sign_in(browser: &Browser<'_>) {
+    browser.click("button", "Sign in with company");
+    browser.find("button", "Sign-in");
+    browser.script("document.forms[0].login.value = 'ann'; document.forms[0].password.value = 'any'");
+    browser.click("button", "Sign-in");
+    browser.click("button", "Continue");
 }
 
 fn push(repository: &str) -> String {
@@ -156,11 +171,7 @@ fn the_console_signs_in_as_a_public_client_and_manages_tokens() {
     browser.post("/url", &json!({ "url": format!("{URL}/api/v1/sso/callback?code=theirs&state=theirs") }));
     browser.find("div", "This sign-in did not begin in this tab");
     browser.post("/url", &json!({ "url": format!("{URL}/console/?#/tokens") }));
-    browser.click("button", "Sign in with company");
-    browser.find("button", "Sign-in");
-    browser.script("document.forms[0].login.value = 'ann'; document.forms[0].password.value = 'any'");
-    browser.click("button", "Sign-in");
-    browser.click("button", "Continue");
+    sign_in(&browser);
     browser.find("p", "There is no token yet");
     browser.press("laptop\tteam/**\tpull, push\n");
     browser.shows("tokens", "td", "laptop");

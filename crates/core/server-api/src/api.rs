@@ -31,6 +31,7 @@ macro_rules! requests {
 mod access;
 mod artifact;
 mod authority;
+mod console;
 mod content;
 mod decisions;
 mod events;
@@ -50,6 +51,8 @@ mod webhooks;
 pub use access::*;
 pub use artifact::*;
 pub use authority::*;
+#[doc(hidden)]
+pub use console::*;
 pub use content::*;
 pub use decisions::*;
 pub use events::*;

@@ -40,7 +40,7 @@ function forget(token) {
   answers.clear();
 }
 
-/** With `etag`, the answer may be 304.
+/** With `etag`, the answer may be 304. An empty `authorization` sends no login.
  * @param {string} path @param {{ method?: string, body?: Json, authorization?: string, etag?: string }} [options] */
 export async function send(path, { method = "GET", body, authorization, etag } = {}) {
   const token = localStorage.getItem(TOKEN);
@@ -55,7 +55,7 @@ export async function send(path, { method = "GET", body, authorization, etag } =
     throw new Refusal(0, "The core cannot be reached.");
   });
   if (answer.ok || (etag && answer.status === 304)) return answer;
-  if (answer.status === 401 && token && !authorization) {
+  if (answer.status === 401 && token && authorization === undefined) {
     if (path.startsWith("api/")) {
       forget(token);
       dispatchEvent(new Event("hashchange"));
@@ -88,6 +88,18 @@ export async function get(path) {
 
 /** @param {string} path @param {Json} [body] @returns {Promise<Json>} */
 export const post = async (path, body = {}) => (await send(place(path), { method: "POST", body })).json();
+
+/** @param {string} path @param {Json} body @returns {Promise<Json>} */
+export const put = async (path, body) => (await send(place(path), { method: "PUT", body })).json();
+
+/** @param {string} path */
+export const remove = (path) => send(place(path), { method: "DELETE" });
+
+/** That ends the session, so a new one is begun. @param {string} name @param {string} password @param {string} next */
+export async function changePassword(name, password, next) {
+  await send("api/v1/password", { method: "POST", body: { name, password, new_password: next }, authorization: "" });
+  await logIn(name, next);
+}
 
 /** @param {string} user Empty if the password is a token. @param {string} password */
 export async function logIn(user, password) {

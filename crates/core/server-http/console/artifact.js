@@ -3,14 +3,13 @@
 import { actions } from "./actions.js";
 import { get, send } from "./api.js";
 import { commands } from "./commands.js";
-import { card, code, empty, failure, h, later, link, path, short, shownName, size, table, when } from "./dom.js";
+import { card, code, empty, failure, h, later, link, path, save, short, shownName, size, table, when } from "./dom.js";
 import { definitions, facts, folded } from "./facts.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 const OPEN_TAGS_MAX = 20;
 const SIBLINGS_MAX = 12;
-const SAVE_MS = 60_000;
 
 /** A browser holds a download in memory. Larger ones are for clients. */
 const DOWNLOAD_BYTES_MAX = 256 * 2 ** 20;
@@ -32,6 +31,12 @@ const section = (title, content) => content && [h("h2", {}, title), content];
 
 /** @param {Content} content */
 const boxed = (content) => content && card("", content);
+
+/** @param {string} title @param {Json} all */
+const raw = (title, all) => Object.keys(all).length > 0 && folded(title, () => boxed(facts(all)));
+
+/** Empty if the user may not have them. @param {URLSearchParams} query @returns {Promise<Json>} */
+export const factsOf = async (query) => (await load(query)).content?.facts ?? {};
 
 /** @param {...Content} content */
 const faint = (...content) => h("span", { class: "faint" }, content);
@@ -119,9 +124,7 @@ function download({ stored }, { digest, title, media_type, bytes }, kind) {
     button.disabled = true;
     try {
       const answer = await send(`api/v1/content/blob?${new URLSearchParams({ stored, digest })}`);
-      const href = URL.createObjectURL(await answer.blob());
-      h("a", { href, download: name }).click();
-      setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
+      save(await answer.blob(), name);
     } catch (error) {
       button.after(failure(error));
     }
@@ -196,9 +199,9 @@ function describe(found, query, usage) {
     section("Signatures", signatures(found, attachments.filter((one) => one.kind === "signature"))),
     section("Reports and SBOMs", reports(found, attachments.filter((one) => one.kind !== "signature"))),
     content && [
-      section(content.platform ? "Configuration" : "Facts", boxed(facts(content.facts))),
+      found.file ? raw("Raw facts", content.facts) : section(content.platform ? "Configuration" : "Facts", boxed(facts(content.facts))),
       section("Labels", boxed(facts(content.labels))),
-      section("Annotations", boxed(facts(content.annotations))),
+      found.file ? raw("Annotations", content.annotations) : section("Annotations", boxed(facts(content.annotations))),
       section("Layers", (!found.file || content.layers.length > 1) && layers(content.layers)),
     ],
   ];
@@ -226,7 +229,7 @@ const hasFacts = ({ content }) => Object.keys(content?.facts ?? {}).some((name) 
 async function factsAmong(queries) {
   for (const query of queries.slice(0, SIBLINGS_MAX)) {
     const found = await load(query);
-    if (hasFacts(found)) return section(`Facts of ${found.file.name.split("/").pop()}`, boxed(facts(found.content.facts)));
+    if (hasFacts(found)) return raw(`Raw facts of ${found.file.name.split("/").pop()}`, found.content.facts);
   }
   return null;
 }

@@ -1,6 +1,6 @@
 // Calls a plugin with the user's session, which must reach nothing but that plugin's own paths.
 
-import { send } from "./api.js";
+import { Refusal, send } from "./api.js";
 
 /** @import { Json } from "./dom.js" */
 
@@ -30,9 +30,19 @@ export async function callPlugin({ plugin }, method, path, body) {
 }
 
 /** One of the calls that formats have in common.
- * @param {Json} repository @param {string} method @param {string} call @param {Json} [body] @returns {Promise<Json>} */
+ * @param {Json} repository @param {string} method @param {string} call Empty for the repository itself. @param {Json} [body] @returns {Promise<Json>} */
 export async function manage(repository, method, call, body) {
-  const answer = await (await callPlugin(repository, method, `/api/v1/repository/${call}`, body)).json().catch(() => null);
+  const answer = await (await callPlugin(repository, method, `/api/v1/repository${/^\w/.test(call) ? "/" : ""}${call}`, body)).json().catch(() => null);
   if (!answer || typeof answer !== "object") throw new Error("The plugin's answer is not a JSON object.");
   return answer;
+}
+
+/** Reads one of them. None if the plugin does not have the call, or the repository.
+ * @param {Json} repository @param {string} call @param {Record<string, string>} [query] @returns {Promise<Json | null>} */
+export function manageIfOffered(repository, call, query) {
+  const parameters = String(new URLSearchParams({ repository: repository.repository, ...query })).replaceAll("+", "%20");
+  return manage(repository, "GET", `${call}?${parameters}`).catch((error) => {
+    if (error instanceof Refusal && [404, 405, 501].includes(error.status)) return null;
+    throw error;
+  });
 }

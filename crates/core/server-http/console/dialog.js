@@ -6,13 +6,14 @@ import { code, failure, form, h, nodes } from "./dom.js";
 /** @import { Content } from "./dom.js" */
 
 /** What a dialog shows. Without `next` it is the last step; with `page` the dialog gives way to that page.
- * @typedef {{ content?: Content, page?: string, button?: string, isDangerous?: boolean, next?: (values: URLSearchParams) => Promise<Step> }} Step */
+ * With `hasChanged`, the page is loaded again once the dialog is closed.
+ * @typedef {{ content?: Content, page?: string, button?: string, isDangerous?: boolean, hasChanged?: boolean, next?: (values: URLSearchParams) => Promise<Step> }} Step */
 
 /** @param {number} count */
 export const fileCount = (count) => `${count} ${count === 1 ? "file" : "files"}`;
 
 /** @param {string[]} names */
-export const list = (names) => h("ul", {}, names.map((name) => h("li", {}, code(name))));
+export const list = (names) => h("ul", { tabindex: 0 }, names.map((name) => h("li", {}, code(name))));
 
 /** The error with what the user should also know. @param {unknown} error @param {string} advice */
 export const advised = (error, advice) => new Error(`${(error instanceof Error ? error.message : String(error)).replace(/\.$/, "")}. ${advice}`);
@@ -42,6 +43,7 @@ function open(title, begin) {
     outcome.replaceChildren(h("p", { class: "faint", role: "status" }, "Working…"));
     try {
       step = await step.next(values);
+      isStale ||= Boolean(step.hasChanged);
       outcome.replaceChildren();
       body.replaceChildren(...nodes(step.content));
     } catch (error) {
@@ -57,7 +59,7 @@ function open(title, begin) {
     show();
     const input = body.querySelector("input");
     (input ?? cancel).focus();
-    input?.setSelectionRange(input.value.length, input.value.length);
+    if (input?.type === "text") input.setSelectionRange(input.value.length, input.value.length);
   };
   /** @param {string} hash */
   const finish = (hash) => {

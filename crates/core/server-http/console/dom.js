@@ -5,7 +5,9 @@
 /** @typedef {{ rest: string, query: URLSearchParams, signal: AbortSignal, session: Json }} View */
 
 const REFRESH_MS = 2000;
+const SAVE_MS = 60_000;
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "medium" });
 
 /** Sequences in which invisible characters are part of the spelling: flags, other emoji, keycaps, and the joiners of Arabic,
  * Syriac and the scripts of India. The command line has the same rules. */
@@ -76,12 +78,15 @@ export const failure = (error) =>
 export const short = (id) => (id ? h("code", { title: id }, id.replace(/^sha\d+:/, "").slice(0, 12)) : null);
 
 /** @param {string | number | null | undefined} time In RFC 3339, or in seconds since 1970. */
-export function when(time) {
+export function when(time, format = TIME) {
   if (!time) return null;
   const moment = new Date(typeof time === "number" ? time * 1000 : time);
   // Some locales have marks of direction in their dates.
-  return h("time", { datetime: moment.toISOString() }, new Text(TIME.format(moment)));
+  return h("time", { datetime: moment.toISOString() }, new Text(format.format(moment)));
 }
+
+/** @param {string | number | null | undefined} time */
+export const day = (time) => when(time, DAY);
 
 /** @param {string | number} state A word, or a status of HTTP. */
 export function badge(state) {
@@ -115,6 +120,13 @@ export function copy(text, label = "Copy") {
 /** @param {string} text */
 export const command = (text) => card("command", h("pre", {}, text), copy(text));
 
+/** Saves content that no link can fetch. @param {Blob} content @param {string} name */
+export function save(content, name) {
+  const href = URL.createObjectURL(content);
+  h("a", { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
+}
+
 /** A button that changes something once the user has confirmed it, and then loads the page again.
  * @param {string} label @param {string} question @param {() => Promise<unknown>} change */
 export function action(label, question, change) {
@@ -125,7 +137,7 @@ export function action(label, question, change) {
       dispatchEvent(new Event("hashchange"));
     } catch (error) {
       document.querySelector("main [role=alert]")?.remove();
-      document.querySelector("h1")?.after(failure(error));
+      document.querySelector("main > :first-child")?.after(failure(error));
       scrollTo(0, 0);
     }
   };

@@ -1,8 +1,8 @@
 // Shows the members of a group, and finds out which of them answers a request.
 
 import { Refusal } from "./api.js";
-import { callPlugin, filled, manage, ownName } from "./calls.js";
-import { card, code, failure, field, form, h, link, nodes } from "./dom.js";
+import { callPlugin, filled, ownName } from "./calls.js";
+import { code, failure, field, form, h, link, nodes } from "./dom.js";
 import { placeOf } from "./listing.js";
 
 /** @import { Content, Json } from "./dom.js" */
@@ -27,22 +27,14 @@ async function explanation(repository, path) {
   }
 }
 
-/** Nothing for another repository. The card of its upstream reports a plugin that is away.
- * @param {Json} repository @returns {Promise<Content>} */
-export async function members(repository) {
-  if (repository.is_snapshot || repository.presentation?.shows !== "packages" || !repository.presentation.actions?.fetched) return null;
-  const call = `settings?${new URLSearchParams({ repository: repository.repository })}`;
-  const settings = await manage(repository, "GET", call).then((answer) => answer.settings, () => null);
-  if (!settings?.includes) return null;
+/** @param {Json} repository @param {string[]} includes */
+export function members(repository, includes) {
   const result = h("div", { role: "status" });
   /** @param {URLSearchParams} values */
   const ask = async (values) => result.replaceChildren(...nodes(await explanation(repository, values.get("path") ?? "")));
-  return card(
-    "group",
-    h("p", {}, h("strong", {}, "Group. "), "Clients also get the packages of these repositories:"),
-    h("ol", {}, settings.includes.map(member)),
-    settings.upload_to && h("p", {}, "Uploads go to ", code(settings.upload_to), "."),
+  return h("div", { class: "group" },
+    h("ol", {}, includes.map(member)),
+    h("span", { class: "faint" }, "Clients get their packages at this URL. The list below has only what the group itself stores."),
     form({}, ask, field("Path below the group's URL", { name: "path", required: true }, true), h("button", {}, "Which member answers?")),
-    result,
-  );
+    result);
 }

@@ -2,6 +2,7 @@
 
 import { get, post, repositories } from "./api.js";
 import { action, badge, card, code, empty, h, link, live, table, when } from "./dom.js";
+import { formats } from "./formats.js";
 import { Output } from "./output.js";
 
 /** @import { Json, View } from "./dom.js" */
@@ -35,8 +36,8 @@ export async function hasProjects({ principal, may_list: mayList }) {
 async function ask(principal) {
   asked.add(principal);
   setTimeout(() => asked.delete(principal), ASK_AGAIN_MS);
-  const page = await repositories(PROJECTS).catch(() => null);
-  seesProjects.set(principal, !page || page.repositories.length > 0);
+  const sees = async () => (await formats()).some(({ plugin }) => plugin === "jobs") && (await repositories(PROJECTS)).repositories.length > 0;
+  seesProjects.set(principal, await sees().catch(() => true));
 }
 
 /** @param {View} view */

@@ -5,7 +5,7 @@ import { card, failure, field, form, h, link, nodes } from "./dom.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
-const PAGE = 50;
+export const PAGE = 50;
 const TYPING_MS = 200;
 const RETRY_MS = 4000;
 const ORDERS = { newest: "Newest first", oldest: "Oldest first", name: "Name", version: "Highest version", largest: "Largest first" };

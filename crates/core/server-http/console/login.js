@@ -2,6 +2,7 @@
 
 import { beginSignIn, finishSignIn, logIn } from "./api.js";
 import { failure, field, form, h } from "./dom.js";
+import { passwordForm } from "./users.js";
 
 /** @import { View } from "./dom.js" */
 
@@ -19,7 +20,15 @@ export function login(issuers, earlier) {
   const said = h("div", {}, earlier ? failure(earlier) : null);
   const say = (/** @type {unknown} */ error) => said.replaceChildren(failure(error));
   /** @param {URLSearchParams} values */
-  const send = (values) => logIn(values.get("user") ?? "", values.get("password") ?? "").then(proceed, say);
+  const send = (values) => {
+    const [user, password] = [values.get("user") ?? "", values.get("password") ?? ""];
+    logIn(user, password).then(proceed, (error) => {
+      if (!error.message.includes("the password is temporary")) return say(error);
+      const next = passwordForm(user, password, proceed);
+      said.closest("form")?.replaceWith(h("p", {}, "This password is temporary. Choose your own."), next);
+      next.querySelector("input")?.focus();
+    });
+  };
   /** @param {string} issuer */
   const signIn = (issuer) => h("button", { type: "button", click: () => beginSignIn(issuer, destination()).catch(say) }, `Sign in with ${issuer}`);
   return [

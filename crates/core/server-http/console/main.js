@@ -1,5 +1,6 @@
 // Shows the page that the fragment of the URL names: #/PAGE/REST?QUERY.
 
+import { activity } from "./activity.js";
 import { Refusal, get, isOutage, logOut, onLoginElsewhere } from "./api.js";
 import { artifact } from "./artifact.js";
 import { decisions, trial } from "./decisions.js";
@@ -10,16 +11,28 @@ import { hasProjects, jobs } from "./jobs.js";
 import { login, proceed, signedIn } from "./login.js";
 import { mesh, routes } from "./mesh.js";
 import { repositories } from "./repositories.js";
+import { mayManage, teamsOf } from "./roles.js";
 import { rollouts } from "./rollouts.js";
+import { settings } from "./settings.js";
+import { teams } from "./teams.js";
 import { mayListTokens, tokens } from "./tokens.js";
+import { usage } from "./usage.js";
+import { account, users } from "./users.js";
+import { webhooks } from "./webhooks.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 /** @type {[name: string, title: string, render: (view: View) => Promise<Content>, isForOperators?: true][]} */
 const PAGES = [
   ["repositories", "Repositories", repositories],
+  ["teams", "Teams", teams],
+  ["usage", "Usage", usage],
+  ["activity", "Activity", activity],
+  ["webhooks", "Webhooks", webhooks],
   ["jobs", "Jobs", jobs],
   ["tokens", "Access tokens", tokens],
+  ["users", "Users", users],
+  ["account", "Your account", account],
   ["mesh", "Mesh", mesh, true],
   ["routes", "Routes", routes, true],
   ["decisions", "Decisions", decisions, true],
@@ -37,14 +50,22 @@ const [header, main] = /** @type {HTMLElement[]} */ (["header", "main"].map((tag
 let shown = new AbortController();
 let pause = RETRY_MS;
 
-/** Whether a page that is not only for operators can show this user anything.
- * @param {Json} session @param {string} name @param {boolean} hasJobs */
-const isUsable = (session, name, hasJobs) => ({ repositories: session.may_browse, jobs: hasJobs, tokens: mayListTokens(session) })[name] ?? true;
+/** Which of the pages that are not about the mesh have something for this user. @param {Json} session @returns {Promise<Json>} */
+async function usablePages(session) {
+  const [hasJobs, own] = await Promise.all([hasProjects(session), session.may_administer ? [] : teamsOf(session).catch(() => [])]);
+  const seesTeams = session.may_observe || own.length > 0;
+  return {
+    repositories: session.may_browse, teams: seesTeams, usage: seesTeams, activity: seesTeams, jobs: hasJobs, tokens: mayListTokens(session),
+    webhooks: session.may_administer || own.some((team) => mayManage(session, team)), users: session.may_observe,
+  };
+}
 
-/** @param {Json} session @param {string} current @param {boolean} hasJobs */
-function navigation(session, current, hasJobs) {
-  const pages = PAGES.filter(([, , , isForOperators]) => session.may_administer || session.may_observe || !isForOperators);
-  const usable = pages.filter(([name]) => isUsable(session, name, hasJobs));
+/** @param {Json} session @param {string} current @param {Json} usable */
+function navigation(session, current, usable) {
+  /** @param {typeof PAGES} pages */
+  const links = (pages) => pages.map(([name, title]) => h("a", { href: `#/${name}`, "aria-current": name === current && "page" }, title));
+  const ofMesh = PAGES.filter(([, , , isForOperators]) => isForOperators);
+  const isUnfolded = !matchMedia("(max-width: 50rem)").matches || ofMesh.some(([name]) => name === current);
   const entrance = current ? `login?${new URLSearchParams({ then: location.hash.slice(2) })}` : "login";
   const leave = () => logOut().then(show, async (error) => {
     await show();
@@ -53,10 +74,12 @@ function navigation(session, current, hasJobs) {
   const isOpen = session.principal === "anonymous" && session.may_administer;
   const user = session.principal === "anonymous"
     ? h("p", { class: "faint" }, isOpen ? "Open to all on this machine" : link(entrance, "Log in"))
-    : h("p", { class: "faint" }, session.principal, " ", h("button", { type: "button", click: leave }, "Log out"));
+    : h("p", { class: "faint" }, link("account", session.principal), " ", h("button", { type: "button", click: leave }, "Log out"));
   return [
     h("strong", {}, h("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Gossamer"),
-    h("nav", { "aria-label": "Pages" }, usable.map(([name, title]) => h("a", { href: `#/${name}`, "aria-current": name === current && "page" }, title))),
+    h("nav", { "aria-label": "Pages" }, links(PAGES.filter(([name]) => usable[name]))),
+    (session.may_administer || session.may_observe) &&
+      h("details", { open: isUnfolded && "" }, h("summary", {}, "The mesh"), h("nav", { "aria-label": "The mesh" }, links(ofMesh))),
     user,
   ];
 }
@@ -70,22 +93,23 @@ async function show() {
   shown.abort();
   const { signal } = (shown = new AbortController());
   const [, name, rest, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/) ?? [];
-  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (["", "artifact"].includes(name) ? "repositories" : name)) ?? [];
+  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (["", "artifact", "settings"].includes(name) ? "repositories" : name)) ?? [];
   main.setAttribute("aria-busy", "true");
   /** @type {Content} */
   let content;
   let issuers = [];
   try {
     const session = await get("session");
-    const hasJobs = await hasProjects(session);
+    const usable = await usablePages(session);
     if (signal.aborted) return;
     issuers = session.sso ?? [];
     // Those who only observe are offered no change that would be refused.
     main.classList.toggle("observed", Boolean(isForOperators) && !session.may_administer);
-    update(header, navigation(session, current ?? "", hasJobs));
+    update(header, navigation(session, current ?? "", usable));
     const view = { rest: decodeURIComponent(rest), query: new URLSearchParams(query), signal, session };
     if (name === "login") content = login(issuers);
     else if (name === "artifact") content = await artifact(view);
+    else if (name === "settings") content = await settings(view);
     else if (name === "sso") content = await signedIn(view);
     else content = await (render?.(view) ?? [h("h1", {}, "Not found"), empty("The console has no such page.")]);
     pause = RETRY_MS;

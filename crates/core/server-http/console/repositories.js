@@ -3,9 +3,12 @@
 import { get } from "./api.js";
 import { commands } from "./commands.js";
 import { empty, h, link, path, shownName, size, table, when } from "./dom.js";
+import { titled } from "./forms.js";
 import { listing, pager, placeOf } from "./listing.js";
 import { repository } from "./repository.js";
+import { mayConfigureAny } from "./roles.js";
 import { results } from "./search.js";
+import { newRepository } from "./settings.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
@@ -13,9 +16,10 @@ import { results } from "./search.js";
 export async function repositories(view) {
   if (view.rest) return repository(view);
   const render = (/** @type {Record<string, string>} */ { search, ...query }) => (search ? results(search) : list(view.session, query));
-  const first = await render(Object.fromEntries(view.query));
+  const [first, mayConfigure] = await Promise.all([render(Object.fromEntries(view.query)), mayConfigureAny(view.session).catch(() => false)]);
   const label = "Search repositories, packages, files, tags and digests";
-  return [h("h1", {}, "Repositories"), listing(view, { label, key: "search", orders: ["newest", "oldest", "name", "largest"], first }, render)];
+  const title = titled("h1", "Repositories", mayConfigure && [link("settings", "Caches and groups"), newRepository()]);
+  return [title, listing(view, { label, key: "search", orders: ["newest", "oldest", "name", "largest"], first }, render)];
 }
 
 /** @param {Json} session @param {Record<string, string>} query @returns {Promise<Content>} */

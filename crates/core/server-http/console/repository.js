@@ -6,8 +6,10 @@ import { details, isInstallable, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
 import { card, empty, failure, h, later, link, nodes, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
-import { members } from "./group.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
+import { overview, resourceOf } from "./overview.js";
+import { describe, versionsOf, withFormat } from "./package.js";
+import { selection } from "./selection.js";
 import { syncState, syncStatus } from "./sync.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
@@ -17,13 +19,23 @@ const TRIED_MAX = 10;
 
 /** @param {View} view */
 export const repository = (view) =>
-  get(`content/repository?${new URLSearchParams({ repository: view.rest })}`).then((about) => present(view, about), (error) => absent(view.rest, error));
+  get(`content/repository?${new URLSearchParams({ repository: view.rest })}`).then((about) => present(view, about), (error) => absent(view, error));
 
-/** A cache whose first pull has failed has no repository, but knows why. @param {string} name @param {unknown} error */
-async function absent(name, error) {
-  const about = { repository: name };
-  if (!(error instanceof Refusal && error.status === 404 && (await syncStatus(about)))) throw error;
-  return [h("h1", {}, path(name)), await syncState(about), empty("The cache has stored nothing of this repository.")];
+/** Images have no repository before their first push, but can have settings. A cache whose first pull has failed knows why.
+ * @param {View} view @param {unknown} error */
+async function absent({ rest: name, session }, error) {
+  if (!(error instanceof Refusal && error.status === 404) || name.startsWith("artifacts/")) throw error;
+  const resource = await resourceOf(session, name);
+  // Whole settings are shown only to observers, and to those who may change them.
+  const mayConfigure = session.may_administer || Boolean(resource?.source && !resource.upstream && !session.may_observe);
+  const about = { repository: name, rights: mayConfigure ? ["create", "delete"] : [], may_configure: mayConfigure };
+  const title = h("h1", {}, path(name));
+  if (resource?.upstream) {
+    return [title, overview(session, about), empty(`This is a cache: pull ${name}/IMAGE. `, link(placeOf("", { filter: `${name}/` }), "Show what it has stored"))];
+  }
+  if (await syncStatus(about)) return [title, await syncState(about), empty("The cache has stored nothing of this repository.")];
+  if (!resource) throw error;
+  return [title, empty("This name has no images yet. It is listed after the first push."), overview(session, about), commands(session, about, {})];
 }
 
 /** @param {View} view @param {Json} about */
@@ -33,14 +45,24 @@ async function present(view, about) {
   const query = { view: view.query.has("package") ? "packages" : usual, ...Object.fromEntries(view.query) };
   // Links of 0.1.0 have it.
   delete query.after;
+  const listsVersions = query.package && !query.version;
+  if (listsVersions) query.sort ??= "version";
+  const versions = listsVersions ? versionsOf(about, query.package) : null;
   /** @param {Record<string, string>} chosen */
-  const read = (chosen) => get(`content/entries?${new URLSearchParams({ ...chosen, repository: about.repository })}`);
+  const read = async (chosen) => {
+    const found = await get(`content/entries?${new URLSearchParams({ ...chosen, repository: about.repository })}`);
+    return versions && !chosen.version ? withFormat(found, (await versions) ?? [], chosen) : found;
+  };
   /** @param {Record<string, string>} chosen @param {Json} page */
-  const shown = (chosen, page) => [
-    entries(about.repository, chosen, page.entries) ?? (!page.is_partial && empty(chosen.filter ? "No name matches the filter." : "There is nothing here.")),
-    pager(about.repository, chosen, page),
-    otherViews(about, chosen, page),
-  ];
+  const shown = (chosen, page) => {
+    const selected = chosen.view === "tags" ? selection(view.session, about, page.entries) : null;
+    return [
+      selected?.controls,
+      entries(about.repository, chosen, page.entries, selected?.boxes) ?? (!page.is_partial && empty(chosen.filter ? "No name matches the filter." : "Nothing is stored here.")),
+      pager(about.repository, chosen, page),
+      otherViews(about, chosen, page),
+    ];
+  };
   /** @param {Record<string, string>} changed */
   const render = async (changed) => {
     const chosen = { view: query.view, ...changed };
@@ -60,14 +82,32 @@ async function present(view, about) {
     about.is_unfinished && card("warn", "This snapshot is not finished, and may lack files. If it was interrupted, take it again under the same name."),
   ];
   if (query.version) return [top, await version(view, about, page, shown(query, page))];
+  /** @param {("newest" | "oldest" | "name" | "version" | "largest")[]} orders */
+  const list = (orders) => listing(view, { label: "Filter by name", key: "filter", orders, first: shown(query, page) }, render);
+  if (versions) {
+    const isUnmarked = (await versions) === null && card("warn", "The plugin does not answer, so yanked and deprecated versions are not marked.");
+    const best = ofPackage(view, about, query.package, read);
+    const all = [h("h2", {}, "Versions"), isUnmarked, list(["version", "newest", "oldest", "largest"])];
+    return [top, packagePage(about, best.then(({ subject }) => subject), later(best.then(({ content }) => content)), all)];
+  }
   const isOfTags = ["tags", "attachments", "untagged"].includes(query.view);
-  /** @type {("version" | "largest")[]} */
-  const further = isOfTags ? ["version"] : query.package ? ["version", "largest"] : ["largest"];
   const images = await newest(about, query, page, read);
   return [
-    top, isTop && [later(members(about)), later(syncState(about))],
-    query.package ? later(ofPackage(view, about, query.package, read)) : !query.directory && ofImages(view, about, images),
-    listing(view, { label: "Filter by name", key: "filter", orders: ["newest", "oldest", "name", ...further], first: shown(query, page) }, render),
+    top, isTop && [overview(view.session, about), later(syncState(about))],
+    !query.directory && ofImages(view, about, images),
+    list(["newest", "oldest", "name", isOfTags ? "version" : "largest"]),
+  ];
+}
+
+/** @param {Json} about @param {Promise<Json | undefined>} subject The version to describe, with its main file first.
+ * @param {Content} usage @param {Content} aside */
+function packagePage(about, subject, usage, aside) {
+  const described = subject.then((one) => one && describe(about, one, artifactQuery(one.files[0])));
+  const quiet = described.catch(() => null);
+  return [
+    later(quiet.then((parts) => parts?.description)),
+    usage,
+    h("div", { class: "package" }, later(described.then((parts) => parts?.readme)), h("div", {}, later(quiet.then((parts) => parts?.details)), aside)),
   ];
 }
 
@@ -97,29 +137,33 @@ function ofImages({ session }, about, images) {
   return [usage, images.length > 0 && later(check())];
 }
 
-/** The commands for the highest version that can be installed: the one that was pushed last may be a backport.
- * @param {View} view @param {Json} about @param {string} name @param {Read} read @returns {Promise<Content>} */
+/** The version to offer, and its commands: the tag `latest`, or else the highest that can be installed.
+ * @param {View} view @param {Json} about @param {string} name @param {Read} read @returns {Promise<{ subject?: Json, content: Content }>} */
 async function ofPackage({ session }, about, name, read) {
   const query = { view: "packages", package: name };
   const passed = [];
   let usage;
+  let subject;
   /** @type {Json[]} */
   const all = (await read({ ...query, sort: "version" })).entries;
   const own = all.filter((one) => !one.is_fetched);
-  for (const { name: version } of (own.length > 0 ? own : all).slice(0, TRIED_MAX)) {
+  const rank = (/** @type {Json} */ { tags, mark }) => (tags?.includes("latest") ? 0 : ["retracted", "incomplete", "hidden"].includes(mark?.word) ? 2 : 1);
+  for (const { name: version } of (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other)).slice(0, TRIED_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
     if (await isInstallable(files.map(artifactQuery))) {
       // A client may need just the file that is refused, as it needs a jar beside its POM.
-      usage = [commands(session, about, { package: name, version, files }), await refusalOf(artifactQuery(files[0]))];
+      subject = { package: name, version, files };
+      usage = [commands(session, about, subject), await refusalOf(artifactQuery(files[0]))];
       break;
     }
     passed.push(version);
   }
-  return [
+  const content = [
     passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`),
     own.length > 0 && own.length < all.length && card("warn", "This name is published here, so clients get the upstream's versions only if the repository merges it."),
     usage,
   ];
+  return { subject, content };
 }
 
 /** @param {View} view @param {Json} about @param {Json} page @param {Content} files */
@@ -131,14 +175,14 @@ async function version(view, about, page, files) {
   const isWhole = all.length === page.total && !page.is_partial && !view.query.has("filter");
   const bySize = all.toSorted((one, other) => other.bytes - one.bytes);
   const [refusal, rest] = await details(view, bySize.map(artifactQuery)).catch((error) => [null, failure(error)]);
-  return [
+  const usage = [
     refusal,
     (!refusal || (await isInstallable(bySize.map(artifactQuery)))) && commands(view.session, about, { ...subject, files: all }),
     actions(about, isWhole ? { ...subject, files: all.map(({ name, stored }) => ({ name, stored })) } : subject),
     files,
-    all.length > 1 && h("h2", {}, `About ${bySize[0].name.split("/").pop()}`),
-    rest,
   ];
+  const main = [h("h2", {}, `About ${bySize[0].name.split("/").pop()}`), rest];
+  return [packagePage(about, Promise.resolve({ ...subject, files: bySize }), usage, null), main];
 }
 
 /** Each level but the last is a link. @param {string} name @param {Record<string, string>} query */

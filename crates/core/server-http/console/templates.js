@@ -3,11 +3,12 @@
 import { visible } from "./dom.js";
 
 /** @import { Json } from "./dom.js" */
-/** @typedef {{ title: string, step: string, text: string, note?: string }} Command */
-/** @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean> }} Values
- * `own` are inserted as they are. `foreign` are users' texts. */
+/** @typedef {{ title: string, step: string, text: string, note?: string, file?: string }} Command */
+/** @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean>, prompts: boolean }} Values
+ * `own` are inserted as they are. `foreign` are users' texts. Without `prompts`, readers replace a word in capitals. */
 
 const TOKEN = "${GOSSAMER_TOKEN:?}";
+export const TOKEN_IN_FILE = "YOUR_TOKEN";
 const PLACEHOLDER = /(?<!\$)(\{(?:[a-z]+|ask [A-Z]+(?: [\w.-]+)?)\})/;
 const PLAIN_WORD = /^[\w@%+:./-][\w@%+=:./-]*$/;
 const CLOSED_QUOTES = /^(?:[^'"`\\#]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")*$/s;
@@ -82,6 +83,9 @@ function idOf(name, { host }) {
 /** @param {Json} file @param {Json} actions */
 export const isFetched = ({ stored }, { fetched }) => Boolean(fetched && stored?.endsWith(fetched));
 
+/** Commands that come without lines for files expect the shell to ask for the token and for other values. @param {Json} repository */
+const hasPrompts = ({ presentation }) => Boolean(presentation?.commands.every((/** @type {Command} */ one) => !one.file));
+
 /** @param {string} segment */
 const encoded = (segment) => encodeURIComponent(segment).replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 
@@ -97,6 +101,7 @@ function valuesOf(core, session, repository, subject, login) {
     core: core.href.slice(0, -1),
     scheme: core.protocol.slice(0, -1),
     host: core.host,
+    hostname: core.hostname,
     repository: name,
     namespace: [core.host, ...name.split("/").slice(0, -1)].join("/"),
     id: idOf(name, core),
@@ -107,6 +112,8 @@ function valuesOf(core, session, repository, subject, login) {
     user: session.principal.match(/^user\/(.+)/)?.[1] ?? "token",
     reference: (subject.stored ?? repository.repository) + (isByTag ? `:${subject.tag}` : `@${subject.digest}`),
     package: subject.package,
+    group: subject.package?.split(":")[0],
+    artifact: subject.package?.split(":")[1],
     version: subject.version,
     name: subject.name,
     file: subject.name?.split("/").pop(),
@@ -119,8 +126,9 @@ function valuesOf(core, session, repository, subject, login) {
   const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions ?? {});
   const after = (/** @type {Json} */ one) => `-${one.name?.split("/").pop()}`.split(`-${subject.version}`).pop();
   const endings = (subject.files ?? []).map(after).filter((/** @type {string} */ rest) => rest.startsWith(".")).map((/** @type {string} */ rest) => [rest, true]);
-  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn };
-  return { own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map([...Object.entries(conditions), ...endings]) };
+  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn, hostname: true };
+  const prompts = hasPrompts(repository);
+  return { prompts, own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map([...Object.entries(conditions), ...endings]) };
 }
 
 /** What is left of a template by its conditions. One of a later release is false.
@@ -148,11 +156,12 @@ function word(text, before) {
   return CLOSED_QUOTES.test(before) && !/<<|\$$/.test(before) ? `'${text.replaceAll("'", "'\\''")}'` : null;
 }
 
-/** @param {string} template @param {Values} values @returns {string | null} */
-function filled(template, values) {
+/** @param {string} template @param {Values} values @param {boolean} [isFile] @returns {string | null} */
+function filled(template, values, isFile) {
   const questions = new Map();
   /** @param {string} name @param {string} [otherwise] */
   const ask = (name, otherwise) => {
+    if (!values.prompts) return otherwise ?? name;
     const prompt = name[0] + name.slice(1).toLowerCase() + (otherwise ? ` [${otherwise}]` : "");
     // The reader's shell has variables such as PATH and VERSION.
     const variable = `my_${name.toLowerCase()}`;
@@ -166,6 +175,8 @@ function filled(template, values) {
     /** @type {string | null} */
     let value = values.own.get(key) ?? piece;
     if (variable) value = ask(variable, otherwise);
+    else if (isFile && key === "token") value = TOKEN_IN_FILE;
+    else if (isFile && foreign) value = PLAIN_WORD.test(foreign) ? foreign : null;
     else if (values.foreign.has(key)) value = foreign ? word(foreign, text) : ask(key.toUpperCase());
     if (value === null) return null;
     text += value;
@@ -201,9 +212,9 @@ export function offered(core, session, repository, subject) {
   const render = (commands, login) => {
     const values = valuesOf(core, session, repository, subject, login);
     const all = commands.map((one) => {
-      const text = filled(one.text, values);
+      const text = filled(one.text, values, Boolean(one.file));
       const note = text === null ? "No command is offered, since this name is not safe to paste." : filled(one.note ?? "", values);
-      return { ...one, text: text ?? "", note: note ?? "" };
+      return { ...one, text: text ?? "", note: note ?? "", file: one.file && (filled(one.file, values) ?? "") };
     });
     return all.filter(({ text, note }) => text || note);
   };
@@ -212,7 +223,7 @@ export function offered(core, session, repository, subject) {
   const mayPublish = repository.rights?.includes("create") && !repository.is_snapshot;
   const use = render(fitting(of("use"), subject), isPrivate);
   const publish = mayPublish ? render(of("publish"), isUser) : [];
-  const token = repository.presentation ? [ENTER_TOKEN] : [];
+  const token = hasPrompts(repository) ? [ENTER_TOKEN] : [];
   const login = render(of("login"), true);
   if (use.length + publish.length === 0) return { setup: [], use, publish };
   if (isPrivate) return { setup: [...token, ...render(of("setup"), true), ...login], use, publish };

@@ -1,31 +1,35 @@
 // The user's access tokens; for operators, those of all people and robots.
 
-import { get, post, send } from "./api.js";
+import { get, post, remove } from "./api.js";
 import { action, badge, card, command, empty, failure, field, form, h, nodes, path, table, when } from "./dom.js";
+import { words } from "./forms.js";
 
 /** @import { Json, View } from "./dom.js" */
 
-const DAY_SECONDS = 86400;
+export const DAY_SECONDS = 86400;
 
 /** @param {Record<string, string>} query @returns {Promise<Json[]>} */
-async function all(query) {
+export async function allTokens(query) {
   const { tokens, next } = await get(`access-tokens?${new URLSearchParams(query)}`);
-  return next ? [...tokens, ...(await all({ ...query, after: next }))] : tokens;
+  return next ? [...tokens, ...(await allTokens({ ...query, after: next }))] : tokens;
 }
 
 /** An access token can neither list its owner's others nor create one. @param {Json} session */
 export const mayListTokens = (session) => session.may_observe || (session.principal !== "anonymous" && !session.access_token);
 
 /** @param {Json} session */
-async function list(session) {
+const list = async (session) =>
+  tokenTable(await allTokens(session.may_observe ? { owner: "*" } : {}), (owner) => session.may_administer || owner === session.principal);
+
+/** @param {Json[]} all @param {(owner: string) => boolean} mayRevoke */
+export function tokenTable(all, mayRevoke) {
   /** @param {Json} token */
   const row = ({ id, name, owner, rights, repositories, expires, last_used, ended }) => [
     h("span", { class: "name" }, name), path(owner), rights.join(", "), path(repositories.join(", ")),
     ended ? [badge("ended"), ` ${ended}`] : when(expires), when(last_used) ?? "never",
-    (session.may_administer || owner === session.principal) &&
-      action("Revoke", `Revoke the token ${name} of ${owner}?`, () => send(`api/v1/access-tokens/${id}`, { method: "DELETE" })),
+    mayRevoke(owner) && action("Revoke", `Revoke the token ${name} of ${owner}?`, () => remove(`access-tokens/${id}`)),
   ];
-  const rows = (await all(session.may_observe ? { owner: "*" } : {})).sort((one, other) => other.created - one.created).map(row);
+  const rows = all.toSorted((one, other) => other.created - one.created).map(row);
   return table(["Name", "Owner", "Rights", "Repositories", "Expires", "Last used", "End"], rows, empty("There is no token yet."));
 }
 
@@ -49,10 +53,9 @@ export async function tokens({ session, query }) {
   const warned = new Set();
   /** @param {URLSearchParams} values */
   const create = async (values) => {
-    const words = (/** @type {string} */ name) => values.get(name)?.split(/[\s,]+/).filter(Boolean) ?? [];
-    for (const pattern of words("repositories")) await warnOfShortName(pattern, warned);
+    for (const pattern of words(values, "repositories")) await warnOfShortName(pattern, warned);
     const { token } = await post("access-tokens", {
-      name: values.get("name"), robot: values.get("robot"), repositories: words("repositories"), rights: words("rights"),
+      name: values.get("name"), robot: values.get("robot"), repositories: words(values, "repositories"), rights: words(values, "rights"),
       ttl_seconds: values.has("days") ? Number(values.get("days")) * DAY_SECONDS : null,
     });
     said.replaceChildren(card("good", `Copy the token ${values.get("name")} now: it cannot be shown again.`), command(token));

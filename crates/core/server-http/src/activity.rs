@@ -1,6 +1,8 @@
 //! The lasting list of who published, deleted or changed what. Entries about content are made from the event log, a
 //! moment after each event. The change of a resource stores its own.
 
+mod samples;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +26,9 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// The events that one write records at most.
 const STEP: usize = 512;
 
+/// A page with a filter ends after reading this many steps.
+const FILTER_STEPS_MAX: usize = 20;
+
 /// How long a reader waits for the latest events to be recorded.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
@@ -46,6 +51,10 @@ impl Activity {
 
     /// Never returns.
     pub async fn keep_current(self: Arc<Self>) {
+        tokio::join!(self.follow_events(), self.keep_sampling());
+    }
+
+    async fn follow_events(&self) {
         let mut head = self.gateway.registry.events_head();
         loop {
             head.mark_unchanged();
@@ -66,13 +75,24 @@ impl Activity {
         of: HistoryOf,
         before: Option<u64>,
         limit: usize,
+        is_wanted: &(dyn Fn(&api::ActivityEntry) -> bool + Sync),
     ) -> Result<api::Activity, Error> {
         let is_behind = before.is_none() && !matches!(timeout(WAIT_MAX, self.catch_up()).await, Ok(Ok(())));
-        let mut rows = self.gateway.registry.history_rows(of, before.unwrap_or(u64::MAX), limit + 1).await?;
-        let has_more = rows.len() > limit;
-        rows.truncate(limit);
-        let next = rows.last().filter(|_| has_more).map(|row| row.id);
-        let mut entries: Vec<_> = rows.iter().filter_map(shown).collect();
+        let mut entries = Vec::new();
+        let mut next = Some(before.unwrap_or(u64::MAX));
+        for step in 0..FILTER_STEPS_MAX {
+            let Some(before) = next.filter(|_| entries.len() < limit) else { break };
+            let count = if step == 0 { limit } else { STEP };
+            let rows = self.gateway.registry.history_rows(of.clone(), before, count + 1).await?;
+            next = None;
+            for (position, row) in rows.iter().enumerate().take(count) {
+                entries.extend(shown(row).filter(is_wanted));
+                next = (position + 1 < rows.len()).then_some(row.id);
+                if entries.len() == limit {
+                    break;
+                }
+            }
+        }
         // A change of a resource is stored before the events of the moment before it.
         entries.sort_by_key(|entry| std::cmp::Reverse(entry.time));
         Ok(Fields::<api::Activity> { entries, next, is_behind }.build())
@@ -173,5 +193,6 @@ fn shown(HistoryRow { record, previous, .. }: &HistoryRow) -> Option<api::Activi
             previous.as_ref().and_then(|text| serde_json::from_str::<api::ActivityEntry>(text).ok());
         entry.before = previous.and_then(|previous| previous.after);
     }
-    Some(entry)
+    // A sample of the usage has no action.
+    Some(entry).filter(|entry| !entry.action.is_empty())
 }

@@ -18,7 +18,7 @@ use http::StatusCode;
 pub(crate) use list::{Grouping, REACHED_MAX, timestamp};
 pub(crate) use order::{Filter, Paging, Sort};
 pub(crate) use parts::turn;
-pub(crate) use place::{Place, is_browsable, may_browse, shown_name};
+pub(crate) use place::{Place, is_browsable, may_browse, sees_users, shown_name};
 
 /// What a client is told of an error of the registry. The cause is logged here.
 pub(crate) fn failed(error: &Error) -> Problem {

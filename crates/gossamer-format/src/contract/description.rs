@@ -69,6 +69,8 @@ pub struct Command {
     step: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
 }
 
 /// One of a policy's routes, with a path below the repository.
@@ -138,7 +140,7 @@ impl Description {
 impl Command {
     /// Installs or downloads.
     pub fn new(title: &str, text: &str) -> Self {
-        Self { title: title.into(), text: text.into(), step: None, note: None }
+        Self { title: title.into(), text: text.into(), step: None, note: None, file: None }
     }
 
     /// Makes the repository known to the client.
@@ -154,6 +156,12 @@ impl Command {
     /// Is shown to those who may publish.
     pub fn publish(title: &str, text: &str) -> Self {
         Self { step: Some("publish".into()), ..Self::new(title, text) }
+    }
+
+    /// Makes the text the lines that users put into this file, in place of a command.
+    #[must_use]
+    pub fn file(self, file: &str) -> Self {
+        Self { file: Some(file.into()), ..self }
     }
 
     /// Adds a sentence beside the title.

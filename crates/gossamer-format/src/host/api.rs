@@ -82,10 +82,19 @@ struct Purge {
     package: Option<String>,
 }
 
+#[derive(Deserialize)]
+struct OfPackage {
+    repository: String,
+    package: String,
+    #[serde(default)]
+    version: String,
+}
+
 pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/{call}");
     settings_router(format)
         .merge(upstream_router(format))
+        .merge(package_router(format))
         .route(&path("doc/format"), get(describe))
         .route(&path("repository"), delete(delete_repository))
         .route(&path("repository/packages"), get(search).delete(delete_package))
@@ -101,6 +110,25 @@ pub(super) fn settings_router(format: &str) -> Router<Arc<Shared>> {
 pub(super) fn upstream_router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
     Router::new().route(&path("last-sync"), get(last_sync)).route(&path("try-upstream"), post(try_upstream))
+}
+
+/// The calls for the page of a package.
+pub(super) fn package_router(format: &str) -> Router<Arc<Shared>> {
+    let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
+    Router::new().route(&path("versions"), get(versions)).route(&path("about"), get(about))
+}
+
+async fn versions(State(host): Host, Parameters(call, _): Parameters<OfPackage>) -> Result<Answer, Failure> {
+    let versions =
+        host.versions(&host.repository(&call.repository)?, &package(&host, &call.package)?).await?;
+    Ok(Answer(json!({ "versions": versions })))
+}
+
+async fn about(State(host): Host, Parameters(call, _): Parameters<OfPackage>) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    Ok(Answer(
+        json!({ "about": host.about(&repository, &package(&host, &call.package)?, &call.version).await? }),
+    ))
 }
 
 async fn describe(State(host): Host) -> Answer {

@@ -110,13 +110,11 @@ impl Proxy {
         Ok(Self(Shared::from_environment(context, format, hosting)?))
     }
 
-    /// The calls `last-sync` and `try-upstream`, and for plain files `settings` and `fetched`.
+    /// The calls `last-sync` and `try-upstream`. For plain files also `settings` and `fetched`, and otherwise `versions`
+    /// and `about`.
     pub fn router(&self) -> Router {
-        let mut router = api::upstream_router(self.0.name);
-        if self.0.storage().is_none() {
-            router = router.merge(api::settings_router(self.0.name));
-        }
-        router.with_state(Arc::clone(&self.0))
+        let further = if self.0.storage().is_none() { api::settings_router } else { api::package_router };
+        api::upstream_router(self.0.name).merge(further(self.0.name)).with_state(Arc::clone(&self.0))
     }
 
     pub fn findings(&self) -> Vec<Finding> {

@@ -141,6 +141,7 @@ pub(crate) enum Dead {
     /// Deliver dead letters again.
     Redrive(Letters),
     /// Delete dead letters without delivering them.
+    #[command(name = "delete", alias = "drop")]
     Drop(Letters),
 }
 

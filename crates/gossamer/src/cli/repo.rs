@@ -23,6 +23,7 @@ pub(crate) enum Repo {
     /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age or options.
     Set(Box<RepoSet>),
     /// Show what `repo set` changes.
+    #[command(name = "show", alias = "settings")]
     Settings {
         /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
         repository: String,

@@ -1,4 +1,4 @@
-//! What can be typed after `gossamer init`, `gossamer config` and `gossamer login`.
+//! What can be typed after `gossamer init`, `format`, `config`, `login` and `setup`.
 
 use std::path::PathBuf;
 
@@ -76,4 +76,48 @@ pub(crate) struct Login {
     /// The core's self-signed certificate or its certificate authority, in PEM. Implies TLS.
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Format {
+    /// Have the agent run further bundled plugins. A running agent starts them at once.
+    Add(FormatChange),
+    /// Stop bundled plugins, and remove them from the agent and the mesh. Their repositories stay stored.
+    Remove(FormatChange),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct FormatChange {
+    /// The directory with `core.toml`.
+    pub directory: PathBuf,
+    /// Such as `npm` or `maven`.
+    #[arg(required = true, value_delimiter = ',')]
+    pub formats: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Setup {
+    /// The repository, with its format: `npm/shop`.
+    pub repository: String,
+    /// Also replace the client's default repository, and another login for this host in `~/.netrc`.
+    #[arg(long)]
+    pub replace: bool,
+    /// For npm: use the repository only for this scope, such as `@acme`.
+    #[arg(long)]
+    pub scope: Option<String>,
+    /// For apt: the suite [default: stable].
+    #[arg(long)]
+    pub suite: Option<String>,
+    /// For apt: the component [default: main].
+    #[arg(long)]
+    pub component: Option<String>,
+    /// For yum, ostree and an upstream's suite in apt: a file with the publisher's OpenPGP keys. May be repeated.
+    #[arg(long = "key", value_name = "FILE")]
+    pub keys: Vec<PathBuf>,
+    /// For apt, yum and ostree: accept packages or commits that are not signed.
+    #[arg(long)]
+    pub no_gpg_verify: bool,
+    /// Where to write, in place of /etc/apt or /etc/yum.repos.d. For ostree, the local repository.
+    #[arg(long)]
+    pub directory: Option<PathBuf>,
 }

@@ -60,6 +60,9 @@ pub(crate) enum Team {
     Delete {
         /// Name of the team.
         team: String,
+        /// Do not ask for confirmation. Needed without a terminal if the team has members.
+        #[arg(long, short)]
+        yes: bool,
     },
 }
 
@@ -110,6 +113,12 @@ pub(crate) struct Activity {
     /// Only this repository, such as `shop/web` or `npm/shop`.
     #[arg(long, conflicts_with = "team")]
     pub repository: Option<String>,
+    /// Only the users and robots whose names contain this.
+    #[arg(long)]
+    pub user: Option<String>,
+    /// Only this action.
+    #[arg(long, value_parser = ["publish", "attach", "configure", "create", "change", "delete"])]
+    pub action: Option<String>,
     /// How many of the latest entries to show.
     #[arg(long, default_value_t = 50)]
     pub limit: usize,
@@ -127,4 +136,7 @@ pub(crate) struct Apply {
     /// Only show what would change.
     #[arg(long)]
     pub dry_run: bool,
+    /// Do not ask for confirmation. Needed without a terminal if anything would be deleted.
+    #[arg(long, short)]
+    pub yes: bool,
 }

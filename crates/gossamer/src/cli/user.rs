@@ -15,13 +15,15 @@ pub(crate) struct User {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
-    /// Add a user.
+    /// Create a user.
+    #[command(name = "create", alias = "add")]
     Add(UserAdd),
     /// Change your password, or as an administrator anybody's. Tokens issued for the old one become invalid at once.
     Passwd(UserPassword),
     /// Set a user's groups. Name no group to remove them all.
     Groups(UserGroups),
-    /// Remove a user. Tokens issued to the user become invalid at once.
+    /// Delete a user. Tokens issued to the user become invalid at once.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// Name of the user.
         name: String,

@@ -11,7 +11,8 @@ pub(crate) enum Yum {
     /// Make a repository a mirror of an upstream, or change a mirror's upstream. With `--every`, the first sync begins
     /// at once; otherwise `yum sync` starts it.
     Mirror(YumMirror),
-    /// Show a repository's settings, or change those that are given.
+    /// Change the settings that are given, and show them all.
+    #[command(name = "set", alias = "settings")]
     Settings(YumSettings),
     /// Synchronise a mirror and wait for it. Only what is missing is downloaded.
     Sync {

@@ -1,9 +1,9 @@
 //! `gossamer agent`: runs the agent of this machine, or controls it over its socket.
 
-mod client;
+pub(super) mod client;
 mod exec;
 mod status;
-mod upgrade;
+pub(super) mod upgrade;
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -45,6 +45,7 @@ pub(super) async fn run(options: cli::Agent, output: Output) -> anyhow::Result<E
 /// Runs the agent until it is told to stop. SIGHUP reloads the configuration.
 async fn run_agent(config: std::path::PathBuf, output: Output) -> anyhow::Result<()> {
     return_freed_memory();
+    gossamer_node::follow_parent()?;
     logging::start_for_service("info");
     gossamer_sdk::Options::from_environment()?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;

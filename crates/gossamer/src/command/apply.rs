@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{ApplyResources, Resources};
+use gossamer_server::api::{ApplyResources, ResourceChanges, Resources};
 use reqwest::Method;
 use serde_json::Value;
 
 use super::{resource, team};
-use crate::api::Api;
+use crate::api::{Answer, Api};
 use crate::cli::{Apply, Output};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
@@ -43,7 +43,7 @@ fn items_mut<'a>(object: &'a mut Value, key: &'static str) -> impl Iterator<Item
 }
 
 pub(super) async fn apply(
-    Apply { file, prune, dry_run }: Apply,
+    Apply { file, prune, dry_run, yes }: Apply,
     api: &Api,
     output: Output,
 ) -> anyhow::Result<()> {
@@ -58,13 +58,35 @@ pub(super) async fn apply(
     let mut call = ApplyResources::default();
     call.resources = resources;
     call.prune = prune;
+    if !dry_run && !yes {
+        call.dry_run = true;
+        confirm_losses(&send(api, &call).await?.typed)?;
+    }
     call.dry_run = dry_run;
-    let answer = resource::call(api, api.request(Method::POST, "/api/v1/apply").json(&call)).await;
+    resource::print_changes(&send(api, &call).await?, dry_run, output)
+}
+
+async fn send(api: &Api, call: &ApplyResources) -> anyhow::Result<Answer<ResourceChanges>> {
+    let answer = resource::call(api, api.request(Method::POST, "/api/v1/apply").json(call)).await;
     let is_refused =
         |error: &anyhow::Error| Failure::status_of(error).is_some_and(|status| status.is_client_error());
-    let answer = answer
-        .map_err(|error| if is_refused(&error) { error.context("nothing was changed") } else { error })?;
-    resource::print_changes(&answer, dry_run, output)
+    answer.map_err(|error| {
+        if call.dry_run || is_refused(&error) { error.context("nothing was changed") } else { error }
+    })
+}
+
+fn confirm_losses(ResourceChanges { changes, notes, .. }: &ResourceChanges) -> anyhow::Result<()> {
+    let deleted = changes.iter().filter(|change| change.action == "delete");
+    let deleted = deleted.map(|it| {
+        format!("{} {} {}", resource::shown_action(&it.action, &it.kind), it.kind, names::short(&it.name))
+    });
+    let cleaned = notes.iter().filter(|note| note.starts_with("the clean-up of ")).cloned();
+    let losses: Vec<_> = deleted.chain(cleaned).collect();
+    if losses.is_empty() {
+        return Ok(());
+    }
+    losses.iter().for_each(|loss| eprintln!("{}", print::visible(loss)));
+    super::repo::catalog::confirm("these", "Apply the file, and lose these?")
 }
 
 fn read(file: &Path) -> anyhow::Result<Resources> {

@@ -13,6 +13,7 @@ use crate::{bundled, deadline, logging, print};
 
 pub(super) async fn run(options: Core, output: Output) -> anyhow::Result<()> {
     logging::start_for_service("info");
+    gossamer_node::follow_parent()?;
     let mut reloads = signals::reloads()?;
     let mut settings = Settings::read(&options.config)?;
     bundled::introduce(&mut settings);

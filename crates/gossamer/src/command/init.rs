@@ -1,16 +1,17 @@
 //! `gossamer init`: writes the files of a private core and of an agent that runs the bundled plugins.
 
-mod layout;
+pub(super) mod layout;
+pub(super) mod plugins;
 mod renew;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
-use gossamer_identity::{Grant, GrantPattern, write_self_signed};
+use gossamer_identity::{Grant, write_self_signed};
 use gossamer_node::{Address, Network, PrivatePaths};
 use gossamer_server::{Config, ConfigFile, Settings};
 use serde_json::json;
@@ -23,10 +24,8 @@ use crate::exit::{Class, Failure};
 use crate::{dev, logging, print};
 
 /// What is written besides a manifest for each plugin.
-const NAMES: [&str; 7] = ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
-
-/// The formats in which a published name hides the upstream's.
-const WITH_UPSTREAMS: [&str; 5] = ["cargo", "go", "maven", "npm", "pypi"];
+pub(super) const NAMES: [&str; 7] =
+    ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
 
 /// Tells one hash from another. Without the salt, it says nothing about the password.
 const HASH_END_BYTES: usize = 8;
@@ -108,14 +107,16 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
         let agent = agent.map(|_| " gossamer-agent    # the agent's token lasts a week").unwrap_or_default();
         println!("  systemctl enable --now gossamer-core{agent}");
     } else {
-        println!("Wrote the mesh {mesh} to {}. Start it, each in a terminal of its own:\n", whole.display());
-        println!("  {gossamer} core --config {}", core.display());
-        agent.inspect(|agent| {
-            println!("  {gossamer} agent --config {}    # its token lasts a week", agent.display())
-        });
+        println!(
+            "Wrote the mesh {mesh} to {}. Start it within a week, while the agent's token lasts:\n",
+            whole.display()
+        );
+        println!("  {gossamer} serve {}", directory.display());
     }
     let ca = ca.map(|ca| format!(" --ca {}", ca.display())).unwrap_or_default();
-    println!("\nThen:\n\n  {gossamer} login {url} --user {user}{ca}\n  {gossamer} mesh plugins");
+    println!(
+        "\nThen open {url} in a browser, or run:\n\n  {gossamer} login {url} --user {user}{ca}\n  {gossamer} mesh plugins"
+    );
     Ok(())
 }
 
@@ -132,7 +133,10 @@ fn record_paths(directory: &Path) -> anyhow::Result<()> {
 
 fn refuse_to_replace(directory: &Path, plugins: &[&Bundled]) -> Result<(), Failure> {
     let paths = NAMES.iter().map(|name| directory.join(name));
-    match paths.chain(plugins.iter().map(|plugin| manifest(directory, plugin))).find(|path| path.exists()) {
+    match paths
+        .chain(plugins.iter().map(|plugin| plugins::manifest(directory, plugin)))
+        .find(|path| path.exists())
+    {
         Some(path) => Err(Failure::new(Class::Failed, format!("{} already exists", path.display()))
             .advise("Nothing was changed. Name a new directory: `gossamer init DIRECTORY`.")),
         None => Ok(()),
@@ -161,27 +165,15 @@ async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
         write_self_signed(&hosts, &layout.certificate(), &layout.key())?;
     }
     if !plugins.is_empty() {
-        let names = plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok());
-        let media_types = names.chain(plugins.iter().flat_map(|plugin| plugin.grant())).collect();
+        let media_types = plugins::grant(plugins).collect();
         let token = config.found(Grant { role: gossamer_wire::Role::Agent, media_types }).await?;
         gossamer_disk::replace(&directory.join("agent.token"), token.reveal().as_bytes(), Readers::Owner)?;
-        fs::write(directory.join("agent.toml"), agent(layout, plugins, is_dedicated))?;
+        fs::write(directory.join("agent.toml"), plugins::agent(layout, plugins, is_dedicated))?;
     }
-    let program = layout.program()?;
     for plugin in plugins {
-        let mut document =
-            vec![("name", json!(plugin.name)), ("command", json!([program, "plugin", "run", plugin.name]))];
-        if WITH_UPSTREAMS.contains(&plugin.name) {
-            document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
-        }
-        let document = serde_json::Value::from_iter(document);
-        fs::write(manifest(directory, plugin), format!("{document:#}\n"))?;
+        plugins::write_manifest(layout, plugin)?;
     }
     Ok(layout.finish(&core)?)
-}
-
-fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
-    directory.join(format!("{}.json", plugin.name))
 }
 
 fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -> String {
@@ -214,23 +206,4 @@ fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -
          accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\nupdate_includes_configure = false\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
-}
-
-/// `is_dedicated` says that the directory has nothing but the mesh.
-fn agent(layout: &Layout, plugins: &[&Bundled], is_dedicated: bool) -> String {
-    let process = |Bundled { name, .. }: &&Bundled| {
-        format!("\n[[process]]\nname = \"{name}\"\nmanifest = \"{name}.json\"\nplugin = \"{name}\"\n")
-    };
-    let data = layout.agent_data();
-    let head = format!(
-        "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"{data}\"\njoin_file = \"agent.token\"\n"
-    );
-    let confine =
-        "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
-    let hide = if is_dedicated {
-        "# Jobs see nothing of this directory, and a process only what its manifest names.\nhide = [\".\"]\n"
-    } else {
-        ""
-    };
-    plugins.iter().map(process).fold(head + confine + hide, |text, process| text + &process)
 }

@@ -18,7 +18,15 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
     let of = |team: &str| Resource::new(api, "team", team);
     let team: Answer<Fields> = match command {
         Team::List => return list(api, output).await,
-        Team::Delete { team } => return resource::print_changes(&of(&team).delete().await?, false, output),
+        Team::Delete { team, yes } => {
+            let members = of(&team).read::<gossamer_server::api::TeamResource>().await?.typed.members.len();
+            if !yes && members > 0 {
+                let question =
+                    format!("Delete {team} with its {members} members, its webhooks and its robots' tokens?");
+                super::repo::catalog::confirm(&format!("the team {team}"), &question)?;
+            }
+            return resource::print_changes(&of(&team).delete().await?, false, output);
+        }
         Team::Show { team } => of(&team).read().await?,
         Team::Create(options) => {
             let TeamSet { team, .. } = &options;

@@ -42,12 +42,17 @@ pub(super) async fn usage(team: Option<String>, api: &Api, output: Output) -> an
 }
 
 pub(super) async fn activity(
-    Activity { team, repository, limit }: Activity,
+    Activity { team, repository, user, action, limit }: Activity,
     api: &Api,
     output: Output,
 ) -> anyhow::Result<()> {
     let mut entries = Vec::new();
-    for query in queries(api, team, repository).await? {
+    for mut query in queries(api, team, repository).await? {
+        if let Some(repository) = &query.repository {
+            names::warn_if_absent(api, repository).await;
+        }
+        query.user.clone_from(&user);
+        query.action.clone_from(&action);
         entries.extend(read(api, query, limit).await?);
     }
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.time));

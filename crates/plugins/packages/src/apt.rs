@@ -1,5 +1,6 @@
 //! Debian packages, for apt.
 
+mod about;
 mod commands;
 mod deb;
 mod layout;
@@ -14,8 +15,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
-    Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Request, Result,
-    Route, Source, Target, Tree, Upload, Upstream, escape,
+    About, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Request,
+    Result, Route, Source, Target, Tree, Upload, Upstream, escape,
 };
 use serde_json::json;
 use time::OffsetDateTime;
@@ -85,6 +86,14 @@ impl Format for Apt {
 
     fn streams_uploads(&self) -> bool {
         true
+    }
+
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[".deb", ".udeb"]
+    }
+
+    fn about(&self, _: &File, body: &mut fs::File) -> Result<About> {
+        about::read(body)
     }
 
     fn render(&self, index: &Index) -> Result<Vec<Document>> {

@@ -1,5 +1,6 @@
 //! Rust's crates: the sparse index and the web API.
 
+mod about;
 mod commands;
 mod index;
 mod names;
@@ -11,8 +12,8 @@ mod upstream;
 use std::fs;
 
 use gossamer_format::{
-    Changes, Description, Document, Download, Error, File, Format, Index, Lookup, Request, Result, Route,
-    Search, Source, Target, Upload, Upstream,
+    About, Changes, Description, Document, Download, Error, File, Format, Index, Lookup, Request, Result,
+    Route, Search, Source, Target, Upload, Upstream,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -92,6 +93,14 @@ impl Format for Cargo {
     /// A lock file has the crates of all platforms.
     fn locks_unfetched_versions(&self) -> bool {
         true
+    }
+
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[""]
+    }
+
+    fn about(&self, _: &File, body: &mut fs::File) -> Result<About> {
+        about::read(body)
     }
 
     fn render(&self, index: &Index) -> Result<Vec<Document>> {

@@ -1,5 +1,6 @@
 //! Go modules: the GOPROXY protocol, and uploads of module archives.
 
+mod about;
 mod commands;
 mod content;
 mod names;
@@ -11,8 +12,8 @@ mod tests;
 use std::{collections::BTreeMap, fs};
 
 use gossamer_format::{
-    Content, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Request, Result,
-    Route, Source, Target, Upload, Upstream,
+    About, Content, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Mark,
+    Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use time::OffsetDateTime;
 
@@ -102,6 +103,19 @@ impl Format for Go {
     }
 
     /// The view is the request's path.
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[".zip", ".mod"]
+    }
+
+    fn about(&self, file: &File, body: &mut fs::File) -> Result<About> {
+        about::read(file, body)
+    }
+
+    fn marks(&self, files: &[File]) -> Result<BTreeMap<String, Mark>> {
+        let retracted = Mark { word: "retracted", reason: String::new() };
+        Ok(self.unusable(files)?.into_iter().map(|version| (version, retracted.clone())).collect())
+    }
+
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         let path = index.view.as_str().unwrap_or_default();
         let mut files = index.files.iter().filter(|file| !file.version.is_empty());

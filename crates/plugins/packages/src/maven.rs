@@ -1,5 +1,6 @@
 //! Maven repositories, for Maven and Gradle. Metadata and checksums are derived from the files, never stored.
 
+mod about;
 mod commands;
 mod content;
 mod deployment;
@@ -13,8 +14,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
-    Changes, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Lookup,
-    Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
+    About, Changes, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing,
+    Lookup, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -77,6 +78,14 @@ impl Format for Maven {
             None if matches!(algorithm, "sha256" | "sha512") => Ok(Changes::default()),
             None => Err(Error::invalid(format!("upload {name} before its checksum"))),
         }
+    }
+
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[".pom"]
+    }
+
+    fn about(&self, _: &File, body: &mut fs::File) -> Result<About> {
+        about::read(body)
     }
 
     fn render(&self, index: &Index) -> Result<Vec<Document>> {

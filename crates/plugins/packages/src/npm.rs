@@ -1,5 +1,6 @@
 //! npm repositories. A version is a tarball with its version object as facts, and a dist-tag is a pointer.
 
+mod about;
 mod audit;
 mod commands;
 mod edit;
@@ -71,6 +72,18 @@ impl Format for Npm {
 
     fn compares_uploads(&self) -> bool {
         false
+    }
+
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[".tgz"]
+    }
+
+    fn about(&self, _: &File, body: &mut fs::File) -> Result<About> {
+        about::read(body)
+    }
+
+    fn tag<'a>(&self, pointer: &'a File) -> Option<&'a str> {
+        names::tag(pointer)
     }
 
     fn render(&self, index: &Index) -> Result<Vec<Document>> {

@@ -73,13 +73,27 @@ pub(crate) async fn inspect(
     Ok((file, inspected))
 }
 
+/// What a stored distribution, or its file of metadata, says of itself.
+pub(crate) fn about(name: &str, file: &mut File) -> gossamer_format::Result<gossamer_format::About> {
+    use gossamer_format::Error;
+    if name.ends_with(".metadata") {
+        return facts::about(gossamer_format::xml::decode(file)?.as_bytes());
+    }
+    let name: FileName = name.parse().map_err(Error::invalid)?;
+    facts::about(&metadata_in(file, file.metadata()?.len(), &name).map_err(Error::invalid)?)
+}
+
+fn metadata_in(file: &File, size: u64, name: &FileName) -> Result<Vec<u8>, Flaw> {
+    match name.kind {
+        Kind::Wheel => wheel::metadata(file, size, name),
+        Kind::Source if name.as_str().ends_with(".zip") => wheel::source_metadata(file, size),
+        Kind::Source => source::metadata(file, size, name.as_str()),
+    }
+}
+
 fn look(file: &mut File, size: u64, name: &FileName) -> Result<Inspected, Flaw> {
     file.seek(SeekFrom::Start(0))?;
-    let text = match name.kind {
-        Kind::Wheel => wheel::metadata(&*file, size, name)?,
-        Kind::Source if name.as_str().ends_with(".zip") => wheel::source_metadata(&*file, size)?,
-        Kind::Source => source::metadata(&*file, size, name.as_str())?,
-    };
+    let text = metadata_in(file, size, name)?;
     let Metadata { project, version, requires_python } = Metadata::parse(&text)?;
     if project != name.project || version != name.version {
         return Err(Flaw::Metadata(format!("is that of {project} {version}")));

@@ -91,7 +91,7 @@ pub(crate) enum PropertiesError {
     Registry(#[from] ClientError),
     #[error(
         "cannot read the repository's properties, so nothing in it changes: {reason}. To replace them, run \
-         `gossamer yum settings` with --force and with --key or --no-key (in the API: force and gpg_key)"
+         `gossamer yum set` with --force and with --key or --no-key (in the API: force and gpg_key)"
     )]
     Unreadable { manifest: Digest, reason: String },
 }

@@ -160,6 +160,7 @@ fn a_yanked_version_is_not_offered(browser: &Browser<'_>) {
         sed -i s/0.1.0/0.2.0/ Cargo.toml; cargo publish --no-verify --registry main; cargo yank --registry main text@0.2.0"#));
     browser.script("location.hash = '#/repositories/artifacts/cargo/main?package=text'");
     assert!(browser.shows("package", "div", "Yanked, or refused to you: 0.2.0").contains("text@=0.1.0"));
+    browser.find("td", "0.2.0 yanked");
     browser.click("a", "0.2.0");
     assert!(!browser.shows("yanked", "div", "This is yanked").contains("cargo add"));
 
@@ -176,6 +177,7 @@ fn a_yanked_version_is_not_offered(browser: &Browser<'_>) {
     browser.site.run(HOST, "gossamer pypi yank main demo 2.0");
     browser.script("location.hash = '#/repositories/artifacts/pypi/main?package=demo'");
     assert!(browser.shows("wheels", "div", "Yanked, or refused to you: 2.0").contains("demo==1.0"));
+    browser.find("td", "2.0 yanked");
 }
 
 fn an_own_version_is_offered_before_a_fetched_one(browser: &Browser<'_>) {

@@ -41,7 +41,6 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
     let files = "cat depot/core.toml depot/agent.toml depot/accounts";
     let written = world.sh(files);
     let mut core = start_core(&world, &mut guide);
-    let agent = guide.start("agent.log", WITH_CHILDREN);
     guide.paste_one();
     until_plugins(&world);
     guide.finish();
@@ -49,7 +48,7 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
     caching_for_ci(&world);
     assert_eq!(world.sh(files), written, "these guides edit no file");
     signed_images(&world, &mut core);
-    backup_and_restore(&world, core, agent);
+    backup_and_restore(&world, core);
 }
 
 #[test]
@@ -187,19 +186,17 @@ fn signed_images(world: &World, core: &mut Process) {
     world.refuses(&format!("podman pull {image}"), UNSIGNED);
 }
 
-fn backup_and_restore(world: &World, mut core: Process, agent: Process) {
+fn backup_and_restore(world: &World, mut core: Process) {
     let mut guide = Reader::open(world, "backup-and-restore");
     guide.paste_one();
     guide.paste_one();
     let file = format!("https://{REGISTRY}/artifacts/static/shop/file/hello.txt");
     world.refuses(&format!("curl -fsS --cacert depot/tls.pem --netrc-file bob.netrc {file}"), "404");
     guide.paste();
-    drop(agent);
     interrupt(&mut core);
     guide.paste();
     let _core = start_core(world, &mut guide);
-    guide.paste();
-    let _agent = guide.start("agent.log", WITH_CHILDREN);
+    guide.paste_one();
     until_plugins(world);
     world.sh("podman rmi -af");
     guide.finish();

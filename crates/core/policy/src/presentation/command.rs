@@ -11,6 +11,9 @@ pub struct Command {
     text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<String>,
+    /// With it, the text is lines of this file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +33,7 @@ impl Command {
             step: keys.optional("step")?.unwrap_or_default(),
             text: template(keys, "text")?.ok_or("text: it is missing")?,
             note: template(keys, "note")?,
+            file: template(keys, "file")?,
         })
     }
 }

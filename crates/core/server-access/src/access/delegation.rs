@@ -36,6 +36,8 @@ pub struct Delegation {
     purpose: Option<Purpose>,
     /// The user's address, for the audit log.
     client: Option<SocketAddr>,
+    /// Whether what is downloaded is only described to the user.
+    only_describes: bool,
 }
 
 /// What the user has asked of the plugin, as far as guards depend on it.
@@ -85,7 +87,14 @@ impl Purpose {
 impl Delegation {
     pub fn new(principal: &Principal, repository: RepositoryName) -> Self {
         let scope = principal.is_of_token_server().then(|| covered(principal, &repository));
-        Self { user: principal.holder(), repository, scope, purpose: Some(Purpose::Other), client: None }
+        Self {
+            user: principal.holder(),
+            repository,
+            scope,
+            purpose: Some(Purpose::Other),
+            client: None,
+            only_describes: false,
+        }
     }
 
     #[must_use]
@@ -100,6 +109,20 @@ impl Delegation {
     #[must_use]
     pub fn with_purpose(self, purpose: Purpose) -> Self {
         Self { purpose: Some(purpose), ..self }
+    }
+
+    /// With the purpose of this request. The page of a package is admitted as its download is, but is not counted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_request(self, method: &Method, path: &str) -> Self {
+        let only_describes = path.splitn(4, '/').nth(3) == Some("api/v1/repository/about");
+        let purpose = if only_describes { Purpose::Download } else { Purpose::of(method, path) };
+        Self { purpose: Some(purpose), only_describes, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn counts_downloads(&self) -> bool {
+        self.purpose == Some(Purpose::Download) && !self.only_describes
     }
 
     pub fn purpose(&self) -> Option<Purpose> {
@@ -229,6 +252,7 @@ impl Delegation {
             let entries = self.user.restrictions().map(Restrictions::entries).unwrap_or_default();
             text.extend_pairs(entries.iter().map(|entry| ("token", entry)));
             text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
+            text.extend_pairs(self.only_describes.then_some(("describes", "1")));
             text
         };
         let groups = self.user.groups().iter().map(|group| ("group", group));
@@ -252,6 +276,7 @@ impl Delegation {
         let mut token = Vec::new();
         let mut client = None;
         let mut is_scoped = true;
+        let mut only_describes = false;
         for (key, value) in form_urlencoded::parse(text) {
             match &*key {
                 "repository" => repository = value.parse().ok(),
@@ -260,6 +285,7 @@ impl Delegation {
                 "group" => groups.push(value.into_owned()),
                 "token" => token.push(value.into_owned()),
                 "client" => client = value.parse().ok(),
+                "describes" => only_describes = true,
                 "unscoped" => is_scoped = false,
                 "large" => user = access.large_users.find(&value.parse().ok()?),
                 "scope" => {
@@ -275,7 +301,7 @@ impl Delegation {
         }
         let scope = scope.filter(|_| is_scoped);
         let user = user.restricted_to(Restrictions::from_entries(&token))?;
-        Some(Self { user, repository: repository?, scope, purpose, client })
+        Some(Self { user, repository: repository?, scope, purpose, client, only_describes })
     }
 }
 

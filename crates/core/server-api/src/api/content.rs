@@ -35,6 +35,9 @@ answers! {
         rights: Vec<String>,
         /// False if the caller has `create` in no repository of this plugin, as a promotion or a snapshot needs.
         may_copy: bool,
+        /// Whether the caller may change its settings.
+        #[doc(hidden)]
+        may_configure: bool,
     }
 
     struct ContentEntries {
@@ -73,6 +76,11 @@ answers! {
         platforms: Vec<String>,
         /// The artifact types of signatures, SBOMs and reports. They are not verified.
         attachments: Vec<String>,
+        /// Who has first pushed the manifest here. Visitors are not told.
+        #[doc(hidden)]
+        pusher: Option<String>,
+        #[doc(hidden)]
+        last_download: Option<String>,
     }
 }
 

@@ -90,6 +90,12 @@ const OPERATIONS: &[Operation] = &[
         "Changes many resources, or none. Open to owners",
     ),
     with::<UsageQuery, Usage>("get usage 200", "What teams and repositories store. Members see their teams"),
+    with::<UsageQuery, UsageHistory>(
+        "get usage/history 200",
+        "The sum of that for each day of the last year",
+    ),
+    plain::<Formats>("get content/formats 200", "The formats that have joined. Open to all who may browse"),
+    plain::<CoreCertificate>("get certificate 200", "The certificate that clients must trust. Open to all"),
     with::<ActivityQuery, Activity>("get activity 200", "Who did what. Members see their teams"),
     with::<RepositoriesQuery, Repositories>("get browse 200", "Searches repositories. Needs `list`"),
     with::<ArtifactsQuery, Artifacts>("get browse/{name} 200", "The tags of a repository. Needs `pull`"),

@@ -140,6 +140,12 @@ requests! {
         /// Such as `shop/web` or `artifacts/npm/shop`.
         #[serde(skip_serializing_if = "Option::is_none")]
         repository: Option<String>,
+        /// Part of a principal's name. With a filter, a page can be short or empty although it has a `next`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        user: Option<String>,
+        /// Such as `delete`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        action: Option<String>,
         /// The `next` of the previous page.
         #[serde(skip_serializing_if = "Option::is_none")]
         before: Option<u64>,
@@ -172,6 +178,17 @@ answers! {
         repositories: Vec<RepositoryUsage>,
         /// Of the disk with the blobs. None for a bucket.
         free_bytes: Option<u64>,
+    }
+
+    struct UsageHistory {
+        /// One for each day of the last year on which a core ran, the oldest first.
+        samples: Vec<UsageSample>,
+    }
+
+    struct UsageSample {
+        /// In seconds since 1970.
+        time: u64,
+        bytes: u64,
     }
 
     struct TeamUsage {

@@ -92,7 +92,7 @@ impl Gateway {
         }
 
         let found = FoundBlob { digest: layer.digest, media_type: content_type.unwrap_or(layer.media_type) };
-        let trail = finding(trail, (fetched, tag), title, found);
+        let trail = trail_to(trail, (fetched, tag), title, found);
         access::check_decision(&self.access, head, &route.plugin, &trail).await.ok()?;
         Some(StoredFile { trail, published: facts.published })
     }
@@ -124,7 +124,7 @@ impl Gateway {
 }
 
 /// The trail of a policy that has found this file.
-pub(super) fn finding(
+pub(super) fn trail_to(
     trail: &Trail,
     (part, tag): (RepositoryName, Tag),
     title: String,

@@ -73,7 +73,7 @@ impl Gateway {
         let purpose = Purpose::of(&head.method, head.uri.path());
         let is_judged = purpose == Purpose::Download && Admission::for_pulls(&head, &principal).is_some();
         let delegation = Delegation::new(&principal, access::authorised(plugin, key)?)
-            .with_purpose(purpose)
+            .for_request(&head.method, head.uri.path())
             .with_client(record.client())
             .encode(&self.access);
         let delegation = HeaderValue::try_from(delegation).map_err(|_| {

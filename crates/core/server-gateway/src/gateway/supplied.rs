@@ -17,7 +17,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, Response, header};
 use time::OffsetDateTime;
 
-use super::fetched::{StoredFile, finding};
+use super::fetched::{StoredFile, trail_to};
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::admission::Admission;
@@ -139,7 +139,7 @@ impl Gateway {
         }
         record.explained(&format!("{} has the file that the format chose for an earlier request", file.part));
         let found = FoundBlob { digest: *digest, media_type: choice.content_type.clone() };
-        let trail = finding(trail, (file.part.clone(), file.tag.clone()), choice.name.clone(), found);
+        let trail = trail_to(trail, (file.part.clone(), file.tag.clone()), choice.name.clone(), found);
         Some(StoredFile { trail, published: choice.published })
     }
 

@@ -73,6 +73,7 @@ pub struct Tls {
 struct Served {
     config: Arc<ServerConfig>,
     validities: Vec<Validity>,
+    chain: Vec<CertificateDer<'static>>,
 }
 
 type Cause = Box<dyn std::error::Error + Send + Sync>;
@@ -107,6 +108,12 @@ impl Tls {
     pub fn validities(&self) -> Vec<Validity> {
         self.server.get().validities.clone()
     }
+
+    /// In DER, as clients get it.
+    #[doc(hidden)]
+    pub fn chain(&self) -> Vec<Vec<u8>> {
+        self.server.get().chain.iter().map(|certificate| certificate.to_vec()).collect()
+    }
 }
 
 /// Builds the configuration from the certificate, the key and, if there is a third file, the client authorities.
@@ -139,7 +146,7 @@ fn server(contents: &[Vec<u8>], clients: Clients) -> Result<Served, Cause> {
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Served { config: Arc::new(config), validities })
+    Ok(Served { config: Arc::new(config), validities, chain: certificates(certificate)? })
 }
 
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Cause> {

@@ -15,7 +15,7 @@ use gossamer_server_gateway::withholding::Withholding;
 use http::request::Parts;
 use http::{Method, StatusCode};
 
-use crate::content::{Place, timestamp};
+use crate::content::{Place, sees_users, timestamp};
 
 pub(crate) struct Reader<'a> {
     pub(super) registry: &'a Registry,
@@ -25,7 +25,6 @@ pub(crate) struct Reader<'a> {
     pub(super) omissions: BTreeSet<String>,
     access: &'a Access,
     pub(super) principal: &'a Principal,
-    /// A user's name is half of their login, and often their mail address. So visitors see none.
     sees_users: bool,
 }
 
@@ -60,8 +59,7 @@ impl<'a> Reader<'a> {
                 "this part has a plugin's own records, and no artifacts",
             ));
         }
-        let sees_users =
-            !principal.is_anonymous() || gateway.access.may_everywhere(principal, Action::Administer).await;
+        let sees_users = sees_users(gateway, principal).await;
         Ok(Self {
             registry: &gateway.registry,
             place,

@@ -13,7 +13,7 @@ use super::failed;
 use super::list::{Grouping, List, subdirectory};
 use super::order::Paging;
 use super::parts::Reader;
-use super::place::Place;
+use super::place::{Place, sees_users};
 use super::tags;
 
 /// After so many files, large directories are no longer counted to their end.
@@ -56,6 +56,7 @@ pub(crate) async fn list(
     }
     list.is_partial |= reader.is_partial;
     let mut page = list.page();
+    let sees_users = sees_users(gateway, principal).await;
     for entry in page.entries.iter_mut().filter(|entry| entry.digest.is_some()) {
         if !reader.may_go_on() {
             entry.is_partial = true;
@@ -63,6 +64,7 @@ pub(crate) async fn list(
             continue;
         }
         tags::describe(&gateway.registry, entry).await.map_err(|error| failed(&error))?;
+        entry.pusher.take_if(|_| !sees_users);
     }
     Ok(page)
 }

@@ -97,6 +97,11 @@ pub(crate) async fn may_browse(gateway: &Gateway, principal: &Principal) -> Resu
     Err(Problem::lacking(principal, Missing::new(principal, Action::List, None)))
 }
 
+/// A user's name is half of their login, and often their mail address. So visitors see none.
+pub(crate) async fn sees_users(gateway: &Gateway, principal: &Principal) -> bool {
+    !principal.is_anonymous() || gateway.access.may_everywhere(principal, Action::Administer).await
+}
+
 /// The beginning that the repositories of all plugins have is no part of what people call them.
 pub(crate) fn shown_name(repository: &str) -> &str {
     repository.strip_prefix("artifacts/").filter(|rest| !rest.is_empty()).unwrap_or(repository)

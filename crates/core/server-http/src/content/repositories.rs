@@ -103,6 +103,9 @@ pub(crate) async fn describe(
         is_unfinished: is_snapshot && marks.iter().all(|(tag, _)| tag.as_str() != "frozen"),
         rights,
         may_copy,
+        may_configure: !is_snapshot
+            && (access.require_configure(principal, Action::Update, &name).await.is_ok()
+                || access.may_everywhere(principal, Action::Administer).await),
     };
     Ok(answer.build())
 }

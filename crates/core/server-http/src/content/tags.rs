@@ -1,4 +1,4 @@
-//! Adds size, platforms and attachments to the tags of a page.
+//! Adds size, platforms, attachments, pusher and last download to the tags of a page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use gossamer_server_api::{api, text};
 
 use super::platforms::index_entries;
+use super::timestamp;
 
 /// Of what an index lists, so much is read.
 const CHILDREN_MAX: usize = 64;
@@ -49,6 +50,14 @@ pub(super) async fn describe(registry: &Registry, entry: &mut api::ContentEntry)
     entry.artifact_type = text(top.manifest.event_media_type());
     entry.platforms = platforms(&top);
     entry.attachments = attachments(registry, &stored, digest).await?.into_iter().collect();
+    match registry.activity(&stored, digest, None).await {
+        Ok(activity) => {
+            entry.pusher = activity.pusher.map(|pusher| pusher.principal);
+            entry.last_download = activity.downloads.and_then(|downloads| timestamp(downloads.latest));
+        }
+        Err(Error::ManifestUnknown(_)) => entry.is_partial = true,
+        Err(error) => return Err(error),
+    }
     Ok(())
 }
 

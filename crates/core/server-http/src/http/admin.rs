@@ -4,6 +4,7 @@ pub(super) mod access_tokens;
 mod artifact;
 mod browse;
 mod ca;
+mod certificate;
 mod clean_up;
 mod content;
 pub(super) mod doctor;
@@ -106,6 +107,8 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
         .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
+        .route("/api/v1/certificate", get(boxed(&admin, certificate::show)))
+        .route("/api/v1/content/formats", get(boxed(&admin, content::formats)))
         .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories)))
         .route("/api/v1/content/repository", get(boxed(&admin, content::repository)))
         .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))

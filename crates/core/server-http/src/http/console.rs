@@ -51,6 +51,21 @@ const FILES: &[(&str, &str)] = &files![
     "health.js",
     "login.js",
     "tokens.js",
+    "forms.js",
+    "formats.js",
+    "roles.js",
+    "teams.js",
+    "users.js",
+    "webhooks.js",
+    "usage.js",
+    "activity.js",
+    "settings.js",
+    "mirroring.js",
+    "cleaning.js",
+    "overview.js",
+    "readme.js",
+    "package.js",
+    "selection.js",
     "icon.svg"
 ];
 

@@ -48,6 +48,10 @@ impl Delegated {
         self.delegation.user()
     }
 
+    pub(super) fn counts_downloads(&self) -> bool {
+        self.delegation.counts_downloads()
+    }
+
     pub(super) fn purpose(&self) -> Option<Purpose> {
         self.delegation.purpose()
     }

@@ -53,7 +53,7 @@ impl Cause {
             Self::Member => Finding::new(
                 "group-member",
                 evidence,
-                "Check `gossamer repo settings GROUP`. A misspelt member hides none of your names from the upstreams.",
+                "Check `gossamer repo show GROUP`. A misspelt member hides none of your names from the upstreams.",
             ),
         }
     }

@@ -25,7 +25,7 @@ impl Remote {
         rules::withheld_until(file.published.unwrap_or(now), self.minimum_age(file), now)
     }
 
-    pub(super) fn require_age(&self, file: &File) -> Result<()> {
+    pub(in crate::host) fn require_age(&self, file: &File) -> Result<()> {
         self.withheld_until(file, OffsetDateTime::now_utc())
             .map_or(Ok(()), |until| Err(withheld(file, until)))
     }

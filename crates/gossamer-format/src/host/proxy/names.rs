@@ -47,7 +47,7 @@ impl Remote {
     }
 
     /// Of a merged package, a local version gains no file from the upstream.
-    pub(super) async fn require_public(&self, package: &str, version: &str) -> Result<()> {
+    pub(in crate::host) async fn require_public(&self, package: &str, version: &str) -> Result<()> {
         if !package.is_empty() && self.is_merged(package) {
             let own = self.host.own_rows(&self.repository, package).await?;
             if own.all.iter().any(|row| self.host.is_same_version(&row.file.version, version)) {

@@ -30,7 +30,7 @@ impl Remote {
         }
     }
 
-    pub(super) async fn fetched_file(&self, package: &str, name: &str) -> Result<Option<Row>> {
+    pub(in crate::host) async fn fetched_file(&self, package: &str, name: &str) -> Result<Option<Row>> {
         if let Some(storage) = self.host.storage() {
             return storage.fetched_file(self.cached(package), name).await;
         }
@@ -39,7 +39,7 @@ impl Remote {
     }
 
     /// Of a package, or if that is empty of all.
-    pub(super) async fn fetched_files(&self, package: &str) -> Result<Vec<File>> {
+    pub(in crate::host) async fn fetched_files(&self, package: &str) -> Result<Vec<File>> {
         if let Some(storage) = self.host.storage() {
             return storage.fetched_files(self.cached(package)).await;
         }

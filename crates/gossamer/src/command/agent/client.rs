@@ -14,7 +14,7 @@ use crate::exit::{Class, Failure};
 /// Until an answer begins.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
 
-pub(super) struct AgentClient {
+pub(in crate::command) struct AgentClient {
     http: reqwest::Client,
     path: PathBuf,
 }
@@ -27,7 +27,7 @@ pub(super) fn process(name: &str, what: &str) -> String {
 // === impl AgentClient ===
 
 impl AgentClient {
-    pub(super) fn of(config: &Config) -> anyhow::Result<Self> {
+    pub(in crate::command) fn of(config: &Config) -> anyhow::Result<Self> {
         let path = config.control();
         let http = reqwest::Client::builder().unix_socket(path.clone()).no_proxy();
         // Without TLS, no certificates are needed, and the machine may have none.
@@ -39,7 +39,7 @@ impl AgentClient {
         self.send(Method::GET, path, Body::default()).await
     }
 
-    pub(super) async fn get_json(&self, path: &str) -> anyhow::Result<Value> {
+    pub(in crate::command) async fn get_json(&self, path: &str) -> anyhow::Result<Value> {
         self.get(path).await?.json().await.context("the agent's answer is not JSON")
     }
 

@@ -47,9 +47,19 @@ pub(super) async fn run(
         let kept: Vec<_> = items(&answer, "kept").collect();
         print::json(&json!({ "steps": answer.get("steps"), "kept": kept, "failed": failed }))?;
     }
+    conclude(&answer, &failed)
+}
+
+/// Like [`run`], for a command that reports the result itself.
+pub(in crate::command) async fn quietly(client: &AgentClient, patience: Duration) -> anyhow::Result<()> {
+    let answer = client.post("/v1/reload?dry_run=false").await?;
+    conclude(&answer, &settled(client, &answer, patience).await?)
+}
+
+fn conclude(answer: &Value, failed: &[Value]) -> anyhow::Result<()> {
     let Some(first) = failed.first() else { return Ok(()) };
     let reason = first.get("reason").and_then(Value::as_str).unwrap_or("it is not done in time");
-    let is_kept = items(&answer, "kept").any(|kept| kept.pointer("/seat/process") == first.get("process"));
+    let is_kept = items(answer, "kept").any(|kept| kept.pointer("/seat/process") == first.get("process"));
     let now = match text(first, "state").as_str() {
         "given_up" if !is_kept => "The previous process does not run",
         "given_up" | "outdated" => "The previous process keeps running",

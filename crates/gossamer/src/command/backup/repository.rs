@@ -90,7 +90,7 @@ pub(super) async fn restore(
         Output::Text => {
             report.print(address);
             eprintln!(
-                "This leaves out readers, an upstream's login, authority and networks, and the clean-up of images: see `gossamer repo settings`."
+                "This leaves out readers, an upstream's login, authority and networks, and the clean-up of images: see `gossamer repo show`."
             );
         }
     }

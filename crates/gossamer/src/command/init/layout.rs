@@ -19,7 +19,7 @@ const PROGRAM_OF_TARBALL: &str = "/usr/local/bin/gossamer";
 /// Where systemd keeps the core's data, even if the link to it was removed.
 const CORE_DATA_PRIVATE: &str = "/var/lib/private/gossamer";
 
-pub(super) struct Layout {
+pub(in crate::command) struct Layout {
     /// That of the configuration.
     pub(super) directory: PathBuf,
     pub(super) is_for_units: bool,
@@ -41,6 +41,11 @@ impl Layout {
             return Err(failure.advise("Nothing was changed. Move the data of the earlier mesh away."));
         }
         Ok(Self { directory: directory.to_owned(), is_for_units })
+    }
+
+    /// That of an earlier `init`.
+    pub(in crate::command) fn existing(directory: &Path, core_data: &Path) -> Self {
+        Self { directory: directory.to_owned(), is_for_units: core_data == Path::new(CORE_DATA) }
     }
 
     pub(super) fn create(&self) -> io::Result<()> {

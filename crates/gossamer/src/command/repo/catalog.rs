@@ -140,7 +140,7 @@ async fn finish(api: &Api, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn confirm(name: &str, question: &str) -> anyhow::Result<()> {
+pub(in crate::command) fn confirm(name: &str, question: &str) -> anyhow::Result<()> {
     ensure!(std::io::stdin().is_terminal(), "deleting {name} cannot be undone: confirm it with --yes");
     eprint!("{question} [y/N] ");
     let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();

@@ -34,6 +34,16 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
         let repository = Managed::parse(api, given)?;
         (repository.to_string(), Keeper::Plugin(repository))
     };
+    match &keeper {
+        Keeper::Plugin(repository) => names::warn_if_absent(api, &repository.name).await,
+        // With a rule, the core warns. The prefix of a cache is no repository.
+        Keeper::Core(..) if wanted(options).is_some() => {}
+        Keeper::Core(..)
+            if super::settings::find_resource(api, given)
+                .await?
+                .is_some_and(|it| it.contains_key("upstream")) => {}
+        Keeper::Core(..) => names::warn_if_absent(api, given).await,
+    }
     let Some(rule) = wanted(options) else {
         let answer = keeper.read().await?;
         let rule = rule_in(&answer)?;

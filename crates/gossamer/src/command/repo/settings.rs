@@ -25,19 +25,24 @@ type Settings = Map<String, Value>;
 
 pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Result<()> {
     if names::is_image(api, given).await? {
-        let resource = Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
+        let resource: Settings =
+            Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
+        if !resource::is_stored(&resource) && !resource.contains_key("upstream") {
+            names::warn_if_absent(api, given.trim_matches('/')).await;
+        }
         return print_answer(json!({}), Some(resource), output);
     }
     let repository = Managed::parse(api, given)?;
     let resource = find_resource(api, &repository.name).await?;
     let answer = settings_beside(&repository, resource.as_ref()).await?;
+    names::warn_if_absent(api, &repository.name).await;
     print_answer(answer, resource, output)
 }
 
 pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
     ensure!(
         !change.is_empty(),
-        "name a setting to change, such as --upstream URL; `gossamer repo settings` shows them"
+        "name a setting to change, such as --upstream URL; `gossamer repo show` shows them"
     );
     let is_image = !change.is_about_packages() && names::is_image(api, &change.repository).await?;
     let of_format = (!is_image).then(|| Managed::parse(api, &change.repository)).transpose()?;
@@ -211,7 +216,7 @@ pub(super) fn changed_options(
 
 pub(super) fn absent(name: &str, key: &str) -> Failure {
     Failure::new(Class::NotFound, format!("{name:?} is not in {key}, so nothing was changed"))
-        .advise("Write it as `gossamer repo settings` shows it.")
+        .advise("Write it as `gossamer repo show` shows it.")
 }
 
 /// `answer` is the format's, and `resource` the core's.

@@ -2,13 +2,12 @@
 
 use gossamer_format::Command;
 
-const ADD_REGISTRY: &str = r#"(directory="${CARGO_HOME:-$HOME/.cargo}"; mkdir -p "$directory"
-grep -qsF '[registries.{id}]' "$directory/config.toml" || printf '%s\n' '' \
-  '[registries.{id}]' \
-  'index = "sparse+{url}/index/"' \
-  'credential-provider = "cargo:token"' >>"$directory/config.toml")"#;
+const REGISTRY: &str = r#"[registries.{id}]
+index = "sparse+{url}/index/"
+credential-provider = "cargo:token""#;
 
-const LOG_IN: &str = r#"echo "{token}" | cargo login --registry {id}"#;
+const LOGIN: &str = r#"{if user}[registries.{id}]
+token = "{token}"{end}"#;
 
 /// A package's name is folded, and cargo corrects it only without a version. The directory has the author's spelling.
 const ADD: &str = "cargo add --registry {id} {if directory}{directory}@={version}{else}{package}{end}";
@@ -18,8 +17,12 @@ const PUBLISH: &str = "cargo publish --registry {id}{if anonymous} --token 'Basi
 
 pub(super) fn all() -> Vec<Command> {
     vec![
-        Command::setup("Add the registry", ADD_REGISTRY),
-        Command::login("Log in", LOG_IN),
+        Command::setup(
+            "Write the settings and the login",
+            "gossamer setup cargo/{repository} --address {core}",
+        ),
+        Command::setup("The registry", REGISTRY).file("~/.cargo/config.toml"),
+        Command::setup("The login", LOGIN).file("~/.cargo/credentials.toml"),
         Command::new("Add to a project", ADD),
         Command::publish("Publish this directory", PUBLISH),
     ]

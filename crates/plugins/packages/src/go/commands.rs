@@ -2,9 +2,11 @@
 
 use gossamer_format::Command;
 
+const SET_UP: &str = "{if https or anonymous}gossamer setup go/{repository} --address {core}{end}";
+
 const SET_PROXY: &str = "{if https or anonymous}go env -w GOPROXY={url}{end}";
 
-const LOG_IN: &str = "{if https}{netrc}{end}";
+const LOG_IN: &str = "{if https}{if login}machine {host} login token password {token}{end}{end}";
 
 /// Only go checks a fetched module against the checksum database, so that must stay on for it.
 const GET: &str = "{if version}{if https or anonymous}{if own}GONOSUMDB={package},$(go env GONOSUMDB) {end}go get {package}@{version}{end}{end}";
@@ -20,8 +22,9 @@ const PUBLISH: &str = "gossamer push go --address {core} --repo {repository} --v
 
 pub(super) fn all() -> Vec<Command> {
     vec![
+        Command::setup("Write the settings and the login", SET_UP),
         Command::setup("Get all modules from here", SET_PROXY).note(PROXY_NOTE),
-        Command::login("Log in", LOG_IN),
+        Command::setup("The login", LOG_IN).file("~/.netrc"),
         Command::new("Add to a module", GET).note(GET_NOTE),
         Command::publish("Publish this directory", PUBLISH),
     ]

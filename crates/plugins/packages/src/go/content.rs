@@ -125,7 +125,7 @@ pub(super) fn facts(go_mod: &str) -> Result<Facts> {
 }
 
 /// The arguments of each directive with this name.
-fn directives<'a>(go_mod: &'a str, name: &str) -> impl Iterator<Item = Vec<&'a str>> {
+pub(super) fn directives<'a>(go_mod: &'a str, name: &str) -> impl Iterator<Item = Vec<&'a str>> {
     let mut block = None;
     go_mod.trim_start_matches('\u{feff}').lines().filter_map(move |line| {
         let line = line.split("//").next().unwrap_or_default().trim();

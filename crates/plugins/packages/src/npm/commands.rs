@@ -2,8 +2,7 @@
 
 use gossamer_format::Command;
 
-const LOG_IN: &str = r#"touch ~/.npmrc && chmod 600 ~/.npmrc &&
-printf '\n%s\n' "//{address}/:_authToken={token}" >>~/.npmrc"#;
+const NPMRC: &str = "registry={url}/{if user}\n//{address}/:_authToken={token}{end}";
 
 const INSTALL: &str = "npm install --registry {url}/ {package}{if version}@{version}{end}";
 
@@ -12,7 +11,12 @@ const PUBLISH: &str = "npm publish --registry {url}/{if anonymous} --//{address}
 
 pub(super) fn all() -> Vec<Command> {
     vec![
-        Command::login("Log in", LOG_IN),
+        Command::setup(
+            "Write the settings and the login",
+            "gossamer setup npm/{repository} --address {core}",
+        )
+        .note("With --scope @NAME, only that scope comes from here."),
+        Command::setup("npm, pnpm and yarn 1", NPMRC).file("~/.npmrc"),
         Command::new("Install", INSTALL)
             .note("{if own}Its dependencies come from here too, so public ones need an upstream.{end}"),
         Command::publish("Publish this directory", PUBLISH),

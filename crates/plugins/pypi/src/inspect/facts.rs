@@ -1,5 +1,6 @@
 //! What the console shows of a distribution. Pure.
 
+use gossamer_format::{About, Readme};
 use gossamer_sdk::files::facts::{list, text};
 use serde_json::json;
 
@@ -10,11 +11,7 @@ const LIST_BYTES_MAX: usize = 40 * 1024;
 pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
     let metadata = String::from_utf8_lossy(metadata);
     let all = |name| values(metadata.trim_start_matches('\u{feff}'), name);
-    let classified = || {
-        let name = |one: String| Some(one.strip_prefix("License ::")?.rsplit("::").next()?.trim().to_owned());
-        all("Classifier").filter_map(name).reduce(|names, name| names + ", " + name.as_str())
-    };
-    let license = all("License-Expression").chain(all("License")).next().or_else(classified);
+    let license = license(&metadata);
     json!({
         "description": all("Summary").next().as_deref().map(text),
         "license": license.as_deref().map(text),
@@ -22,6 +19,46 @@ pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
         "requires_python": requires_python.map(text),
     })
     .to_string()
+}
+
+/// All that the page of its version shows.
+pub(super) fn about(metadata: &[u8]) -> gossamer_format::Result<About> {
+    let metadata = String::from_utf8_lossy(metadata).trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let all = |name| values(&metadata, name);
+    let first = |name| all(name).next().unwrap_or_default();
+    let keywords = first("Keywords");
+    let keywords = keywords.split_terminator(if keywords.contains(',') { ',' } else { ' ' });
+    let mut about = About {
+        description: first("Summary"),
+        license: license(&metadata).unwrap_or_default(),
+        keywords: keywords.map(|word| word.trim().to_owned()).collect(),
+        ..About::default()
+    };
+    about.link("Homepage", &first("Home-page"));
+    for link in all("Project-URL") {
+        link.split_once(',').inspect(|(title, url)| about.link(title, url));
+    }
+    all("Requires-Python").for_each(|range| about.depend("Dependencies", &format!("Python {range}")));
+    for dependency in all("Requires-Dist") {
+        about
+            .depend(if dependency.contains("extra ==") { "For extras" } else { "Dependencies" }, &dependency);
+    }
+    let body = metadata
+        .split_once("\n\n")
+        .map(|(_, body)| body.to_owned())
+        .filter(|body| !["", "UNKNOWN"].contains(&body.trim()));
+    let is_markdown = first("Description-Content-Type").to_lowercase().starts_with("text/markdown");
+    about.readme = Some(Readme::read(body.unwrap_or_else(|| first("Description")).as_bytes(), is_markdown)?);
+    Ok(about)
+}
+
+fn license(metadata: &str) -> Option<String> {
+    let all = |name| values(metadata.trim_start_matches('\u{feff}'), name);
+    let classified = || {
+        let name = |one: String| Some(one.strip_prefix("License ::")?.rsplit("::").next()?.trim().to_owned());
+        all("Classifier").filter_map(name).reduce(|names, name| names + ", " + name.as_str())
+    };
+    all("License-Expression").chain(all("License")).next().or_else(classified)
 }
 
 /// The values of a header, each with the lines that continue it.

@@ -48,6 +48,14 @@ impl Format for Simple {
         Ok(versions)
     }
 
+    fn describing_files(&self) -> &'static [&'static str] {
+        &[METADATA, ".whl", ".tar.gz", ".zip"]
+    }
+
+    fn about(&self, file: &File, body: &mut fs::File) -> Result<gossamer_format::About> {
+        crate::inspect::about(&file.name, body)
+    }
+
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         let (project, format) = <(String, PageFormat)>::deserialize(&index.view)?;
         let names: HashSet<_> = index.files.iter().map(|file| &file.name).collect();

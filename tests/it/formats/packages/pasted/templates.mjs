@@ -43,4 +43,8 @@ assert.deepEqual(shown({ is_public: true }, "anonymous"), ["setup", "use", "publ
 assert.deepEqual(shown({ is_public: true, rights: ["pull"] }), ["setup", "use", ""]);
 assert.deepEqual(shown({ is_snapshot: true }), ["token setup! login!", "use!", ""]);
 assert.deepEqual(shown({ repository: "a b" }), ["", "", ""]);
+
+const withLines = (subject) => page([{ step: "setup", file: "~/{repository}", text: "{token} {ask A}" }, { step: "use", file: "f", text: "<a>{artifact}</a>{version}" }], subject);
+assert.deepEqual(withLines({}).setup.map(({ file, text }) => [file, text]), [["~/b", "YOUR_TOKEN A"]]);
+assert.deepEqual([undefined, "g:a", "g:</a>"].map((name) => withLines({ package: name }).use[0].text), ["<a>ARTIFACT</a>VERSION", "<a>a</a>VERSION", ""]);
 console.log("ok");

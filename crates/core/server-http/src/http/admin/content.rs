@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::{Extension, Json};
 use gossamer_oci::RepositoryName;
+use gossamer_policy::Shows;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
 
@@ -13,6 +14,35 @@ use super::input::{QueryOf, bad, field, query};
 use crate::content::entries::View;
 use crate::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
 use crate::http::problem::Problem;
+
+pub(super) async fn formats(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+) -> Result<Json<api::Formats>, Problem> {
+    content::may_browse(&admin.gateway, &principal).await?;
+    let summary = |plugin: &str| {
+        let presentation = admin.gateway.presentation(plugin)?;
+        let has_content = presentation.shows != Shows::Nothing;
+        Some(
+            Fields::<api::FormatSummary> {
+                plugin: plugin.to_owned(),
+                label: presentation.label.clone(),
+                has_content,
+            }
+            .build(),
+        )
+    };
+    let formats = admin
+        .gateway
+        .directory
+        .snapshot()
+        .plugins()
+        .keys()
+        .filter_map(|plugin| summary(plugin.as_str()))
+        .collect();
+    let may_create = admin.gateway.access.might_create_below(&principal, "");
+    Ok(Json(Fields::<api::Formats> { formats, may_create }.build()))
+}
 
 pub(super) async fn repositories(
     State(admin): State<Arc<Admin>>,

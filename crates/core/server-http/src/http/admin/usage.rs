@@ -34,6 +34,7 @@ pub(in crate::http) struct Reports {
 pub(in crate::http) fn router(reports: &Reports) -> Router {
     Router::new()
         .route("/api/v1/usage", get(boxed(reports, usage)))
+        .route("/api/v1/usage/history", get(boxed(reports, history)))
         .route("/api/v1/activity", get(boxed(reports, activity)))
         .with_state(())
 }
@@ -44,12 +45,7 @@ async fn usage(
     wanted: QueryOf<api::UsageQuery>,
 ) -> Result<Json<api::Usage>, Problem> {
     let only = query(wanted)?.team;
-    let teams = match &only {
-        Some(team) => resources.get(&by, Kind::Team, team).await.map(|team| vec![team]),
-        None => resources.list(&by, Kind::Team).await,
-    };
-    let mut teams: BTreeMap<_, _> =
-        teams.map_err(|error| problem(&by, error))?.into_iter().filter_map(unused).collect();
+    let mut teams = visible_teams(&resources, &by, only.as_deref()).await?;
     let is_observer = gateway.access.may_observe(&by).await;
     let sees_all = is_observer && only.is_none();
     if !sees_all && teams.is_empty() {
@@ -85,6 +81,37 @@ async fn usage(
     Ok(Json(usage.build()))
 }
 
+async fn history(
+    State(Reports { gateway, resources, activity }): State<Reports>,
+    Extension(by): Extension<Principal>,
+    wanted: QueryOf<api::UsageQuery>,
+) -> Result<Json<api::UsageHistory>, Problem> {
+    let only = query(wanted)?.team;
+    let teams = visible_teams(&resources, &by, only.as_deref()).await?;
+    let sees_all = only.is_none() && gateway.access.may_observe(&by).await;
+    let samples = activity.samples().await.map_err(|error| failed(&error))?.into_iter().map(|sample| {
+        let bytes = if sees_all {
+            sample.bytes
+        } else {
+            teams.keys().filter_map(|team| sample.teams.get(team)).sum()
+        };
+        Fields::<api::UsageSample> { time: sample.time, bytes }.build()
+    });
+    Ok(Json(Fields::<api::UsageHistory> { samples: samples.collect() }.build()))
+}
+
+async fn visible_teams(
+    resources: &Resources,
+    by: &Principal,
+    only: Option<&str>,
+) -> Result<BTreeMap<String, api::TeamUsage>, Problem> {
+    let teams = match only {
+        Some(team) => resources.get(by, Kind::Team, team).await.map(|team| vec![team]),
+        None => resources.list(by, Kind::Team).await,
+    };
+    Ok(teams.map_err(|error| problem(by, error))?.into_iter().filter_map(unused).collect())
+}
+
 fn unused(document: Document) -> Option<(String, api::TeamUsage)> {
     let Document::Team(team) = document else { return None };
     let usage = Fields::<api::TeamUsage> {
@@ -101,7 +128,8 @@ async fn activity(
     Extension(by): Extension<Principal>,
     wanted: QueryOf<api::ActivityQuery>,
 ) -> Result<Json<api::Activity>, Problem> {
-    let Fields::<api::ActivityQuery> { team, repository, before, limit } = query(wanted)?.into();
+    let Fields::<api::ActivityQuery> { team, repository, user, action, before, limit } =
+        query(wanted)?.into();
     let access = &gateway.access;
     let is_observer = access.may_observe(&by).await;
     let of = match (team, repository) {
@@ -134,7 +162,12 @@ async fn activity(
         }
     };
     let limit = limit.unwrap_or(ENTRIES).clamp(1, ENTRIES_MAX);
-    let mut page = activity.read(of, before, limit).await.map_err(|error| failed(&error))?;
+    let user = user.unwrap_or_default().to_lowercase();
+    let is_wanted = |entry: &api::ActivityEntry| {
+        entry.user.to_lowercase().contains(&user)
+            && action.as_ref().is_none_or(|action| *action == entry.action)
+    };
+    let mut page = activity.read(of, before, limit, &is_wanted).await.map_err(|error| failed(&error))?;
     resources.hide_settings(&by, &mut page.entries).await;
     Ok(Json(page))
 }

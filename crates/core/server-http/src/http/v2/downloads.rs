@@ -6,7 +6,6 @@ use axum::response::Response;
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::StoredManifest;
 use gossamer_registry::activity::Served;
-use gossamer_server_access::access::Purpose;
 use gossamer_server_gateway::responses::downloads::Answered;
 use http::StatusCode;
 
@@ -29,7 +28,7 @@ pub(super) fn serve_manifest(
 
 /// A blob that users get themselves was counted before: with its manifest, or with the redirect to it.
 pub(super) fn count_blob(call: &Call<'_>, repository: &RepositoryName, digest: Digest, status: StatusCode) {
-    if call.delegated.is_some_and(|delegated| delegated.purpose() == Some(Purpose::Download)) {
+    if call.delegated.is_some_and(|delegated| delegated.counts_downloads()) {
         let answered = Answered { head: call.parts, user: call.user(), status };
         answered.count(call.registry(), repository, Served::Content(digest));
     }

@@ -1,0 +1,114 @@
+//! The core of a directory. Whoever can read its data needs no login.
+
+use std::net::Ipv4Addr;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use gossamer_identity::{Grant, GrantPattern};
+use gossamer_server::api::{CreatedToken, NewToken, RemovedPlugin};
+use gossamer_server::{Config, ConfigFile};
+use reqwest::{Method, StatusCode};
+use tokio::time::Instant;
+
+use crate::api::Api;
+use crate::command::serve::core_config;
+use crate::exit::Failure;
+use crate::logins::Login;
+
+const WEEK_SECONDS: u64 = 7 * 86_400;
+/// For the cores to see that a plugin has left.
+const LEAVING_MAX: Duration = Duration::from_secs(20);
+
+pub(super) struct Core {
+    config: Config,
+    /// None unless it runs.
+    api: Option<Api>,
+}
+
+impl Core {
+    /// `address` is for a core whose certificate does not name this machine's own address.
+    pub(super) async fn of(directory: &Path, address: &str) -> anyhow::Result<Self> {
+        let config = ConfigFile::read(&core_config(directory)?)?.config;
+        let mut listen = config.listen;
+        if listen.ip().is_unspecified() {
+            listen.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        if listen.port() != 0 && tokio::net::TcpStream::connect(listen).await.is_err() {
+            return Ok(Self { config, api: None });
+        }
+        let read = |file: &PathBuf| {
+            gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))
+        };
+        let ca = config.tls.certificate.as_ref().map(read).transpose()?;
+        let own = format!("{}://{listen}", if ca.is_some() { "https" } else { "http" });
+        let token = read(&config.data.join("admin.token")).ok().map(|token| token.trim().to_owned());
+        let own = Api::with(&own, Login { token, ca, is_session: false })?;
+        if own.get("/api/v1/ca").await.is_ok() {
+            return Ok(Self { config, api: Some(own) });
+        }
+        let api = Api::new(address)?;
+        let members = api.get("/api/v1/members").await.context("log in to this core as an administrator")?;
+        let key = gossamer_identity::NodeKey::load(&config.data.join("identity"))?
+            .context("the core has never run")?;
+        ensure!(
+            members.to_string().contains(&key.node().to_string()),
+            "{address} is another registry: log in to this one"
+        );
+        Ok(Self { config, api: Some(api) })
+    }
+
+    pub(super) fn data(&self) -> &Path {
+        &self.config.data
+    }
+
+    pub(super) async fn token_for_agent(&self, media_types: Vec<GrantPattern>) -> anyhow::Result<String> {
+        let Some(api) = &self.api else {
+            // The core could not change the files that another user writes there.
+            let owner = self.data().metadata().map(|data| data.uid());
+            ensure!(
+                owner.ok().is_none_or(|owner| owner == rustix::process::geteuid().as_raw()),
+                "start the core first"
+            );
+            return Ok(self
+                .config
+                .found(Grant { role: gossamer_wire::Role::Agent, media_types })
+                .await?
+                .reveal());
+        };
+        let mut wanted = NewToken::default();
+        wanted.agent = Some(Vec::new());
+        wanted.media_types = media_types.iter().map(ToString::to_string).collect();
+        wanted.ttl_seconds = Some(WEEK_SECONDS);
+        Ok(api
+            .call::<CreatedToken>(api.request(Method::POST, "/api/v1/tokens").json(&wanted))
+            .await?
+            .typed
+            .token)
+    }
+
+    /// Otherwise its routes would answer 503, and the event log would wait for it.
+    pub(super) async fn remove(&self, plugin: &str) -> anyhow::Result<()> {
+        let Some(api) = &self.api else {
+            eprintln!(
+                "Warning: the core does not run. If {plugin} has ever joined it, repeat this command once it does."
+            );
+            return Ok(());
+        };
+        let deadline = Instant::now() + LEAVING_MAX;
+        loop {
+            let removed = api
+                .call::<RemovedPlugin>(api.request(Method::DELETE, &format!("/api/v1/plugins/{plugin}")))
+                .await;
+            let error = match removed.map(|answer| answer.typed.unheard) {
+                Ok(unheard) if unheard.is_empty() => return Ok(()),
+                Ok(unheard) => anyhow::anyhow!("these cores have not confirmed it: {}", unheard.join(", ")),
+                Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => return Ok(()),
+                Err(error) => error,
+            };
+            ensure!(Instant::now() < deadline, error);
+            tokio::time::sleep(super::PAUSE).await;
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The files with which an agent runs bundled plugins.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use gossamer_identity::GrantPattern;
+use serde_json::json;
+
+use super::layout::Layout;
+use crate::bundled::Bundled;
+
+/// The formats in which a published name hides the upstream's.
+const WITH_UPSTREAMS: [&str; 5] = ["cargo", "go", "maven", "npm", "pypi"];
+
+/// What the agent's token needs for them.
+pub(in crate::command) fn grant(plugins: &[&Bundled]) -> impl Iterator<Item = GrantPattern> {
+    let names = plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok());
+    names.chain(plugins.iter().flat_map(|plugin| plugin.grant()))
+}
+
+pub(in crate::command) fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
+    directory.join(format!("{}.json", plugin.name))
+}
+
+pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> io::Result<()> {
+    let mut document = vec![
+        ("name", json!(plugin.name)),
+        ("command", json!([layout.program()?, "plugin", "run", plugin.name])),
+    ];
+    if WITH_UPSTREAMS.contains(&plugin.name) {
+        document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
+    }
+    let document = serde_json::Value::from_iter(document);
+    fs::write(manifest(&layout.directory, plugin), format!("{document:#}\n"))
+}
+
+/// Its entry in `agent.toml`.
+pub(in crate::command) fn process(Bundled { name, .. }: &Bundled) -> String {
+    format!("\n[[process]]\nname = \"{name}\"\nmanifest = \"{name}.json\"\nplugin = \"{name}\"\n")
+}
+
+/// `is_dedicated` says that the directory has nothing but the mesh.
+pub(in crate::command) fn agent(layout: &Layout, plugins: &[&Bundled], is_dedicated: bool) -> String {
+    let data = layout.agent_data();
+    let head = format!(
+        "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"{data}\"\njoin_file = \"agent.token\"\n"
+    );
+    let confine =
+        "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
+    let hide = if is_dedicated {
+        "# Jobs see nothing of this directory, and a process only what its manifest names.\nhide = [\".\"]\n"
+    } else {
+        ""
+    };
+    plugins.iter().copied().map(process).fold(head + confine + hide, |text, process| text + &process)
+}

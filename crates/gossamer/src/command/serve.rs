@@ -1,0 +1,117 @@
+//! `gossamer serve`: runs the core and the agent of one directory, each in a process of its own.
+
+use std::path::{Path, PathBuf};
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use futures::future::select_all;
+use gossamer_node::{FOLLOW_PARENT, signals};
+use rustix::process::{Signal, kill_process};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
+use tokio::task::JoinSet;
+
+use crate::cli::Output;
+use crate::exit::{Class, Failure};
+use crate::instance;
+
+const LAST_LINES_MAX: Duration = Duration::from_secs(1);
+
+struct Node {
+    role: &'static str,
+    child: Child,
+    /// Passes on the logs that go to standard output.
+    output: JoinSet<()>,
+}
+
+pub(super) async fn run(directory: &Path, output: Output) -> anyhow::Result<()> {
+    core_config(directory)?;
+    let stopped = signals::stop()?;
+    let mut nodes = Vec::new();
+    let mut result = tokio::select! {
+        biased;
+        () = stopped => Ok(()),
+        failed = supervise(directory, output, &mut nodes) => failed,
+    };
+    // Plugins need the core to finish their requests. Each node limits the time of its own stop.
+    while let Some(mut node) = nodes.pop() {
+        node.signal(Signal::TERM);
+        result = result.and(node.ended().await);
+    }
+    result
+}
+
+pub(super) fn core_config(directory: &Path) -> Result<PathBuf, Failure> {
+    Some(directory.join("core.toml")).filter(|file| file.is_file()).ok_or_else(|| {
+        Failure::new(Class::NotFound, format!("{} has no core.toml", directory.display()))
+            .advise("Name the directory that `gossamer init` has written.")
+    })
+}
+
+/// Returns only if a node has ended.
+async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> anyhow::Result<()> {
+    let mut reloads = signals::reloads()?;
+    for role in ["core", "agent"] {
+        let config = directory.join(format!("{role}.toml"));
+        if !config.exists() {
+            continue; // a registry for images alone has no agent
+        }
+        let mut node = Node::start(role, &config, output)?;
+        let mut lines = BufReader::new(node.child.stdout.take().context("it has no output")?).lines();
+        let node = nodes.push_mut(node);
+        let ready = lines.next_line().await?;
+        println!("{}", ready.with_context(|| format!("the {role} has not started; its reason is above"))?);
+        node.output.spawn(async move {
+            while let Ok(Some(line)) = lines.next_line().await {
+                gossamer_node::log::Stream::Stdout.print(line + "\n");
+            }
+        });
+    }
+    gossamer_sdk::tell_ready();
+    loop {
+        let ends = async { select_all(nodes.iter_mut().map(|node| Box::pin(node.wait()))).await.0 };
+        tokio::select! {
+            ended = ends => {
+                let (role, status) = ended?;
+                bail!("the {role} has ended ({status}), so the rest was stopped");
+            }
+            _ = reloads.recv() => nodes.iter().for_each(|node| node.signal(Signal::HUP)),
+        }
+    }
+}
+
+impl Node {
+    fn start(role: &'static str, config: &Path, output: Output) -> anyhow::Result<Self> {
+        let mut command =
+            Command::new(std::env::current_exe().context("cannot find this program's own file")?);
+        command
+            .args([role, "--output", if output == Output::Json { "json" } else { "text" }, "--config"])
+            .arg(config);
+        command.env(FOLLOW_PARENT, std::process::id().to_string()).env_remove("NOTIFY_SOCKET");
+        // In a group of its own, so that Ctrl-C reaches only this process.
+        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped());
+        Ok(Self {
+            role,
+            output: JoinSet::new(),
+            child: command.spawn().with_context(|| format!("cannot start the {role}"))?,
+        })
+    }
+
+    fn signal(&self, signal: Signal) {
+        if let Some(pid) = instance::pid(&self.child) {
+            let _ended = kill_process(pid, signal);
+        }
+    }
+
+    async fn wait(&mut self) -> std::io::Result<(&'static str, ExitStatus)> {
+        Ok((self.role, self.child.wait().await?))
+    }
+
+    async fn ended(&mut self) -> anyhow::Result<()> {
+        let (role, status) = self.wait().await?;
+        drop(tokio::time::timeout(LAST_LINES_MAX, self.output.join_next()).await);
+        ensure!(status.success(), "the {role} did not stop in order ({status})");
+        Ok(())
+    }
+}
