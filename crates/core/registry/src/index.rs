@@ -55,6 +55,8 @@ pub(crate) enum Value {
     Layer(Arc<OnlyLayer>),
     /// A blob that the repository has.
     Blob(StoredBlob),
+    /// A tag that a download did not find. Each download from a group looks in the group itself first.
+    Absent,
 }
 
 /// The entries. Limited by size; those that were not used recently are removed first.
@@ -118,14 +120,14 @@ impl Value {
     pub(crate) fn into_manifest(self) -> Option<Arc<StoredManifest>> {
         match self {
             Self::Manifest(manifest) => Some(manifest),
-            Self::Layer(_) | Self::Blob(_) => None,
+            Self::Layer(_) | Self::Blob(_) | Self::Absent => None,
         }
     }
 
     pub(crate) fn into_blob(self) -> Option<StoredBlob> {
         match self {
             Self::Blob(stored) => Some(stored),
-            Self::Manifest(_) | Self::Layer(_) => None,
+            Self::Manifest(_) | Self::Layer(_) | Self::Absent => None,
         }
     }
 
@@ -137,7 +139,7 @@ impl Value {
             // The content and its parsed form, which rarely takes twice as much.
             Self::Manifest(manifest) => ENTRY + 3 * manifest.content.len(),
             Self::Layer(layer) => ENTRY + layer.bytes(),
-            Self::Blob(_) => ENTRY,
+            Self::Blob(_) | Self::Absent => ENTRY,
         }
     }
 }

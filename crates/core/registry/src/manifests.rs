@@ -208,7 +208,7 @@ impl Inner {
         let lease = loop {
             match self.index.find(Key::reference(repository, reference)) {
                 Found::Hit(Value::Manifest(manifest)) => return Ok(Some(manifest)),
-                // A download has kept only the layer.
+                // A download has kept only the layer, or that there is none.
                 Found::Hit(_) => self.index.evict(&Key::reference(repository, reference)),
                 Found::Miss(lease) => break lease,
             }

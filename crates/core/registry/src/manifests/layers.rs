@@ -25,7 +25,7 @@ impl Registry {
                 let mut layers = stored.manifest.layers().iter();
                 layers.find_map(|layer| pick(layer.digest, &layer.media_type, OnlyLayer::title_of(layer)))
             }
-            Some(Value::Blob(_)) | None => None,
+            Some(Value::Blob(_) | Value::Absent) | None => None,
         })
     }
 
@@ -37,7 +37,12 @@ impl Registry {
             Found::Hit(value) => return Ok(Some(value)),
             Found::Miss(lease) => lease,
         };
-        let Some(row) = self.inner.catalog.manifest(repository, reference)? else { return Ok(None) };
+        let Some(row) = self.inner.catalog.manifest(repository, reference)? else {
+            if matches!(reference, Reference::Tag(_)) {
+                lease.fill(Value::Absent);
+            }
+            return Ok(None);
+        };
         let stored = StoredManifest::from_row(row)?;
         let value = match OnlyLayer::of(&stored.manifest) {
             Some(layer) => Value::Layer(Arc::new(layer)),

@@ -41,6 +41,8 @@ async fn the_layer_that_a_download_has_kept_follows_its_tag_and_hides_no_manifes
     fixture.image("a", "moved", b"two").await;
     fixture.registry.delete_tag(&name("a"), &"deleted".parse().unwrap(), author()).await.unwrap();
     assert_eq!([layer("moved", true), layer("deleted", true)], [Some(Digest::sha256(b"two")), None]);
+    fixture.image("a", "deleted", b"three").await;
+    assert_eq!(layer("deleted", true), Some(Digest::sha256(b"three")), "a miss is not kept beyond a push");
 }
 
 #[tokio::test]
