@@ -4,7 +4,7 @@ import { post } from "./api.js";
 import { manage } from "./calls.js";
 import { advised, dialogButton, list } from "./dialog.js";
 import { card, h } from "./dom.js";
-import { change, currentPage, input, typed, words } from "./forms.js";
+import { area, change, currentPage, input, lines, typed } from "./forms.js";
 import { counted } from "./listing.js";
 
 /** @import { Json } from "./dom.js" */
@@ -20,15 +20,23 @@ export function kept({ versions, pre_releases: preReleases, older_than: age, unu
     age && `what is younger than ${age}`,
     unused && `what was used within ${unused}`,
   ].filter(Boolean);
-  return parts.length > 0 ? `Keeps ${new Intl.ListFormat("en").format([...parts, ...(protect ?? [])])}.` : "No rule.";
+  return parts.length > 0 ? `Keeps ${new Intl.ListFormat("en").format([...parts, ...(protect ?? []).map((/** @type {string} */ pattern) => `what matches “${pattern}”`)])}.` : "No rule.";
 }
 
-/** @param {URLSearchParams} values */
-function ruleOf(values) {
+/** Several patterns on one line would protect nothing. A file's name can have a comma, so a stored pattern stays as it is.
+ * @param {URLSearchParams} values @param {Json} stored */
+function protectedBy(values, { protect = [] }) {
+  const patterns = lines(values, "protect").map((line) => protect.find((/** @type {string} */ one) => one.trim() === line) ?? line);
+  if (patterns.some((pattern) => pattern.includes(",") && !protect.includes(pattern))) throw new Error("Write each pattern on a line of its own, and * in place of a comma.");
+  return patterns;
+}
+
+/** @param {URLSearchParams} values @param {Json} stored */
+function ruleOf(values, stored) {
   const count = (/** @type {string} */ name) => (values.has(name) ? Number(values.get(name)) : undefined);
   return {
     versions: count("versions"), pre_releases: count("pre_releases"),
-    older_than: typed(values, "older_than"), unused_for: typed(values, "unused_for"), protect: words(values, "protect"),
+    older_than: typed(values, "older_than"), unused_for: typed(values, "unused_for"), protect: protectedBy(values, stored),
   };
 }
 
@@ -72,8 +80,8 @@ export const cleanUp = (about, rule) => dialogButton("Clean-up", async () => ({
     input("Keep the last pre-releases", { name: "pre_releases", type: "number", min: 0, value: rule.pre_releases, placeholder: "as many" }),
     input("Keep what is younger than", { name: "older_than", value: rule.older_than }, "Such as 30d."),
     input("Keep what was used within", { name: "unused_for", value: rule.unused_for }),
-    input("Always keep", { name: "protect", value: rule.protect?.join(", ") }, "Patterns such as v* or latest."),
+    area("Always keep", "protect", rule.protect?.join("\n"), "One pattern on each line, such as v* or latest."),
   ],
   button: "Preview",
-  next: (values) => preview(about, ruleOf(values)),
+  next: (values) => preview(about, ruleOf(values, rule)),
 }));

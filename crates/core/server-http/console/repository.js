@@ -69,6 +69,12 @@ async function present(view, about) {
     return shown(chosen, await read(chosen));
   };
   let page = await read(query);
+  // All that was on the last page has been deleted.
+  if (query.offset && page.entries.length === 0 && page.total > 0) {
+    delete query.offset;
+    view.query.delete("offset");
+    page = await read(query);
+  }
   if (!about.plugin && view.query.size === 0 && page.total + page.others === 0) {
     query.view = "untagged";
     view.query.set("view", query.view);
@@ -142,23 +148,27 @@ function ofImages({ session }, about, images) {
 async function ofPackage({ session }, about, name, read) {
   const query = { view: "packages", package: name };
   const passed = [];
+  let withheld;
   let usage;
   let subject;
   /** @type {Json[]} */
   const all = (await read({ ...query, sort: "version" })).entries;
   const own = all.filter((one) => !one.is_fetched);
-  const rank = (/** @type {Json} */ { tags, mark }) => (tags?.includes("latest") ? 0 : ["retracted", "incomplete", "hidden"].includes(mark?.word) ? 2 : 1);
-  for (const { name: version } of (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other)).slice(0, TRIED_MAX)) {
+  const rank = (/** @type {Json} */ { tags, mark }) => (tags?.includes("latest") ? 0 : ["deprecated", "retracted", "incomplete", "hidden"].includes(mark?.word) ? 2 : 1);
+  for (const { name: version, mark, is_fetched: isFetched } of (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other)).slice(0, TRIED_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
-    if (await isInstallable(files.map(artifactQuery))) {
+    const isUnusable = isFetched && ["yanked", "withheld"].includes(mark?.word);
+    if (!isUnusable && (await isInstallable(files.map(artifactQuery)))) {
       // A client may need just the file that is refused, as it needs a jar beside its POM.
       subject = { package: name, version, files };
       usage = [commands(session, about, subject), await refusalOf(artifactQuery(files[0]))];
       break;
     }
-    passed.push(version);
+    if (mark?.word === "withheld") withheld ??= card("warn", mark.reason);
+    else passed.push(version);
   }
   const content = [
+    withheld,
     passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`),
     own.length > 0 && own.length < all.length && card("warn", "This name is published here, so clients get the upstream's versions only if the repository merges it."),
     usage,

@@ -18,6 +18,17 @@ import { DAY_SECONDS } from "./tokens.js";
 
 const WITHOUT_GROUPS = ["apt", "static"];
 
+/** The core's advice names the flags of `gossamer repo set`. @type {[RegExp, string][]} */
+const FIELDS = [
+  [/`?--upstream-allow( [\w./:]*\w)?`?/g, "“Private networks” under “Login and network”"],
+  [/`?--upstream-(password-file|token-file|user)( [A-Z]+\b)?`?/g, "the login under “Login and network”"],
+  [/`?--upstream-ca[\w-]*( [A-Z]+\b)?`?/g, "“Certificate authority”"],
+  [/`?--upstream(?![\w-])`?/g, "the upstream's URL"],
+];
+
+/** @param {string} advice */
+const inFormWords = (advice) => FIELDS.reduce((text, [flag, field]) => text.replace(flag, field), advice);
+
 /** @param {string} [name] */
 export const newRepository = (name) => dialogButton("New repository", async () => {
   const offered = (await formats()).filter((one) => one.has_content).map(({ plugin, label }) => [plugin, `${label} (${plugin})`]);
@@ -48,7 +59,7 @@ async function read(repository) {
 /** @param {string} repository @returns {Promise<{ hasFailed: boolean, content: Content }>} */
 export async function tryUpstream(repository) {
   const { url, failure: cause } = await post("try-upstream", { repository });
-  return { hasFailed: Boolean(cause), content: cause ? failure(`The upstream does not work: ${cause}`) : card("good", `The upstream ${url} answers.`) };
+  return { hasFailed: Boolean(cause), content: cause ? failure(`The upstream does not work: ${inFormWords(cause)}`) : card("good", `The upstream ${url} answers. Whether its path is right shows with the first download.`) };
 }
 
 /** @param {string} legend @param {...Content} content */
@@ -186,6 +197,7 @@ export async function settings({ rest, query, session }) {
       button.textContent = "Save";
       said.replaceChildren(...notes, h("p", {}, "The settings are saved. Correct them here, or ", link(placeOf(rest), "open the repository"), "."));
     } catch (error) {
+      if (error instanceof Error) error.message = inFormWords(error.message);
       said.replaceChildren(failure(error));
     }
     button.disabled = false;

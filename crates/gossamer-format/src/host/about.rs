@@ -52,7 +52,14 @@ impl Shared {
         repository: &Repository,
         package: &str,
     ) -> Result<Vec<Version>> {
-        let Stored { own, fetched, remote } = self.stored_of(repository, package).await?;
+        let Stored { own, mut fetched, remote } = self.stored_of(repository, package).await?;
+        let mut withheld = BTreeMap::new();
+        if let Some(remote) = remote.as_ref().filter(|_| !fetched.is_empty()) {
+            let refusal =
+                |file: &File| Some((file.version.clone(), remote.require_age(file).err()?.to_string()));
+            withheld.extend(fetched.iter().filter_map(refusal));
+            remote.add_listed_facts(package, &mut fetched).await?;
+        }
         let is_hidden = match &remote {
             Some(remote) => {
                 remote.require_public(package, "").await.is_err_and(|error| error.status() == 404)
@@ -61,6 +68,11 @@ impl Shared {
         };
         self.call_in(repository, move |format| {
             let mut all = versions(format, fetched, true)?;
+            for version in all.values_mut() {
+                if let Some(reason) = withheld.remove(&version.name) {
+                    version.mark = Some(Mark { word: "withheld", reason });
+                }
+            }
             for version in all.values_mut().filter(|_| is_hidden) {
                 version.mark = Some(Mark {
                     word: "hidden",

@@ -10,7 +10,7 @@ const HEADINGS: [(&str, &[(&str, &str)]); 7] = [
             ("setup", "Set up npm, pip, Maven or another client for a repository"),
             ("search", "Find repositories, packages, files, tags and digests"),
             ("repo", "List, configure, promote, clean up and delete repositories"),
-            ("package", "List and delete packages"),
+            ("package", "Delete packages, and what a cache has fetched"),
             ("push", "Upload files, RPMs, Debian packages, Go modules and OSTree commits"),
             ("access-token", "Manage the tokens of people and robots"),
             ("team", "Manage teams, their members and robots"),

@@ -66,24 +66,37 @@ async fn add(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Resul
     if !file.exists() {
         let is_dedicated =
             directory.read_dir()?.flatten().all(|entry| NAMES.iter().any(|name| entry.file_name() == *name));
-        std::fs::write(&file, plugins::agent(&layout, &[], is_dedicated))?;
+        let text = plugins::agent(&layout, &[], is_dedicated);
+        gossamer_disk::replace(&file, text.as_bytes(), Readers::Everybody)
+            .with_context(|| format!("cannot write {}", file.display()))?;
     }
     let agent = Agent::of(file).await?;
     let mut text = gossamer_disk::text::read(&agent.file)?;
     for plugin in named.iter().filter(|plugin| !agent.runs(plugin)) {
         let is_free = agent.config.processes.iter().all(|process| process.name.as_str() != plugin.name);
         ensure!(is_free, "{} already has another process called {}", agent.file.display(), plugin.name);
-        // One that is left from an earlier time may have variables, such as a signing key.
-        if !plugins::manifest(directory, plugin).exists() {
-            plugins::write_manifest(&layout, plugin)?;
-        }
         text += &plugins::process(plugin);
+    }
+    for plugin in named.iter().filter(|plugin| text.contains(&format!("\"{}.json\"", plugin.name))) {
+        ensure_manifest(&layout, plugin)?;
     }
     text.parse::<DocumentMut>()
         .context("write the agent's processes as [[process]], so that one can be added")?;
     agent.grant(core, named).await?;
     agent.change(&text).await?;
     Ok(agent)
+}
+
+/// One that is left from an earlier time stays, as it may have variables such as a signing key. With an invalid one the
+/// agent would not start again.
+fn ensure_manifest(layout: &Layout, plugin: &Bundled) -> anyhow::Result<()> {
+    let file = plugins::manifest(&layout.directory, plugin);
+    if !file.exists() {
+        return plugins::write_manifest(layout, plugin)
+            .with_context(|| format!("cannot write {}", file.display()));
+    }
+    let manifest = gossamer_drivers::Manifest::from_json(&gossamer_disk::text::read(&file)?);
+    manifest.map(drop).with_context(|| format!("correct or delete {}", file.display()))
 }
 
 async fn remove(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Result<Agent> {

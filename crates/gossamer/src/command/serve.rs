@@ -74,7 +74,8 @@ async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> a
         tokio::select! {
             ended = ends => {
                 let (role, status) = ended?;
-                bail!("the {role} has ended ({status}), so the rest was stopped");
+                let left = if role == "agent" { "; plugins that it has left running go on until `serve` takes them over again" } else { "" };
+                bail!("the {role} has ended ({status}), so the rest was stopped{left}");
             }
             _ = reloads.recv() => nodes.iter().for_each(|node| node.signal(Signal::HUP)),
         }

@@ -11,6 +11,7 @@ mod system;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_disk::Locked;
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::ContentRepository;
 use reqwest::{Method, RequestBuilder, Url};
@@ -55,6 +56,7 @@ pub(super) async fn run(options: Setup, api: &Api, output: Output) -> anyhow::Re
     names::warn_if_absent(api, &repository.name).await;
     let url: Url = format!("{}/{}", api.address(), repository.name).parse()?;
     let authority = Logins::read()?.cores.remove(api.address()).and_then(|login| login.ca);
+    let _lock = lock();
     // These clients only pull.
     let needs_none = is_public && SYSTEM.contains(&repository.plugin);
     let token = if needs_none { None } else { Token::obtain(api, authority.clone(), &repository).await? };
@@ -133,6 +135,18 @@ fn place(variable: &str, usual: &str) -> anyhow::Result<PathBuf> {
     named_by(variable).map_or_else(|| home(usual), Ok)
 }
 
+fn npmrc() -> anyhow::Result<PathBuf> {
+    named_by("npm_config_userconfig").map_or_else(|| place("NPM_CONFIG_USERCONFIG", ".npmrc"), Ok)
+}
+
+/// Two set-ups at once would each write a file without the other's entries. A home that cannot be written has no lock.
+fn lock() -> Option<Locked> {
+    let directory = config("gossamer").ok()?;
+    std::fs::create_dir_all(&directory).ok()?;
+    let file = std::fs::File::create(directory.join("setup.lock")).ok()?;
+    file.lock().ok().map(|()| Locked(file))
+}
+
 fn named_by(variable: &str) -> Option<PathBuf> {
     std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute())
 }
@@ -147,6 +161,9 @@ fn config(path: &str) -> anyhow::Result<PathBuf> {
 
 impl Client<'_> {
     async fn plan(&mut self) -> anyhow::Result<()> {
+        if PERSONAL.contains(&self.repository.plugin) {
+            self.renew_others()?;
+        }
         match self.repository.plugin {
             "npm" => self.npm().await,
             "pypi" => self.python().await,

@@ -54,6 +54,17 @@ fn publish(site: &Site) {
     site.sh(&format!("{CURL} -T a-3.pom 127.0.0.1:5000/artifacts/maven/shop/g/a/3/"));
 }
 
+fn a_cache_has_the_marks_of_its_upstream(site: &Site, browser: &Browser) {
+    site.sh("gossamer repo set npm/cache --upstream http://127.0.0.1:5000/artifacts/npm/shop/ --upstream-allow 127.0.0.1
+        for version in 2.0.0 10.0.0; do curl -fsSO 127.0.0.1:5000/artifacts/npm/cache/ui/-/ui-$version.tgz; done");
+    browser.script("location.hash = '#/repositories/artifacts/npm/cache?package=ui'");
+    let page = browser.shows("cached", "h2", "README of 2.0.0");
+    assert!(page.contains("it leaks") && page.contains("latest"), "{page}");
+    site.sh("gossamer repo set npm/cache --minimum-age 1d");
+    browser.script("location.hash += '&sort=version'");
+    browser.find("td", "withheld");
+}
+
 #[test]
 fn a_package_has_its_readme_as_inert_text_and_its_versions_in_the_formats_order() {
     let Some(site) = site(&[HOST], &["chromium", "chromedriver", "unshare"]) else { return };
@@ -89,10 +100,7 @@ fn a_package_has_its_readme_as_inert_text_and_its_versions_in_the_formats_order(
     );
     assert_eq!(each(".readme *", "one.localName"), "h3|p|a|span|h4|table|thead|tr|th|tbody|td|code|strong");
     assert_eq!(each(".readme *", "one.getAttributeNames()"), "href|title|rel|target|class");
-    assert_eq!(
-        each(".readme a, .summary a", "one.href"),
-        "https://example.org/ci|https://example.org/ui.git"
-    );
+    assert_eq!(each(".readme a, .summary a", "one.href"), "https://example.org/ci|https://example.org/ui");
 
     browser.click("a[. = '2.0.0']", "");
     let page = browser.is_accessible("version-of-package", "h3", "Hello");
@@ -111,6 +119,7 @@ fn a_package_has_its_readme_as_inert_text_and_its_versions_in_the_formats_order(
         "{page}"
     );
 
+    a_cache_has_the_marks_of_its_upstream(&site, &browser);
     assert!(npm.stop().success());
     browser.script("location.hash = '#/repositories/artifacts/npm/shop?package=ui'");
     assert!(browser.shows("without-plugin", "li", "ms ^2").contains("are not marked"));

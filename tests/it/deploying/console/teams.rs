@@ -107,11 +107,11 @@ fn a_group_a_token_and_a_clean_up(browser: &Browser<'_>) {
 
     browser.script("location.hash = '#/repositories/artifacts/npm/shop'");
     browser.click("button", "Clean-up");
-    browser.submit(&[("Keep the last versions", "1")], "Preview");
+    browser.submit(&[("Keep the last versions", "1"), ("Always keep", "User Guide*")], "Preview");
     browser.is_accessible("preview", "dialog//li", "ours");
     assert_eq!(versions("ours"), "1.0.0 2.0.0");
     browser.click("button", "Save and delete");
-    browser.find("dd", "Keeps the last 1 version.");
+    browser.find("dd", "Keeps the last 1 version and what matches “User Guide*”.");
     assert_eq!(versions("ours"), "2.0.0");
 
     browser.click("nav/a", "Usage");

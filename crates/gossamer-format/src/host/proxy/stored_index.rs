@@ -137,6 +137,25 @@ impl Remote {
         self.store_index(name, index, None).await.map(Some)
     }
 
+    /// Gives fetched files the facts that the stored index of their package has now, such as a yank, and adds its pointers.
+    /// Only an index that is named after its package is found; cargo's may spell `-` as `_`, or the reverse.
+    pub(in crate::host) async fn add_listed_facts(&self, package: &str, files: &mut Vec<File>) -> Result<()> {
+        for name in [package.to_owned(), package.replace('-', "_"), package.replace('_', "-")] {
+            let Some(digest) = self.stored_index(&IndexName::new(&name, package)).await? else { continue };
+            let (_memory, index) = self.load_index(digest).await?;
+            let listed = index.files.into_iter().filter(|file| file.package == package);
+            let mut listed: BTreeMap<_, _> = listed.map(|file| (file.name.clone(), file)).collect();
+            for file in files.iter_mut() {
+                if let Some(listed) = listed.remove(&file.name) {
+                    file.facts = listed.facts;
+                }
+            }
+            files.extend(listed.into_values().filter(|file| file.kind == Kind::Pointer));
+            break;
+        }
+        Ok(())
+    }
+
     /// Dates that are found later give an index a new digest.
     pub(super) fn latest(&self, name: &IndexName) -> Option<Digest> {
         Some(self.host.scratch.get::<Latest>(&self.key(&name.name))?.0)

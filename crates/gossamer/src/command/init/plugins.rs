@@ -1,8 +1,9 @@
 //! The files with which an agent runs bundled plugins.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
+use gossamer_disk::Readers;
 use gossamer_identity::GrantPattern;
 use serde_json::json;
 
@@ -31,7 +32,11 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
         document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
     }
     let document = serde_json::Value::from_iter(document);
-    fs::write(manifest(&layout.directory, plugin), format!("{document:#}\n"))
+    gossamer_disk::replace(
+        &manifest(&layout.directory, plugin),
+        format!("{document:#}\n").as_bytes(),
+        Readers::Everybody,
+    )
 }
 
 /// Its entry in `agent.toml`.

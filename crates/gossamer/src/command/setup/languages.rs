@@ -9,8 +9,7 @@ use super::{Client, config, home, ini, maven, named_by, place};
 
 impl Client<'_> {
     pub(super) async fn npm(&mut self) -> anyhow::Result<()> {
-        let file =
-            named_by("npm_config_userconfig").map_or_else(|| place("NPM_CONFIG_USERCONFIG", ".npmrc"), Ok)?;
+        let file = super::npmrc()?;
         let url = format!("{}/", self.url);
         let scope = self.options.scope.as_ref().map(|scope| format!("@{}:", scope.trim_matches(['@', '/'])));
         let key = format!("{}registry", scope.unwrap_or_default());
@@ -52,9 +51,10 @@ impl Client<'_> {
             ini::set(twine, &self.id, "username", user);
             ini::set(twine, &self.id, "password", &password.unwrap_or_default());
         }
+        let trust = bundle.as_ref().map(|bundle| format!(" and SSL_CERT_FILE={bundle}")).unwrap_or_default();
         bundle.inspect(|bundle| ini::set(twine, &self.id, "ca_cert", bundle));
         self.notes.push(format!(
-            "Publish with `twine upload -r {} dist/*`. uv needs `--default-index {index}`.",
+            "Publish with `twine upload -r {} dist/*`. uv needs `--default-index {index}`{trust}.",
             self.id
         ));
         Ok(())

@@ -7,7 +7,7 @@ use gossamer_server::api::{AccessToken, NewAccessToken, Session};
 use reqwest::{Method, StatusCode};
 
 use super::files::Files;
-use super::{Client, SYSTEM, config, describing, netrc, place};
+use super::{Client, SYSTEM, config, describing, home, netrc, npmrc, place};
 use crate::api::Api;
 use crate::command::answer::date;
 use crate::command::managed::Managed;
@@ -23,6 +23,8 @@ pub(super) struct Token {
     about: AccessToken,
     /// Those that earlier runs have created at this core.
     earlier: Vec<String>,
+    /// Those of them that had the same owner and purpose.
+    replaced: Vec<String>,
 }
 
 /// The secrets that this command has created, by core and purpose, the newest last.
@@ -49,10 +51,11 @@ impl Token {
         let earlier = of_core.values().flatten().cloned().collect();
         let secrets =
             of_core.entry(format!("{} {}", session.principal, wanted.repositories.concat())).or_default();
+        let replaced = secrets.clone();
         if let Some(secret) = secrets.last()
             && let Some(about) = access_token(&client(api, authority, secret)?).await?.filter(is_fresh)
         {
-            return Self::checked(secret.clone(), about, earlier).map(Some);
+            return Ok(Some(Self { replaced, ..Self::checked(secret.clone(), about, earlier)? }));
         }
         let request = api.request(Method::POST, "/api/v1/access-tokens").json(&wanted);
         let mut about: AccessToken =
@@ -61,24 +64,28 @@ impl Token {
         secrets.push(token.secret.clone());
         *text = serde_json::to_string_pretty(&created)?;
         files.write()?;
-        Ok(Some(token))
+        Ok(Some(Self { replaced, ..token }))
     }
 
     /// It becomes part of lines and URLs.
     fn checked(secret: String, about: AccessToken, earlier: Vec<String>) -> anyhow::Result<Self> {
         let is_word = secret.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-.".contains(letter));
         anyhow::ensure!(is_word && !secret.is_empty(), "the core's answer is no access token");
-        Ok(Self { secret, about, earlier })
+        Ok(Self { secret, about, earlier, replaced: Vec::new() })
     }
 
     pub(super) fn describe(&self) -> String {
         let AccessToken { name, rights, expires, .. } = &self.about;
-        let renewal = if name == NAME {
+        let renewal = if name.starts_with(NAME) {
             " Run this again to renew it."
         } else {
             " It is the one with which you are logged in."
         };
-        format!("The access token {name} may {} until {}.{renewal}", rights.join(", "), date(*expires))
+        format!(
+            "The access token {name} may {} where you may, until {}.{renewal}",
+            rights.join(" and "),
+            date(*expires)
+        )
     }
 
     /// Whether it allows all that the other does.
@@ -97,7 +104,9 @@ impl Token {
 
 fn wanted(repository: &Managed<'_>) -> NewAccessToken {
     let mut wanted = NewAccessToken::default();
-    wanted.name = NAME.to_owned();
+    // A user has one for each machine and purpose, and their names must differ.
+    let now = time::OffsetDateTime::now_utc();
+    wanted.name = format!("{NAME}-{}-{:06}", now.date(), now.microsecond());
     // What is written for the whole machine gets no more than it needs.
     if SYSTEM.contains(&repository.plugin) {
         wanted.repositories = vec![format!("{}/**", repository.name)];
@@ -127,6 +136,28 @@ async fn access_token(api: &Api) -> anyhow::Result<Option<AccessToken>> {
 }
 
 impl Client<'_> {
+    /// Gives a renewed token to all clients that have its predecessor.
+    pub(super) fn renew_others(&mut self) -> anyhow::Result<()> {
+        let Some(token) = &self.token else { return Ok(()) };
+        let cargo = place("CARGO_HOME", ".cargo")?;
+        let files = [
+            npmrc()?,
+            place("NETRC", ".netrc")?,
+            home(".pypirc")?,
+            home(".m2/settings.xml")?,
+            cargo.join("credentials"),
+            cargo.join("credentials.toml"),
+        ];
+        for file in files {
+            let present = std::fs::read_to_string(&file).unwrap_or_default();
+            for old in token.replaced.iter().filter(|old| **old != token.secret && present.contains(*old)) {
+                let text = self.files.secret(&file)?;
+                *text = text.replace(old, &token.secret);
+            }
+        }
+        Ok(())
+    }
+
     /// One entry serves all repositories and ports of a host, so another is replaced only if nothing is lost.
     pub(super) async fn netrc(&mut self, machine: &str) -> anyhow::Result<()> {
         let Some(token) = &self.token else { return Ok(()) };

@@ -32,7 +32,7 @@ pub(super) fn read(body: &mut fs::File) -> Result<About> {
     about.description = text(&["/description"]).to_owned();
     about.license = text(&["/license", "/license/type", "/licenses/0/type"]).to_owned();
     about.link("Homepage", text(&["/homepage"]));
-    about.link("Source", text(&["/repository", "/repository/url"]).trim_start_matches("git+"));
+    about.link("Source", &web_address(text(&["/repository", "/repository/url"])));
     about.link("Issues", text(&["/bugs", "/bugs/url"]));
     let keywords = manifest.get("keywords").and_then(Value::as_array).into_iter().flatten();
     about.keywords = keywords.filter_map(Value::as_str).map(str::to_owned).collect();
@@ -42,4 +42,25 @@ pub(super) fn read(body: &mut fs::File) -> Result<About> {
         }
     }
     Ok(about)
+}
+
+/// A repository is named by a URL of Git, or by a shorthand such as `gitlab:team/app`, which defaults to GitHub.
+fn web_address(repository: &str) -> String {
+    let repository = repository.trim_start_matches("git+").trim_end_matches(".git");
+    match repository.split_once(':') {
+        Some(("git" | "ssh", rest)) => format!("https:{}", rest.replacen("git@", "", 1)),
+        Some((site @ ("github" | "gitlab"), path)) => format!("https://{site}.com/{path}"),
+        None if repository.split('/').count() == 2 => format!("https://github.com/{repository}"),
+        Some(_) | None => repository.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_spelling_of_a_repository_is_a_link() {
+        for written in ["a/b", "github:a/b", "git://github.com/a/b.git", "git+ssh://git@github.com/a/b"] {
+            assert_eq!(super::web_address(written), "https://github.com/a/b");
+        }
+    }
 }
