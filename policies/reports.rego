@@ -33,9 +33,22 @@ is_package if {
 	startswith(access.repository, "artifacts/pypi/")
 }
 
-findings := [sprintf("%s has a private key", [name]) |
+reports := [referrer |
 	some referrer in access.artifact.referrers
 	referrer.artifact_type == report
+]
+
+created(referrer) := object.get(referrer, ["annotations", "org.opencontainers.image.created"], "")
+
+# A sweep or a replay adds a report, which replaces the earlier ones.
+newest := [referrer |
+	last := max([created(one) | some one in reports])
+	some referrer in reports
+	created(referrer) == last
+]
+
+findings := [sprintf("%s has a private key", [name]) |
+	some referrer in newest
 	some layer in oci.manifest(here(referrer)).content.layers
 	some name in array.slice(json.unmarshal(oci.blob(here(layer))).keys, 0, 3)
 ]
@@ -43,7 +56,6 @@ findings := [sprintf("%s has a private key", [name]) |
 here(descriptor) := sprintf("%s@%s", [access.repository, descriptor.digest])
 
 has_passed if {
-	some referrer in access.artifact.referrers
-	referrer.artifact_type == report
+	some referrer in newest
 	referrer.annotations["dev.gossamer.report.verdict"] == "passed"
 }

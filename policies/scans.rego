@@ -3,6 +3,8 @@
 #
 #   trivy image --format cosign-vuln --severity CRITICAL --output scan.json IMAGE
 #   cosign attest --key scanner.key --type vuln --predicate scan.json IMAGE
+#
+# The job in config/scans does that for each push, and again within each week.
 package admission
 
 import rego.v1

@@ -53,7 +53,8 @@ async fn a_healthy_mesh_has_no_findings_and_exit_code_zero() {
     let output = tool::output(mesh.command().arg("doctor"));
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("Asked 3 nodes."), "{said}");
-    assert_eq!(output.status.success(), said.contains("No problems found"), "{said}");
+    let has_no_findings = said.contains("No problems found") || said.contains("There are warnings");
+    assert_eq!(output.status.success(), has_no_findings, "{said}");
     let reports = answer["observations"]["reports"].as_array().unwrap();
     assert!(reports.iter().all(|report| report["contacts"].as_array().unwrap().len() == 2), "{answer:#}");
 }

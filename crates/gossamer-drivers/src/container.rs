@@ -11,6 +11,7 @@
 
 mod api;
 mod exec;
+mod gateway;
 mod logins;
 mod options;
 mod runner;
@@ -266,8 +267,9 @@ impl Driver for Container {
         self.fingerprint.subscribe()
     }
 
-    async fn start(&self, task: Task) -> Result<Handle, Error> {
+    async fn start(&self, mut task: Task) -> Result<Handle, Error> {
         self.needed.cancel();
+        gateway::resolve(&self.api, &mut task).await?;
         let claim = self.tasks.claim(&task.id)?;
         let handle = Handle::before_start(NAME, &task);
         let privileged = task.privileged;

@@ -206,6 +206,12 @@ impl Task {
         })
     }
 
+    /// The home directory of the task's user on this machine, if there is one.
+    #[doc(hidden)]
+    pub fn home_of_user(&self) -> Option<PathBuf> {
+        crate::executor::user::home(self.user.as_deref()).filter(|home| home.is_dir())
+    }
+
     /// Returns the directory on this machine that the task finds in `GOSSAMER_TASK_DIR`.
     pub fn local(&self) -> PathBuf {
         self.home.join("local")

@@ -11,6 +11,12 @@ use time::OffsetDateTime;
 /// `POST` answers a [`DeployerQuery`] with [`DeployerRights`]. Cores of 0.1.0 answer it with 405.
 pub const FEED_PATH: &str = "/gossamer/v1/events/feed";
 
+/// `GET` with `?repository=<name>&after=<cursor>` answers with a [`Page`] of what a repository holds, as if it were pushed
+/// now. The cursor is empty at the beginning and at the end. `has_gap` says that the plugin may not pull there.
+/// Cores before 0.3.0 lack it.
+#[doc(hidden)]
+pub const STORED_PATH: &str = "/gossamer/v1/events/feed/stored";
+
 /// Events in one page.
 pub const PUSHES_MAX: usize = 256;
 
@@ -66,6 +72,17 @@ pub struct DeployerRights {
     pub pull: BTreeSet<RepositoryName>,
     /// Where the user may store content without a tag.
     pub push: BTreeSet<RepositoryName>,
+}
+
+impl Push {
+    /// Stands for a stored manifest. Its sequence follows from its name, is above that of any event, and fits a number of
+    /// JSON.
+    #[doc(hidden)]
+    pub fn of_stored(repository: RepositoryName, digest: Digest, time: OffsetDateTime) -> Self {
+        let hash = Digest::sha256(format!("{repository}@{digest}").as_bytes());
+        let sequence = hash.as_bytes().iter().take(6).fold(1, |number, byte| number << 8 | u64::from(*byte));
+        Self { sequence, time, repository, digest, tag: None, media_type: None }
+    }
 }
 
 impl DeployerQuery {

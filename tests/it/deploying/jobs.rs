@@ -1,9 +1,12 @@
 //! Deployed jobs on a private core: schedules, rights, pushes, crashes, and Nomad.
 
+mod hooks;
 mod limits;
 mod notifying;
+mod repairs;
 mod scheduling;
 mod steps;
+mod sweeps;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -242,7 +245,8 @@ fn each_slot_has_one_run_across_restarts_and_changes_of_owner() {
         "jq -c '[reverse | .[{since}:][].scheduled_at | fromdate] | . == [range(.[0]; .[-1] + 1)]' runs.json"
     ));
     assert_eq!(gaps, "true", "{runs:?}");
-    for run in runs.iter().filter(|run| !run["ended_at"].is_null()) {
+    assert!(runs[since..].iter().all(|run| run["is_skipped"].is_null()), "{runs:?}");
+    for run in runs.iter().filter(|run| !run["ended_at"].is_null() && run["is_skipped"].is_null()) {
         let count = ticks.lines().filter(|line| run["id"] == *line).count() as u64;
         assert!(
             run["state"] == "success" && (1..=run["attempts"].as_u64().unwrap()).contains(&count),
@@ -366,6 +370,13 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
     let _jobs = plugin(&site, "jobs", "one", "");
     site.eventually(&format!("{download} outer"));
     runs_when(&site, "all(.state == \"success\")");
+
+    site.sh(&format!(
+        "cp -r {CONFIG}/checks .; sed -i 's/-----BEGIN.*KEY/Name: clean/' checks/no_keys/assets/main.py"
+    ));
+    site.sh("gossamer job deploy checks; gossamer job sweep no_keys --follow; rm clean-*.whl");
+    site.refuses(&format!("{download} clean"), "403");
+    site.sh(&format!("{download} leaky"));
 }
 
 /// Copies the example, to be due every ten seconds and to ask a feed on this host.
@@ -384,8 +395,12 @@ fn neo(site: &Site) -> Process {
 
 fn neo_fires_twice(site: &Site, feed: &Process) {
     site.sh("gossamer job deploy sky");
-    for run in runs_when(site, "map(select(.ended_at)) | length >= 2").iter().take(2) {
-        let said = site.sh(&format!("gossamer job logs {} 2>&1", run["id"]));
+    for run in runs_when(site, "map(select(.started_at and .ended_at)) | length >= 2")
+        .iter()
+        .filter(|run| run["is_skipped"].is_null())
+        .take(2)
+    {
+        let said = site.sh(&format!("gossamer job logs {}", run["id"]));
         assert!(run["state"] == "success" && said.contains("Name: (2014 KP4)\nDear mankind"), "{said}");
     }
     assert!(feed.logged().contains("api_key=s3cret"));

@@ -57,12 +57,11 @@ fn a_second_set_up_keeps_the_first_working_with_a_self_signed_certificate() {
     let Some(site) = site(&[HOST], &[]) else { return };
     let (Some(pip), Some(twine)) = (python::program("pip"), python::program("twine")) else { return };
     site.name(&[("depot.test", site.net.address(HOST).to_string())]);
-    site.sh(&format!("ip route add default dev eth0; {INIT} --plugins pypi,yum --host depot.test"));
+    site.sh(&format!("ip route add default dev eth0; {INIT} --plugins pypi --host depot.test"));
     let mut serving = serve(&site);
     site.sh("curl -fsSk https://depot.test:5000/api/v1/certificate | jq -j .pem >tls.pem; cmp tls.pem depot/tls.pem
         gossamer login https://depot.test:5000 --user ada --password-file password --ca tls.pem");
     site.until_instances(HOST, "pypi", 1);
-    site.until_instances(HOST, "yum", 1);
     site.write(
         "linked",
         "machine other.test login me password mine\r\nmachine depot.test login old password gone",
@@ -88,7 +87,8 @@ fn a_second_set_up_keeps_the_first_working_with_a_self_signed_certificate() {
         "600 600\n1"
     );
     assert_eq!(site.sh("grep -rl a-long-password linked .pypirc .config"), ".config/gossamer/logins.json");
-    site.sh("gossamer setup yum/one --directory repos --no-gpg-verify; gossamer setup yum/two --directory repos --no-gpg-verify" );
+    site.sh("export HOME=$PWD/other-machine
+        gossamer login https://depot.test:5000 --user ada --password-file password --ca tls.pem; gossamer setup pypi/first" );
     site.sh("for number in 1 2 3 4; do gossamer setup pypi/parallel$number & done; wait");
     assert_eq!(site.sh("grep -c '^.parallel' .pypirc"), "4");
     site.sh("gossamer access-token list | grep -o 'gossamer-setup[-0-9]*' | xargs -n1 gossamer access-token revoke; gossamer setup pypi/first");

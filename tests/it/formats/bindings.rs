@@ -113,7 +113,7 @@ fn names_what_is_unbound_or_invalid(world: &World) {
     let doctor = "GOSSAMER_TOKEN_FILE=admin.token gossamer doctor";
     world.eventually(&format!("{doctor} >page; {doctor} --output json >page.json"));
     let page = world.read("page");
-    assert!(page.contains("No problems found.") && page.contains("login-unbound (warning)"), "{page}");
+    assert!(page.contains("There are warnings.") && page.contains("login-unbound (warning)"), "{page}");
     assert!(!page.contains("secret") && !page.contains("mirror.example.org"), "{page}");
     let answer: Value = serde_json::from_str(&world.read("page.json")).unwrap();
     let [invalid, unbound] = &answer["warnings"].as_array().unwrap()[..] else { panic!("{answer}") };

@@ -7,6 +7,7 @@ import re
 import shutil
 import tarfile
 import tempfile
+import time
 import urllib.request
 import zipfile
 from collections.abc import Iterator
@@ -75,7 +76,10 @@ def main() -> None:
         "subject": describe(MANIFEST, manifest),
         "config": upload("application/vnd.oci.empty.v1+json", b"{}"),
         "layers": [upload(REPORT, json.dumps({"keys": keys}).encode())],
-        "annotations": {"dev.gossamer.report.verdict": verdict},
+        "annotations": {
+            "dev.gossamer.report.verdict": verdict,
+            "org.opencontainers.image.created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+        },
     }
     content = json.dumps(report).encode()
     call("PUT", "manifests/" + describe(MANIFEST, content)["digest"], content, MANIFEST)

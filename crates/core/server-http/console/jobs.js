@@ -46,7 +46,7 @@ export async function jobs(view) {
   if (id) {
     const output = new Output(`artifacts/jobs/${name}/runs/${id}`);
     const { rights } = await get(`content/repository?repository=artifacts/jobs/${name}`).catch(() => ({ rights: [] }));
-    return [h("h1", {}, id), await live(view, () => run(name, id, output, rights.includes("deploy")))];
+    return [h("h1", {}, id), await live(view, () => run(name, id, output, rights.includes("deploy"), view.query))];
   }
   if (name) return [h("h1", {}, `Jobs of ${name}`), await live(view, () => project(name, view.query))];
   const page = await repositories(PROJECTS, Number(view.query.get("offset") ?? 0));
@@ -68,16 +68,16 @@ async function project(name, query) {
     [job.interval && code(job.interval), job.on.length > 0 && h("div", {}, "pushes to ", code(job.on.join(" "))), job.upstream.length > 0 && h("div", { class: "name" }, `after ${job.upstream.join(", ")}`)],
     job.paused ? badge("paused") : when(job.next),
     job.last_run && [link(`jobs/${name}/${job.last_run.id}`, when(job.last_run.scheduled_at)), " ", badge(job.last_run.state)],
-    [job.failed > 0 && [badge(`${job.failed} failed`), " "], job.overdue > 0 && badge(`${job.overdue} overdue`)],
+    [job.failed > 0 && [badge(`${job.failed} failed`), " "], job.overdue > 0 && badge(`${job.overdue} overdue`), job.stale > 0 && [" ", link(`jobs/${name}?job=${job.name}&stale=true`, `${job.stale} stale`)]],
   ];
   /** @param {string} state */
   const filter = (state) => link(`jobs/${name}?${new URLSearchParams([...query].filter(([key]) => key === "job").concat([["state", state]]))}`, state.replace("_", " "));
   const isFiltered = query.size > 0;
   /** @param {Json} one */
   const row = (one) => [
-    link(`jobs/${name}/${one.id}`, one.id), badge(one.state), when(one.started_at),
+    link(`jobs/${name}/${one.id}`, one.id), stateOf(one), when(one.started_at),
     one.started_at && one.ended_at && `${((Date.parse(one.ended_at) - Date.parse(one.started_at)) / 1000).toFixed(1)}\u00a0s`,
-    [one.reason, pushed(one)].map((note) => note && h("div", { class: "name" }, note)),
+    [one.reason, staleness(one), pushed(one)].map((note) => note && h("div", { class: "name" }, note)),
   ];
   return [
     status.problem && card("bad", status.problem),
@@ -85,6 +85,7 @@ async function project(name, query) {
     status.last?.problems.map((/** @type {Json} */ one) => card("warn", `The last push was refused: ${one.file ? `${one.file}:${one.line}: ` : ""}${one.reason}`)),
     table(["Job", "Starts", "Next", "Last run", "Problems"], status.jobs.map(job), empty("This project has no jobs.")),
     status.jobs.map((/** @type {Json} */ one) => one.undelivered?.map((/** @type {string} */ line) => card("warn", `${one.name}: ${line}`))),
+    status.jobs.map((/** @type {Json} */ one) => one.sweep && sweep(name, one.name, one.sweep)),
     status.deployer && h("p", { class: "faint" }, `Pushes start jobs where ${status.deployer} may pull.`),
     h("h2", {}, query.has("after") ? "Older runs" : "Runs", query.has("job") && ` of ${query.get("job")}`, query.has("state") && `: ${query.get("state")?.replace("_", " ")}`),
     h("p", { class: "row faint" }, "Only:", ["waiting", "running", "failed", "upstream_failed"].map(filter), isFiltered && link(`jobs/${name}`, "Show all")),
@@ -92,6 +93,17 @@ async function project(name, query) {
     next && link(`jobs/${name}?${new URLSearchParams({ ...Object.fromEntries(query), after: next })}`, "Older runs"),
   ];
 }
+
+/** @param {string} name @param {string} job @param {Json} status */
+const sweep = (name, job, { id, state, started_at: start, found, ended, unsuccessful, is_listed: isListed }) => h("p", {},
+  link(`jobs/${name}?batch=${id}`, `The sweep of ${job}`), " from ", when(start), " ", badge(state),
+  ` ${ended} of ${isListed ? "" : "at least "}${found} runs have ended, ${unsuccessful} without success.`);
+
+/** @param {Json} run */
+const stateOf = (run) => badge(run.is_skipped ? "skipped" : run.state);
+
+/** @param {Json} run */
+const staleness = (run) => run.stale_after && `stale since the replay of ${run.stale_after}`;
 
 /** @param {Json} run */
 const pushed = ({ push }) => push && `for ${push.repository}${push.tag ? `:${push.tag}` : `@${push.digest}`}`;
@@ -102,18 +114,27 @@ function finished({ kind, name, outcome, runs, exit, error }) {
   return [`${kind} ${name}`, badge(outcome), runs, h("span", { class: "name" }, error ?? ended)];
 }
 
-/** @param {string} name @param {string} id @param {Output} output @param {boolean} mayDeploy */
-async function run(name, id, output, mayDeploy) {
+/** @param {string} name @param {string} id @param {Output} output @param {boolean} mayDeploy @param {URLSearchParams} query */
+async function run(name, id, output, mayDeploy, query) {
   const path = `artifacts/jobs/${name}/runs/${id}`;
   const one = await get(path);
-  await output.renew(one);
+  const results = [one, ...(one.earlier ?? [])];
+  // The earlier result stands until a replay starts.
+  const wanted = Number(query.get("earlier") ?? (one.state === "waiting" && one.attempts === 0));
+  const number = results[wanted] ? wanted : 0;
+  await output.renew(results[number], number);
+  /** @param {Json} result @param {number} position */
+  const choice = (result, position) => h("li", {},
+    link(`jobs/${name}/${id}?earlier=${position}`, result.ended_at ? when(result.ended_at) : "now"), " ", stateOf(result), position === number && " (shown below)");
   const step = one.ended_at
     ? action("Replay", `Run ${one.id} again?`, () => post(`artifacts/jobs/${name}/replay`, { name: one.id }))
     : action("Cancel", `End ${one.id}?`, () => post(`${path}/cancel`));
   return [
-    h("p", {}, badge(one.state), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", mayDeploy && step),
+    h("p", {}, stateOf(one), " in ", link(`jobs/${name}`, name), one.reason && `: ${one.reason}`, " ", mayDeploy && step),
     one.push && h("p", { class: "faint" }, code(pushed(one))),
-    table(["Step", "Outcome", "Tries", "End"], (one.steps ?? []).map(finished)),
-    output.show(`gossamer job logs ${one.id} --project ${name}`),
+    one.stale_after && card("warn", `This result is ${staleness(one)}.`),
+    results.length > 1 && h("ul", { "aria-label": "Results" }, results.map(choice)),
+    table(["Step", "Outcome", "Tries", "End"], (results[number].steps ?? []).map(finished)),
+    output.show(`gossamer job logs ${one.id} --project ${name}${number ? ` --earlier ${number}` : ""}`),
   ];
 }

@@ -21,14 +21,18 @@ export class Output {
   /** The offset after the last byte. */
   #end = 0;
   #isComplete = false;
+  /** Where steps begin and end. @type {Json[]} */
+  #marks = [];
 
   /** @param {string} path Of the run. */
   constructor(path) {
     this.#path = path;
   }
 
-  /** @param {Json} run Read before this call, so that the output of one that has ended is complete. */
-  async renew(run) {
+  /** @param {Json} run Read before this call, so that the output of one that has ended is complete.
+   * @param {number} earlier Which of the results before a replay it is, or 0. */
+  async renew(run, earlier) {
+    this.#marks = run.marks ?? [];
     const attempt = `${run.replays} ${run.attempts}`;
     if (attempt !== this.#attempt) {
       this.#attempt = attempt;
@@ -37,7 +41,7 @@ export class Output {
       this.#isComplete = false;
     }
     if (this.#isComplete) return;
-    const answer = await send(`${this.#path}/log?from=${this.#end}&last=${SHOWN_BYTES_MAX}`);
+    const answer = await send(`${this.#path}/log?from=${this.#end}&last=${SHOWN_BYTES_MAX}&earlier=${earlier}`);
     const more = new Uint8Array(await answer.arrayBuffer());
     // A plugin of an earlier release ignores `last`.
     const offset = Number(answer.headers.get("log-offset") ?? this.#end);
@@ -47,15 +51,28 @@ export class Output {
     this.#isComplete = Boolean(run.ended_at);
   }
 
+  /** @param {number} start The first of the bytes to show. */
+  #withMarks(start) {
+    const before = this.#end - this.#bytes.length;
+    /** @param {number} from @param {number} [to] */
+    const text = (from, to) => new TextDecoder().decode(this.#bytes.subarray(from, to), { stream: !this.#isComplete }).replace(COLOURS, "").replace(/\r\n?/g, "\n");
+    const parts = [];
+    let from = start;
+    for (const mark of this.#marks.filter(({ offset }) => offset >= before + start && offset <= this.#end)) {
+      parts.push(text(from, mark.offset - before), h("div", { class: "faint" }, `--- ${mark.at.replace(/\.\d+/, "")} ${mark.text}`));
+      from = mark.offset - before;
+    }
+    return [parts, text(from)];
+  }
+
   /** @param {string} command The one that prints all. */
   show(command) {
-    if (this.#end === 0) return empty("It has printed nothing.");
+    if (this.#end === 0 && this.#marks.length === 0) return empty("It has printed nothing.");
     const isCut = this.#end > this.#bytes.length;
     const start = isCut ? this.#bytes.subarray(0, 1000).indexOf("\n".charCodeAt(0)) + 1 : 0;
-    const text = new TextDecoder().decode(this.#bytes.subarray(start), { stream: !this.#isComplete });
     return [
       isCut && omitted("These are the last ", size(this.#bytes.length), " of ", size(this.#end), ". ", code(command), " prints all."),
-      card("", h("pre", {}, text.replace(COLOURS, "").replace(/\r\n?/g, "\n"))),
+      card("", h("pre", {}, this.#withMarks(start))),
       !this.#isComplete && this.#end >= RUNNING_BYTES_MAX && omitted("What it prints from here on is shown when it has ended."),
     ];
   }

@@ -1,6 +1,7 @@
 //! Finds the user that a task runs as in the machine's user database. (passwd(5), group(5))
 
 use std::fs;
+use std::path::PathBuf;
 
 use rustix::fs::{Gid, Uid};
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,17 @@ pub(crate) struct User {
     gid: u32,
     /// The supplementary groups.
     groups: Vec<u32>,
+}
+
+/// The home directory of a user who is given by name or id, or else of this process's.
+pub(crate) fn home(user: Option<&str>) -> Option<PathBuf> {
+    let own = rustix::process::geteuid().as_raw().to_string();
+    let wanted = user.unwrap_or(&own);
+    fs::read_to_string("/etc/passwd").ok()?.lines().find_map(|line| {
+        let fields: Vec<_> = line.split(':').collect();
+        let [name, _, uid, _, _, home, ..] = fields[..] else { return None };
+        [name, uid].contains(&wanted).then(|| home.into())
+    })
 }
 
 // === impl User ===

@@ -1,7 +1,8 @@
 //! Follows the pushes to repositories of other plugins and of users.
 
 use axum::body::Body;
-use gossamer_wire::feed::{DeployerQuery, DeployerRights, FEED_PATH, PUSHES_MAX, Page};
+use gossamer_oci::RepositoryName;
+use gossamer_wire::feed::{DeployerQuery, DeployerRights, FEED_PATH, PUSHES_MAX, Page, STORED_PATH};
 use http::header::CONTENT_TYPE;
 use http::{Request, StatusCode};
 
@@ -17,9 +18,19 @@ impl RegistryClient {
     pub async fn feed(&self, after: Option<&str>) -> Result<Page, ClientError> {
         let path =
             format!("{FEED_PATH}{}", after.map(|cursor| format!("?after={cursor}")).unwrap_or_default());
+        self.page_of_feed(&path).await
+    }
+
+    /// What a repository holds after the cursor of an earlier page. The cursor is empty at the beginning and at the end.
+    #[doc(hidden)]
+    pub async fn stored(&self, repository: &RepositoryName, after: &str) -> Result<Page, ClientError> {
+        self.page_of_feed(&format!("{STORED_PATH}?repository={repository}&after={after}")).await
+    }
+
+    async fn page_of_feed(&self, path: &str) -> Result<Page, ClientError> {
         let mut last = ClientError::Unreachable(None);
         for core in self.transport.cores().await {
-            match self.send_in_time(core, built(Request::get(&path).body(Body::empty()))?).await {
+            match self.send_in_time(core, built(Request::get(path).body(Body::empty()))?).await {
                 Ok(answer) if answer.status() == StatusCode::OK => {
                     let page = read(answer, PAGE_BYTES_MAX).await?;
                     return serde_json::from_slice(&page)

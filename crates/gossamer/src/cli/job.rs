@@ -42,6 +42,12 @@ pub(crate) enum Deployed {
         /// Only the runs in this state.
         #[arg(long, value_parser = ["waiting", "running", "success", "failed", "upstream_failed", "cancelled"])]
         state: Option<String>,
+        /// Only the runs of this replay or sweep.
+        #[arg(long, value_name = "ID")]
+        of: Option<String>,
+        /// Only the runs whose upstream has been replayed since they began.
+        #[arg(long)]
+        stale: bool,
         /// Maximum number of runs to list.
         #[arg(long, default_value_t = 50)]
         limit: usize,
@@ -51,13 +57,16 @@ pub(crate) enum Deployed {
         #[command(flatten)]
         project: InProject,
     },
-    /// Print the output of a run.
+    /// Print the output of a run. Its steps, attempts, times and exit codes go to standard error.
     Logs {
         /// The ID of a run, or the name of a job for its newest run.
         run: String,
         /// Follow the output until the run has ended, and exit with 7 unless it has succeeded.
         #[arg(long, short)]
         follow: bool,
+        /// Print a result from before a replay: 1 is the last one, 2 the one before it.
+        #[arg(long, value_name = "NUMBER", conflicts_with = "follow")]
+        earlier: Option<usize>,
         #[command(flatten)]
         project: InProject,
     },
@@ -71,6 +80,22 @@ pub(crate) enum Deployed {
         /// Time of the last run or push to repeat. A date includes its whole day. Default: now.
         #[arg(long, value_name = "TIME", requires = "from")]
         to: Option<String>,
+        /// Also repeat the runs that depend on these. Without it, they are marked as stale.
+        #[arg(long)]
+        downstream: bool,
+        /// Only list the runs.
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        project: InProject,
+    },
+    /// Run a job that pushes start for each artifact that is already stored.
+    Sweep {
+        /// The name of a job.
+        job: String,
+        /// Show the progress until the end, also of a sweep that has begun, and exit with 7 unless all runs succeed.
+        #[arg(long, short)]
+        follow: bool,
         #[command(flatten)]
         project: InProject,
     },
@@ -98,12 +123,21 @@ pub(crate) enum Deployed {
         #[command(flatten)]
         project: InProject,
     },
-    /// End a run that is waiting or running.
+    /// End a run that is waiting or running, or a whole replay or sweep.
     Cancel {
-        /// The ID of a run.
+        /// The ID of a run, replay or sweep.
         run: String,
         #[command(flatten)]
         project: InProject,
+    },
+    /// Stop a deployed project, and delete it with all its runs and logs.
+    Delete {
+        /// Name of the deployed project.
+        #[arg(long)]
+        project: String,
+        /// Do not ask.
+        #[arg(long, short)]
+        yes: bool,
     },
 }
 
@@ -126,6 +160,9 @@ pub(crate) struct JobCreate {
     /// File with answers (JSON): `{"name": "…", "task": "neo", "neo": {"Start": "{{.DSTART}}"}}`.
     #[arg(long = "answers", value_name = "FILE")]
     pub file: Option<PathBuf>,
+    /// Have the job run every slot since its start date, and those that it misses later.
+    #[arg(long)]
+    pub catch_up: bool,
     /// Directory in which the job gets a directory of its own.
     #[arg(long, default_value = ".")]
     pub directory: PathBuf,

@@ -24,7 +24,7 @@ fn describe(Diagnosis { findings, warnings, heard, unheard, .. }: &Diagnosis) ->
         page.push_str(&format!("No answer from {}.\n", unheard.join(", ")));
     }
     if findings.is_empty() {
-        page.push_str("No problems found.\n");
+        page.push_str(if warnings.is_empty() { "No problems found.\n" } else { "There are warnings.\n" });
     }
     page.extend(findings.iter().map(|finding| paragraph(finding, &format!("{} %", finding.confidence))));
     page.extend(warnings.iter().map(|warning| paragraph(warning, "warning")));
@@ -55,7 +55,7 @@ mod tests {
             "Asked 2 nodes.\nNo answer from 03.\n\nmtu (95 %): 01, 02\n  - short\n  Raise it.\n"
         );
         let warned = describe(&json!({ "heard": 1, "warnings": [finding] }));
-        assert!(warned.contains("No problems found.\n\nmtu (warning): 01, 02\n"), "{warned}");
+        assert!(warned.contains("nodes.\nThere are warnings.\n\nmtu (warning): 01, 02\n"), "{warned}");
         let well = describe(&json!({ "heard": 1, "unheard": [], "findings": [] }));
         assert!(well.ends_with("No problems found.\n"), "{well}");
     }

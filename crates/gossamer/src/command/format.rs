@@ -78,7 +78,7 @@ async fn add(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Resul
         text += &plugins::process(plugin);
     }
     for plugin in named.iter().filter(|plugin| text.contains(&format!("\"{}.json\"", plugin.name))) {
-        ensure_manifest(&layout, plugin)?;
+        ensure_manifest(directory, &layout, plugin)?;
     }
     text.parse::<DocumentMut>()
         .context("write the agent's processes as [[process]], so that one can be added")?;
@@ -89,8 +89,8 @@ async fn add(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Resul
 
 /// One that is left from an earlier time stays, as it may have variables such as a signing key. With an invalid one the
 /// agent would not start again.
-fn ensure_manifest(layout: &Layout, plugin: &Bundled) -> anyhow::Result<()> {
-    let file = plugins::manifest(&layout.directory, plugin);
+fn ensure_manifest(directory: &Path, layout: &Layout, plugin: &Bundled) -> anyhow::Result<()> {
+    let file = plugins::manifest(directory, plugin);
     if !file.exists() {
         return plugins::write_manifest(layout, plugin)
             .with_context(|| format!("cannot write {}", file.display()));

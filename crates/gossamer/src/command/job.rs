@@ -1,9 +1,11 @@
 //! `gossamer job`: creates, checks, runs and deploys jobs, and lists their plugins.
 
+mod batches;
 mod check;
 mod create;
 mod deploy;
 mod deployed;
+mod logs;
 mod run;
 
 use std::collections::BTreeSet;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::{Bytes, to_bytes};
 use axum::extract::{Path, Query, State};
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -44,11 +44,14 @@ struct Offset {
     from: u64,
     /// Only so many bytes at the end are wanted.
     last: Option<usize>,
+    /// 1 for the result before the last replay, and so on.
+    #[serde(default)]
+    earlier: usize,
 }
 
 pub(crate) fn router(jobs: Arc<Jobs>) -> Router {
     Router::new()
-        .route("/artifacts/jobs/{project}", get(status))
+        .route("/artifacts/jobs/{project}", get(status).delete(delete))
         .route("/artifacts/jobs/{project}/runs", get(runs))
         .route("/artifacts/jobs/{project}/runs/{id}", get(run))
         .route("/artifacts/jobs/{project}/runs/{id}/log", get(output))
@@ -57,6 +60,8 @@ pub(crate) fn router(jobs: Arc<Jobs>) -> Router {
         .route("/artifacts/jobs/{project}/jobs/{job}/trigger", post(trigger))
         .route("/artifacts/jobs/{project}/jobs/{job}/pause", post(pause))
         .route("/artifacts/jobs/{project}/jobs/{job}/resume", post(resume))
+        .route("/artifacts/jobs/{project}/jobs/{job}/sweep", post(sweep))
+        .route("/artifacts/jobs/{project}/batches/{id}/cancel", post(cancel_batch))
         .with_state(jobs)
 }
 
@@ -66,7 +71,13 @@ async fn loaded(jobs: &Jobs, name: &str) -> Result<Arc<Project>, ApiError> {
     let (unknown, deadline) =
         (|| ApiError::NotFound(format!("the deployed project {name}")), Instant::now() + LOADED_WITHIN);
     let name = parsed.ok_or_else(unknown)?;
-    if jobs.owned(&name).is_none() && jobs.host.context.registry.tags(name.pushed()).await?.is_empty() {
+    let is_deleted = |project: Arc<Project>| {
+        let view = project.view.borrow();
+        view.is_loaded && view.saved.last.is_none()
+    };
+    if jobs.owned(&name).is_none_or(is_deleted)
+        && jobs.host.context.registry.tags(name.pushed()).await?.is_empty()
+    {
         return Err(unknown());
     }
     loop {
@@ -99,6 +110,9 @@ async fn status(State(jobs): Shared, Path(name): Path<String>) -> Result<Json<St
             last_run: health.last.map(|run| explained(&view, run)),
             failed: health.failed,
             overdue: health.overdue,
+            stale: health.stale,
+            oldest_stale: health.oldest_stale.map(|run| run.id.clone()),
+            sweep: view.saved.sweeps.get(name).map(|sweep| view.history.sweep_status(&job.spec, sweep, now)),
             undelivered: view.undelivered.get(name).cloned().unwrap_or_default(),
         }
     });
@@ -135,12 +149,17 @@ async fn runs(
     let is_wanted = |run: &&Run| {
         wanted.job.as_ref().is_none_or(|job| *job == run.job)
             && wanted.state.is_none_or(|state| state == run.state)
+            && wanted.batch.as_ref().is_none_or(|batch| run.is_part_of(batch))
+            && (!wanted.stale || run.stale_after.is_some())
             && after.is_none_or(|after| (run.key(), &run.id) < (after.key(), &after.id))
     };
     let mut found: Vec<_> = view.history.all().filter(is_wanted).collect();
     found.sort_by_key(|run| Reverse((run.key(), &run.id)));
-    let runs: Vec<_> = found.iter().take(limit).map(|run| explained(&view, run)).collect();
-    Ok(Json(Runs { next: runs.last().filter(|_| found.len() > limit).map(|last| last.id.clone()), runs }))
+    let runs: Vec<_> = found.iter().take(limit).map(|run| without_marks(explained(&view, run))).collect();
+    Ok(Json(Runs {
+        next: runs.last().filter(|_| found.len() > limit).map(|last| last.id.clone()),
+        ..Runs::of(runs)
+    }))
 }
 
 async fn run(State(jobs): Shared, Path((name, id)): Path<(String, String)>) -> Result<Json<Run>, ApiError> {
@@ -149,8 +168,14 @@ async fn run(State(jobs): Shared, Path((name, id)): Path<(String, String)>) -> R
     Ok(Json(explained(&view, view.run(&id)?)))
 }
 
+/// Keeps lists small.
+fn without_marks(run: Run) -> Run {
+    Run { marks: Vec::new(), earlier: run.earlier.into_iter().map(without_marks).collect(), ..run }
+}
+
 fn explained(view: &View, run: &Run) -> Run {
-    let run = &Run { progress: None, ..run.clone() };
+    let marks = view.live.get(&run.id).map_or_else(|| run.marks.clone(), |live| live.log.marks());
+    let run = &Run { progress: None, marks, ..run.clone() };
     if let Some(reason) = view.live.get(&run.id).and_then(|live| live.reason.borrow().clone()) {
         return Run { reason: Some(reason), ..run.clone() };
     }
@@ -160,12 +185,14 @@ fn explained(view: &View, run: &Run) -> Run {
 async fn output(
     State(jobs): Shared,
     Path((name, id)): Path<(String, String)>,
-    Query(Offset { from, last }): Query<Offset>,
+    Query(Offset { from, last, earlier }): Query<Offset>,
 ) -> Result<Response, ApiError> {
     let project = loaded(&jobs, &name).await?;
     let from = usize::try_from(from).unwrap_or(usize::MAX);
     let live = project.view.borrow().live.get(&id).cloned();
     let run = project.view.borrow().run(&id)?.clone();
+    let run = [&run].into_iter().chain(&run.earlier).nth(earlier);
+    let run = run.ok_or_else(|| ApiError::NotFound(format!("the earlier result {earlier} of {id}")))?;
     let output: Bytes = match (live.filter(|_| !run.state.has_ended()), run.log) {
         (Some(live), _) => live.log.so_far(from).into(),
         (None, Some(blob)) => {
@@ -225,6 +252,26 @@ async fn resume(
     order(&jobs, &name, Order::Resume(job)).await
 }
 
+async fn sweep(
+    State(jobs): Shared,
+    Path((name, job)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::Sweep(job)).await
+}
+
+async fn cancel_batch(
+    State(jobs): Shared,
+    Path((name, id)): Path<(String, String)>,
+) -> Result<Json<Runs>, ApiError> {
+    order(&jobs, &name, Order::CancelBatch(id)).await
+}
+
+/// 202 with the runs that are still being stopped.
+async fn delete(State(jobs): Shared, Path(name): Path<String>) -> Result<(StatusCode, Json<Runs>), ApiError> {
+    let stopping = order(&jobs, &name, Order::Delete).await?;
+    Ok((if stopping.runs.is_empty() { StatusCode::OK } else { StatusCode::ACCEPTED }, stopping))
+}
+
 async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiError> {
     let project = loaded(jobs, name).await?;
     store::authorise(&jobs.host.context.registry, &project.name).await.map_err(|error| match error {
@@ -249,7 +296,7 @@ async fn order(jobs: &Jobs, name: &str, order: Order) -> Result<Json<Runs>, ApiE
         }
     };
     tokio::select! {
-        runs = answered => Ok(Json(Runs { runs: runs.map_err(|_| gone())??, next: None })),
+        runs = answered => Ok(Json(runs.map_err(|_| gone())??)),
         reason = is_stuck => Err(ApiError::Aborted(format!(
             "{name} {reason}. The command may take effect once it can; look at `gossamer job runs` before you repeat it"
         ))),

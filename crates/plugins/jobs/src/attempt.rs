@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use gossamer_jobs::run::Log;
+use gossamer_jobs::run::{Log, Mark};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +21,7 @@ pub(crate) struct Signals {
     pub(crate) stop: CancellationToken,
     /// Leaves them no time for that, as another instance repeats them.
     pub(crate) kill: CancellationToken,
-    /// Ends the step at a provider, as the run is cancelled or its time is up.
+    /// Ends the step at a provider, as the run is cancelled or cannot go on.
     pub(crate) abort: CancellationToken,
 }
 
@@ -41,6 +41,7 @@ pub(crate) struct Snapshot {
     pub(crate) progress: Progress,
     /// None if the stored one stays.
     pub(crate) log: Option<Bytes>,
+    marks: Vec<Mark>,
 }
 
 /// Asks the worker for a write.
@@ -53,6 +54,8 @@ pub(crate) struct Attempt {
     pub(crate) signals: Signals,
     pub(crate) live: Live,
     state: Mutex<Snapshot>,
+    /// Below `signals.abort`. A timeout ends the step at a provider with it, and later steps get a new one.
+    step_abort: Mutex<CancellationToken>,
     checkpoints: mpsc::Sender<Checkpoint>,
 }
 
@@ -74,10 +77,15 @@ impl Signals {
 }
 
 impl Snapshot {
+    pub(crate) fn set_log(&mut self, log: &Log) {
+        self.log = Some(log.whole().into());
+        self.marks = log.marks();
+    }
+
     /// Returns the run's new record, and its log if that has changed.
     pub(crate) fn applied_to(self, run: Run) -> (Run, Option<Bytes>) {
-        let Self { id: _, steps, progress, log } = self;
-        (Run { steps, progress: Some(Box::new(progress)), ..run }, log.filter(|log| !log.is_empty()))
+        let Self { id: _, steps, progress, log, marks } = self;
+        (Run { steps, marks, progress: Some(Box::new(progress)), ..run }, log.filter(|log| !log.is_empty()))
     }
 }
 
@@ -92,8 +100,23 @@ impl Attempt {
             signals.cancel();
         }
         let progress = run.progress.as_deref().cloned().unwrap_or_default();
-        let state = Snapshot { id: run.id.clone(), steps: run.steps.clone(), progress, log: None };
-        Self { signals, live, state: Mutex::new(state), checkpoints }
+        let state = Snapshot {
+            id: run.id.clone(),
+            steps: run.steps.clone(),
+            progress,
+            log: None,
+            marks: run.marks.clone(),
+        };
+        let step_abort = Mutex::new(signals.abort.child_token());
+        Self { signals, live, state: Mutex::new(state), step_abort, checkpoints }
+    }
+
+    pub(crate) fn step_abort(&self) -> CancellationToken {
+        self.step_abort.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn renew_step_abort(&self) {
+        *self.step_abort.lock().unwrap_or_else(PoisonError::into_inner) = self.signals.abort.child_token();
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, Snapshot> {

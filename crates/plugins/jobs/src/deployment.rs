@@ -12,7 +12,7 @@ use gossamer_sdk::{Digest, RepositoryName};
 use tempfile::TempDir;
 
 use crate::deployer::Deployer;
-use crate::history::{Job, Jobs};
+use crate::history::{Job, Jobs, check_sweepable};
 use crate::host::Host;
 use crate::service_accounts;
 use crate::types::ProjectName;
@@ -95,6 +95,13 @@ impl Deployment {
         }
         self.add_problems(problems);
         self.warnings.extend(shortened(warnings));
+    }
+
+    pub(crate) fn check_sweeps(&mut self) {
+        let sweeps = |job: &&Job| job.spec.on.as_ref().is_some_and(|on| on.sweep_interval().is_some());
+        let reasons =
+            self.jobs.values().filter(sweeps).filter_map(|job| check_sweepable(job, &self.jobs).err());
+        self.add_problems(reasons.map(Finding::whole).collect());
     }
 
     pub(crate) fn warn_of_retry_delays(&mut self, host: &Host) {

@@ -30,6 +30,8 @@ pub(crate) struct Health<'a> {
     pub(crate) newest_failed: Option<&'a Run>,
     pub(crate) overdue: usize,
     pub(crate) oldest_overdue: Option<&'a Run>,
+    pub(crate) stale: usize,
+    pub(crate) oldest_stale: Option<&'a Run>,
 }
 
 impl<'a> Health<'a> {
@@ -54,6 +56,10 @@ impl<'a> Health<'a> {
                 health.overdue += 1;
                 health.oldest_overdue.get_or_insert(run);
             }
+            if run.stale_after.is_some() {
+                health.stale += 1;
+                health.oldest_stale.get_or_insert(run);
+            }
             if is_failure(run.state) && is_recent(run) {
                 health.failed += 1;
                 health.newest_failed = Some(run);
@@ -74,8 +80,7 @@ pub(crate) fn is_failure(state: State) -> bool {
 /// When a run misses its SLA. For one that never could be on time, the duration counts from its start.
 pub(crate) fn sla_deadline(run: &Run, sla: Sla) -> Option<OffsetDateTime> {
     let sla = Duration::try_from(sla?).ok()?;
-    let is_backfill =
-        run.replays > 0 || run.is_on_demand || run.queued_at - run.scheduled_at > BACKFILL_AFTER;
+    let is_backfill = !run.is_live() || run.is_on_demand || run.queued_at - run.scheduled_at > BACKFILL_AFTER;
     let from = if is_backfill { run.started_at? } else { run.scheduled_at };
     Some(from.saturating_add(sla))
 }
@@ -83,6 +88,8 @@ pub(crate) fn sla_deadline(run: &Run, sla: Sla) -> Option<OffsetDateTime> {
 /// When a run that has not ended is overdue.
 fn deadline(run: &Run, sla: Sla) -> OffsetDateTime {
     let within = match (&run.push, run.next_slot) {
+        // It waits for the rest of its sweep.
+        (Some(_), _) if run.is_swept => SLOT_WITHIN,
         (Some(_), _) => PUSH_WITHIN,
         (None, Some(next)) => (next - run.scheduled_at).min(SLOT_WITHIN),
         (None, None) => SLOT_WITHIN,

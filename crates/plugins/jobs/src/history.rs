@@ -1,10 +1,13 @@
 //! The runs of a project, and what follows from them: which slots are due, what may start, what is forgotten. Pure.
 
+mod downstream;
 mod loops;
 mod queue;
 mod replays;
 mod series;
+mod skipping;
 mod slots;
+mod sweeps;
 #[cfg(test)]
 mod tests;
 mod upstream;
@@ -21,6 +24,7 @@ use crate::record::{Key, Run, State};
 pub(crate) use queue::starts;
 pub(crate) use series::Series;
 pub(crate) use slots::set_window;
+pub(crate) use sweeps::{Position, Sweep, check_sweepable};
 pub(crate) use warnings::{late_upstream, unwritten};
 
 /// Ended runs of one project. Its jobs share them evenly, but each keeps at least `KEPT_MIN`.
@@ -118,6 +122,10 @@ impl History {
             let old = series.range(..).rev().filter(|run| run.state.has_ended()).skip(kept);
             let (unsuccessful, others): (Vec<_>, Vec<_>) =
                 old.filter(|run| Some(run.key()) != last).partition(|run| {
+                    // A sweep is judged by these.
+                    if run.is_swept {
+                        return run.state != State::Success;
+                    }
                     // The slot after a failure stays with it, or the failure would seem to be the last result for long.
                     run.is_slot()
                         && series
@@ -130,6 +138,12 @@ impl History {
         }
         expired
     }
+}
+
+/// The ID of a replay or sweep. Unlike that of a run, it has no dot.
+pub(crate) fn batch_id(kind: &str, name: &str, now: OffsetDateTime) -> String {
+    let hash = gossamer_sdk::Digest::sha256(format!("{name} {}", now.unix_timestamp_nanos()).as_bytes());
+    format!("{kind}-{:.10}", hex::encode(hash.as_bytes()))
 }
 
 /// A time as the commands take it.

@@ -97,10 +97,12 @@ impl Outbox {
         notify: &Notify,
         now: OffsetDateTime,
     ) {
+        // The result that a cancelled replay leaves has had its notices.
+        let is_restored = before.is_some_and(|before| before.replays > run.replays);
         let before = before.filter(|before| before.replays == run.replays);
         // Whoever has changed the run may have had an older copy.
         run.has_missed_sla = before.is_some_and(|before| before.has_missed_sla);
-        if before.is_none_or(|before| !before.state.has_ended()) {
+        if !is_restored && before.is_none_or(|before| !before.state.has_ended()) {
             let is_late = misses_sla(run, notify, now);
             run.has_missed_sla |= is_late;
             let events = [

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use gossamer_drivers::Exit;
-use gossamer_jobs::plan::{Next, Outcome, Plan};
+use gossamer_jobs::plan::{Next, Outcome, Plan, Skip};
 use gossamer_jobs::run::StepReport;
 use gossamer_sdk::Digest;
 use serde::{Deserialize, Serialize};
@@ -118,6 +118,11 @@ pub(crate) fn reports(finished: &[FinishedStep], plan: &Plan) -> Option<Vec<Step
     let report = |known: &FinishedStep| {
         let (step, outcome) = match plan.next(&outcomes) {
             Next::Run(step) if known.outcome == StepOutcome::Succeeded => (step, Outcome::Succeeded),
+            // A timeout skips steps that could have run.
+            Next::Run(step) if known.outcome == StepOutcome::Skipped => {
+                let failed = outcomes.iter().rposition(|outcome| *outcome == Outcome::Failed)?;
+                (step, Outcome::Skipped(Skip::Needs(plan.steps().get(failed)?.name.clone())))
+            }
             Next::Run(step) => (step, Outcome::Failed),
             Next::Skip(step, why) => (step, Outcome::Skipped(why)),
             Next::End => return None,

@@ -52,7 +52,10 @@ pub(crate) struct Steps<'a> {
 }
 
 impl Remote for Steps<'_> {
-    fn run(&self, manifest: Manifest, _position: usize, _log: PathBuf) -> BoxFuture<'_, StepResult> {
+    fn run(&self, mut manifest: Manifest, _position: usize, _log: PathBuf) -> BoxFuture<'_, StepResult> {
+        if self.kind == Kind::Nomad {
+            bindings::drop_inherited(self.secrets, &mut manifest);
+        }
         let run = async move {
             let names = manifest.credentials.iter().map(|credential| credential.secret.clone());
             self.attempt.state().progress.secrets.extend(names);
@@ -148,7 +151,7 @@ impl Steps<'_> {
 
     /// Records the intent first, as the answer may be lost.
     async fn start(&self, manifest: &Manifest, mask: &Mask) -> Result<String, String> {
-        let abort = &self.attempt.signals.abort;
+        let abort = self.attempt.step_abort();
         // A step that has only waited for the provider to come back is never in doubt.
         if let Some(run) =
             abort.run_until_cancelled(self.find(manifest, &self.step_key(), mask)).await.ok_or(STOPPED)??
@@ -236,7 +239,7 @@ impl Steps<'_> {
         let mut is_overdue = false;
         let cancel = async {
             let overdue = until_overdue(limit, &running);
-            is_overdue = self.attempt.signals.abort.run_until_cancelled(overdue).await.is_some();
+            is_overdue = self.attempt.step_abort().run_until_cancelled(overdue).await.is_some();
             loop {
                 match self.provider.cancel(run).await {
                     Ok(()) | Err(Error::NotFound(_)) => break,
@@ -292,7 +295,10 @@ impl Steps<'_> {
             };
             let report = |status: &Status| {
                 let number = (status.state == State::Running).then_some(status.attempts);
-                running.send_if_modified(|known| std::mem::replace(known, number) != number);
+                let is_new = running.send_if_modified(|known| std::mem::replace(known, number) != number);
+                if let Some(number) = number.filter(|_| is_new) {
+                    log.mark(&format!("{} runs attempt {number} of the step", self.kind));
+                }
                 let pending = (status.state == State::Pending).then_some("the step has not started yet");
                 self.show_reason(status.reason.as_deref().or(pending), mask);
             };

@@ -1,10 +1,12 @@
 //! The record of a run.
 
 mod notice;
+mod replays;
 mod scheduling;
 
 use std::fmt;
 
+use gossamer_jobs::run::Mark;
 use gossamer_sdk::Digest;
 use gossamer_sdk::feed::Push;
 use serde::{Deserialize, Serialize};
@@ -60,6 +62,29 @@ pub struct Run {
     /// In the order in which they ran.
     #[serde(default)]
     pub steps: Vec<FinishedStep>,
+    /// Where in the log its steps begin and end.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub marks: Vec<Mark>,
+    /// Its results before it was replayed, the newest first.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Run>,
+    /// The ID of the replay or sweep that has queued it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<String>,
+    /// The run upstream that was replayed after this one had begun.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_after: Option<String>,
+    /// The slot did not run. Its state is `cancelled`, since released clients know no other.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
+    /// A sweep has found its artifact in the registry.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_swept: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) progress: Option<Box<Progress>>,
     /// It was cancelled, and its step has yet to end.
@@ -122,6 +147,12 @@ impl Run {
             log: None,
             log_bytes: 0,
             steps: Vec::new(),
+            marks: Vec::new(),
+            earlier: Vec::new(),
+            batch: None,
+            stale_after: None,
+            is_skipped: false,
+            is_swept: false,
             progress: None,
             is_cancelling: false,
             unsent: Vec::new(),
@@ -161,27 +192,17 @@ impl Run {
             && self.scheduling.interval.is_some()
     }
 
-    pub(crate) fn replayed(&self, now: OffsetDateTime) -> Self {
-        Self {
-            replays: self.replays + 1,
-            next_slot: self.next_slot,
-            id: self.id.clone(),
-            is_on_demand: self.is_on_demand,
-            window: self.window,
-            scheduling: Scheduling {
-                cause: None,
-                succeeded_with: self
-                    .scheduling
-                    .succeeded_with
-                    .or(self.window.filter(|_| self.state == State::Success)),
-                ..self.scheduling.clone()
-            },
-            ..Self::new(&self.job, self.scheduled_at, self.push.clone(), now)
-        }
+    /// The row of a slot that does not run.
+    pub(crate) fn skipped(self, reason: String, now: OffsetDateTime) -> Self {
+        let mut run = self.ended(State::Cancelled, Some(reason), now);
+        run.scheduling.is_withdrawn = true;
+        run.is_skipped = true;
+        run
     }
 
     pub(crate) fn ended(self, state: State, reason: Option<String>, now: OffsetDateTime) -> Self {
-        Self { state, reason, ended_at: Some(now), progress: None, is_cancelling: false, ..self }
+        let stale_after = self.stale_after.filter(|_| state == State::Success);
+        Self { state, reason, stale_after, ended_at: Some(now), progress: None, is_cancelling: false, ..self }
     }
 }
 

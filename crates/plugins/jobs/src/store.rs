@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tracing::{debug, warn};
 
 use crate::deployer::Limit;
+use crate::history::Sweep;
 use crate::record::{self, Run};
 use crate::types::{LATEST, ProjectName, REQUIRES, Verdict};
 
@@ -46,6 +47,9 @@ pub(crate) struct Saved {
     /// The jobs whose start has moved earlier, with the old one in seconds since 1970, until those slots are recorded.
     #[serde(default)]
     pub(crate) backfills: std::collections::BTreeMap<String, i64>,
+    /// The last sweep of each job.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub(crate) sweeps: std::collections::BTreeMap<String, Sweep>,
     /// Of the feed, while a job has `on`.
     pub(crate) cursor: Option<String>,
     #[serde(with = "time::serde::rfc3339::option")]
@@ -120,8 +124,7 @@ impl Store {
             after =
                 page.last().map(|last| last.tag.clone()).filter(|last| last.as_str().starts_with(&prefix));
             for entry in page {
-                let log_bytes = entry.manifest.layers().first().map_or(0, |layer| layer.size);
-                let run = record(project, &entry.manifest)?.map(|run| Run { log_bytes, ..run });
+                let run = record(project, &entry.manifest)?.map(|run| with_log_sizes(run, &entry.manifest));
                 runs.extend(
                     run.filter(|run| run.id == entry.tag.as_str() && job.is_none_or(|job| job == run.job))
                         .map(|run| (entry.digest, run)),
@@ -177,16 +180,39 @@ impl Store {
         if let Some(log) = &log {
             run.log = Some(Digest::sha256(log));
             run.log_bytes = log.len() as u64;
-        } else if let Some(kept) = &run.log
-            && matches!(self.registry.blob_size(&self.name.runs, kept).await, Ok(None))
-        {
-            // Somebody has deleted it, and the registry would refuse the record for ever.
-            run.log = None;
+        } else {
+            self.forget_deleted_log(run).await;
         }
-        let layer = run.log.map(|digest| ("text/plain", (digest, run.log_bytes)));
-        let image = image(&self.name, RUN_TYPE, layer, run)?;
+        for earlier in &mut run.earlier {
+            self.forget_deleted_log(earlier).await;
+        }
+        let mut image = image(&self.name, RUN_TYPE, None, run)?;
+        for result in [&*run].into_iter().chain(&run.earlier) {
+            let layer = result.log.map(|digest| ("text/plain", (digest, result.log_bytes)));
+            image.layers.extend(self.name.image(RUN_TYPE, layer).map_err(io::Error::other)?.layers);
+        }
         self.put(self.name.runs.clone(), &run.id, &image, log).await?;
         self.note_bundle(run);
+        Ok(())
+    }
+
+    /// The registry would refuse the record for ever.
+    async fn forget_deleted_log(&self, run: &mut Run) {
+        if let Some(kept) = &run.log
+            && matches!(self.registry.blob_size(&self.name.runs, kept).await, Ok(None))
+        {
+            run.log = None;
+        }
+    }
+
+    /// Deletes the project with its runs. It can be repeated after a failure.
+    pub(crate) async fn delete_project(&mut self) -> Result<(), Error> {
+        // First, or the pushed project would be deployed again, without its history.
+        self.registry.delete(self.name.pushed(), &tag(LATEST)?.into()).await?;
+        for repository in [&self.name.runs, &self.name.authors, &self.name.state, self.name.pushed()] {
+            self.registry.delete_repository(repository).await?;
+        }
+        *self = Self::new(self.registry.clone(), self.name.clone(), self.trouble.clone());
         Ok(())
     }
 
@@ -284,6 +310,12 @@ impl Store {
 pub(crate) async fn authorise(registry: &RegistryClient, name: &ProjectName) -> Result<(), Error> {
     let image = name.image(STATE_TYPE, None).map_err(io::Error::other)?;
     Ok(registry.put_image(&name.state, &tag(ASKED)?, &image, Precondition::Anything).await.map(drop)?)
+}
+
+fn with_log_sizes(run: Run, manifest: &Manifest) -> Run {
+    let layer = manifest.layers().iter().find(|layer| Some(layer.digest) == run.log);
+    let earlier = run.earlier.into_iter().map(|earlier| with_log_sizes(earlier, manifest)).collect();
+    Run { log_bytes: layer.map_or(0, |layer| layer.size), earlier, ..run }
 }
 
 fn is_checked(name: &ProjectName, manifest: &Manifest) -> bool {

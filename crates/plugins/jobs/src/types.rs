@@ -25,6 +25,7 @@ pub struct ProjectName {
     pushed: RepositoryName,
     pub(crate) state: RepositoryName,
     pub(crate) runs: RepositoryName,
+    pub(crate) authors: RepositoryName,
 }
 
 #[derive(Clone, Debug, thiserror::Error)]
@@ -59,6 +60,10 @@ pub struct Verdict {
     pub manifest: Digest,
     pub problems: Vec<Finding>,
     pub warnings: Vec<Finding>,
+    /// The slots that were due and had no run when it was accepted.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub starts: Option<usize>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -86,6 +91,38 @@ pub struct Job {
     /// A sentence about each channel that keeps failing.
     #[serde(default)]
     pub undelivered: Vec<String>,
+    /// The successful runs whose upstream has been replayed since.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub stale: usize,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub oldest_stale: Option<String>,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub sweep: Option<SweepStatus>,
+}
+
+/// How far the last sweep of a job has come.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SweepStatus {
+    pub id: String,
+    pub state: State,
+    #[serde(with = "time::serde::rfc3339")]
+    pub started_at: OffsetDateTime,
+    /// The artifacts so far.
+    pub found: usize,
+    /// Whether all artifacts have been found.
+    pub is_listed: bool,
+    pub ended: usize,
+    /// Those of the ended runs that have not succeeded.
+    pub unsuccessful: usize,
+    /// The repositories that match the job, but which its deployer or the plugin may not pull.
+    pub unreadable: usize,
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub next: Option<OffsetDateTime>,
 }
 
 /// The query of `GET /artifacts/jobs/PROJECT/runs`.
@@ -98,6 +135,13 @@ pub struct Wanted {
     pub limit: Option<usize>,
     /// The `next` of the page before.
     pub after: Option<String>,
+    /// The ID of a replay or sweep.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch: Option<String>,
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stale: bool,
 }
 
 /// The newest first.
@@ -106,6 +150,10 @@ pub struct Wanted {
 pub struct Runs {
     pub runs: Vec<Run>,
     pub next: Option<String>,
+    /// For a replay, the IDs of the runs that it leaves stale.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stale: Vec<String>,
 }
 
 /// The body of `POST /artifacts/jobs/PROJECT/replay`.
@@ -120,6 +168,19 @@ pub struct Replay {
     /// By default, now.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub to: Option<OffsetDateTime>,
+    /// Also repeats the runs that depend on these.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub downstream: bool,
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+}
+
+impl Runs {
+    pub(crate) fn of(runs: Vec<Run>) -> Self {
+        Self { runs, ..Self::default() }
+    }
 }
 
 impl ProjectName {
@@ -179,7 +240,13 @@ impl FromStr for ProjectName {
                 .filter(|_| !name.contains('/') && name != "api")
                 .ok_or_else(|| InvalidProjectName(text.to_owned()))
         };
-        Ok(Self { pushed: part("project")?, state: part("state")?, runs: part("runs")?, name })
+        Ok(Self {
+            pushed: part("project")?,
+            state: part("state")?,
+            runs: part("runs")?,
+            authors: part("authors")?,
+            name,
+        })
     }
 }
 

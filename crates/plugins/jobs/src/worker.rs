@@ -4,9 +4,11 @@ mod commands;
 mod deploying;
 mod notifying;
 mod pushes;
+mod replaying;
 mod rights;
 mod running;
 mod starting;
+mod sweeping;
 mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -58,6 +60,8 @@ pub(crate) struct View {
     pub(crate) problem: Option<String>,
     /// Why the feed cannot be read.
     pub(crate) feed_problem: Option<String>,
+    /// Why a sweep cannot find its artifacts.
+    sweep_problem: Option<String>,
     /// By job, the channels that keep failing.
     pub(crate) undelivered: BTreeMap<String, Vec<String>>,
     /// The last answer about the rights of the deployer.
@@ -94,6 +98,8 @@ struct Worker {
     stop: CancellationToken,
     /// The one request to the feed.
     page: JoinSet<Result<CheckedPage, ClientError>>,
+    /// The one request for the artifacts of a sweep.
+    listing: JoinSet<sweeping::Listed>,
     /// Ahead of the saved one while no push starts a run.
     cursor: Option<String>,
     cursor_saved_at: Instant,
@@ -160,6 +166,7 @@ impl Worker {
             signals: HashMap::new(),
             stop: CancellationToken::new(),
             page: JoinSet::new(),
+            listing: JoinSet::new(),
             cursor: None,
             cursor_saved_at: Instant::now(),
             pushes_wait_until: Instant::now(),
@@ -179,12 +186,15 @@ impl Worker {
             let has_more = self.start_ready().await?;
             self.notify().await?;
             self.ask_feed();
+            self.begin_due_sweeps().await?;
+            self.ask_for_artifacts();
             let to_next_second = Duration::from_secs(1)
                 .saturating_sub(Duration::from_nanos(OffsetDateTime::now_utc().nanosecond().into()));
             tokio::select! {
                 Some(ended) = self.executions.join_next() => self.record_end(ended.map_err(std::io::Error::other)?).await?,
                 Some(checkpoint) = self.checkpoints.recv() => self.record_checkpoint(checkpoint).await?,
                 Some(page) = self.page.join_next() => self.record_pushes(page.map_err(std::io::Error::other)?).await?,
+                Some(listed) = self.listing.join_next() => self.record_artifacts(listed.map_err(std::io::Error::other)?).await?,
                 Some(sent) = self.notifier.requests.join_next() => self.note_sent(sent.map_err(std::io::Error::other)?),
                 Some(command) = commands.recv() => self.obey(command).await?,
                 () = project.pushed.notified() => self.look_at_push().await?,

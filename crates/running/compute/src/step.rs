@@ -20,6 +20,8 @@ pub(crate) struct Step {
     /// The jobs plugin has checked that the project may use it.
     pub(crate) service_account: Option<String>,
     pub(crate) secret_file: Option<SecretFile>,
+    /// The credentials that a hook has only from its task. Nomad gives each step other rights, so they are optional there.
+    pub(crate) inherited: Vec<String>,
 }
 
 /// How much of a resource is reserved, and how much may be used.

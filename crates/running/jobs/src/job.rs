@@ -7,7 +7,7 @@ pub mod notify;
 mod read;
 mod spec;
 mod trigger;
-mod write;
+pub(crate) mod write;
 
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@ mod limits;
 mod log;
 mod remote;
 mod secrets;
+mod sequence;
 mod step;
 
 use std::collections::BTreeMap;
@@ -20,14 +21,14 @@ use time::UtcDateTime;
 use tokio_util::sync::CancellationToken;
 
 use crate::mask::Mask;
-use crate::plan::{Circle, HookOrder, Next, Outcome, Plan, Skip, Step};
+use crate::plan::{Circle, HookOrder, Outcome, Plan, Step};
 use crate::plugin::{Kind, PluginError, Role, rfc3339};
 use crate::runtime::Runtime;
 use capture::Capture;
 use gossamer_failure::chain;
 
 #[doc(hidden)]
-pub use log::Log;
+pub use log::{Log, Mark};
 pub use remote::Remote;
 pub use step::StepError;
 
@@ -52,7 +53,7 @@ pub struct Run<'a> {
 }
 
 /// What the host of a deployed job adds to a run.
-#[derive(Default)]
+#[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Extras<'a> {
     /// For all steps.
@@ -91,6 +92,11 @@ pub trait Journal: Sync {
     /// Called before a step would run. Makes the finished steps durable. Returns a result as [`Remote::run`] does if
     /// the step must not be started, for example because an earlier attempt has done so.
     fn before<'a>(&'a self, step: &'a Step) -> BoxFuture<'a, Option<Result<(u32, Exit), String>>>;
+
+    /// Lets steps run again after a timeout. Returns what replaces [`Extras::timed_out`].
+    fn renew_timeout(&self) -> Option<CancellationToken> {
+        None
+    }
 }
 
 /// What became of a run.
@@ -185,55 +191,9 @@ impl Run<'_> {
     pub async fn run_with(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
         // A host has already chosen the project by the name that it has authorised, and that choice stays.
         let secrets = self.secrets.for_project(&self.runtime.project().name);
-        let stop = self.stop.child_token();
-        let run = Run { secrets: &secrets, directory: self.directory.clone(), stop, ..*self };
-        let timeout =
-            self.stop.run_until_cancelled(run.timeout(plan, extras.default_timeout)).await.flatten();
-        let mut steps = std::pin::pin!(run.steps(plan, extras));
-        let Some(timeout) = timeout else { return steps.await };
-        if let Some(left) = timeout.checked_sub(extras.elapsed)
-            && let Ok(report) = tokio::time::timeout(left, &mut steps).await
-        {
-            return report;
-        }
-        if self.stop.is_cancelled() {
-            return steps.await;
-        }
-        run.stop.cancel();
-        extras.timed_out.iter().for_each(CancellationToken::cancel);
-        let mut report = steps.await;
-        if let (State::Stopped, Some(last)) = (report.state, report.steps.last_mut()) {
-            let reason = format!("the run has exceeded its timeout of {timeout:?} (behavior.timeout)");
-            (self.tell)(&reason);
-            last.error = Some(last.error.iter().fold(reason, |reason, error| format!("{reason}; {error}")));
-            report.state = State::Failed;
-        }
-        report
-    }
-
-    async fn steps(&self, plan: &Plan, extras: &Extras<'_>) -> Report {
-        let mut mask = self.stop.run_until_cancelled(self.mask_of_finished(extras)).await.unwrap_or_default();
-        let mut steps = extras.finished.clone();
-        let state = loop {
-            let outcomes: Vec<_> = steps.iter().map(|report| report.outcome.clone()).collect();
-            let report = match plan.next(&outcomes) {
-                Next::End if outcomes.contains(&Outcome::Failed) => break State::Failed,
-                Next::End => break State::Success,
-                Next::Skip(step, why) => {
-                    if let Skip::Needs(need) = &why {
-                        self.tell(step, &format!("does not run, as {need} did not succeed"));
-                    }
-                    StepReport::new(step, Outcome::Skipped(why), Attempts::default())
-                }
-                Next::Run(step) => self.step((step, outcomes.len()), extras, &mut mask).await,
-            };
-            if report.outcome == Outcome::Failed && self.stop.is_cancelled() {
-                steps.push(report);
-                break State::Stopped;
-            }
-            extras.journal.iter().for_each(|journal| journal.finish(&report));
-            steps.push(report);
-        };
+        let run =
+            Run { secrets: &secrets, directory: self.directory.clone(), stop: self.stop.clone(), ..*self };
+        let (state, steps) = Box::pin(run.all_steps(plan, extras)).await;
         Report {
             project: self.runtime.project().name.clone(),
             job: self.runtime.job().name.to_string(),
@@ -271,7 +231,10 @@ impl Run<'_> {
         };
         let ended = match (known, extras.remote) {
             (Some(known), _) => Some(known),
-            (None, Some(remote)) => self.remotely(remote, step, position, extras).await?,
+            (None, Some(remote)) => {
+                extras.mark(step, "begins");
+                self.remotely(remote, step, position, extras).await?
+            }
             (None, None) => {
                 let log = extras.log.clone().unwrap_or_else(|| Log::copied_to(&self.log(step, position)));
                 let ran = self.attempts((step, position), extras, &log, attempts).await;
@@ -282,6 +245,7 @@ impl Run<'_> {
             }
         };
         if let Some((runs, exit)) = ended {
+            extras.mark(step, &exit.to_string());
             attempts.runs = runs;
             attempts.exit = Some(exit);
         }
@@ -305,7 +269,9 @@ impl Run<'_> {
         mask.clone_from(&attempts.mask);
         let mut report = StepReport::new(step, outcome, attempts);
         if let Some(error) = failed {
-            report.error = Some(self.extend_mask(mask, extras, None).await.apply(&error));
+            let error = self.extend_mask(mask, extras, None).await.apply(&error);
+            extras.mark(step, &format!("has failed: {error}"));
+            report.error = Some(error);
         }
         match (&report.error, &report.exit) {
             (Some(error), _) => self.tell(step, &format!("cannot run: {error}")),
@@ -333,6 +299,10 @@ impl Run<'_> {
             let retry = self.runtime.spec().retry;
             manifest.retry_attempts = self.retries(&manifest);
             attempts.mask = self.extend_mask(&attempts.mask, extras, Some(&task)).await;
+            extras.mark(
+                step,
+                &format!("begins, attempt {} of {}", attempts.runs + 1, manifest.retry_attempts + 1),
+            );
             let capture = Capture::open(log, &attempts.mask, self.is_loud).map_err(StepError::Output)?;
             let (stdout, stderr) = capture.paths();
             let warn = |what: &str| {
@@ -347,6 +317,7 @@ impl Run<'_> {
             if exit.oom_killed {
                 warn("ran out of memory, and a process of it was killed");
             }
+            extras.mark(step, &exit.to_string());
             attempts.was_stopped = was_stopped;
             attempts.runs += 1;
             attempts.exit = Some(exit);
@@ -406,6 +377,14 @@ impl Run<'_> {
 
     fn tell(&self, step: &Step, what: &str) {
         (self.tell)(&format!("{} {} {what}", step.kind, step.name));
+    }
+}
+
+impl Extras<'_> {
+    fn mark(&self, step: &Step, what: &str) {
+        if let Some(log) = &self.log {
+            log.mark(&format!("{} {} {what}", step.kind, step.name));
+        }
     }
 }
 

@@ -100,7 +100,7 @@ pub async fn ask(
         owner,
         description: String::new(),
         schedule: Schedule { start_date, end_date: None, interval },
-        behavior: Behavior { depends_on_past: false, catch_up: true },
+        behavior: Behavior::default(),
         task: Unit { name: task, config },
         window,
         assets,

@@ -277,6 +277,16 @@ impl Located {
 ///
 /// The directory exists already, or a file cannot be written.
 pub fn create(directory: &Path, job: &Job) -> io::Result<()> {
+    write_job(directory, job, &job.to_yaml())
+}
+
+/// Like [`create`], with the keys that are recommended for new jobs.
+#[doc(hidden)]
+pub fn create_recommended(directory: &Path, job: &Job) -> io::Result<()> {
+    write_job(directory, job, &crate::job::write::new_job(job))
+}
+
+fn write_job(directory: &Path, job: &Job, yaml: &str) -> io::Result<()> {
     if let Some(parent) = directory.parent() {
         fs::create_dir_all(parent)?;
     }
@@ -286,7 +296,7 @@ pub fn create(directory: &Path, job: &Job) -> io::Result<()> {
         fs::create_dir_all(path.parent().unwrap_or(directory))?;
         fs::write(path, content)?;
     }
-    fs::write(directory.join(JOB_FILE), job.to_yaml())
+    fs::write(directory.join(JOB_FILE), yaml)
 }
 
 /// Reads the text files in and below `directory`, which may not exist. File managers and editors leave others there.

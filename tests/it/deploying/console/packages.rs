@@ -62,7 +62,7 @@ fn a_cache_has_the_marks_of_its_upstream(site: &Site, browser: &Browser) {
     assert!(page.contains("it leaks") && page.contains("latest"), "{page}");
     site.sh("gossamer repo set npm/cache --minimum-age 1d");
     browser.script("location.hash += '&sort=version'");
-    browser.find("td", "withheld");
+    browser.find("td//span", "withheld");
 }
 
 #[test]

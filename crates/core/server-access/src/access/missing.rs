@@ -68,11 +68,19 @@ impl Missing {
     pub fn needed_to(self, purpose: impl Into<String>) -> Self {
         Self { purpose: Some(purpose.into()), ..self }
     }
+
+    /// A user changes a project of jobs only with `deploy`. That includes `push`, which is checked first.
+    fn is_about_jobs(&self) -> bool {
+        matches!(self.principal, Principal::User(_))
+            && [Action::Push, Action::Create, Action::Update].contains(&self.action)
+            && self.repository.as_ref().is_some_and(|name| name.as_str().starts_with("artifacts/jobs/"))
+    }
 }
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { principal, action, right, is_included, further, repository, tag, purpose } = self;
+        let right = right.or(self.is_about_jobs().then_some(Right::Deploy));
         let plural = if further.is_empty() { "" } else { "s" };
         write!(
             f,
@@ -93,7 +101,7 @@ impl fmt::Display for Missing {
         }
         let asked = Question {
             tag: tag.as_ref(),
-            right: *right,
+            right,
             is_included: *is_included,
             ..Question::of(principal, *action, repository.as_ref())
         };

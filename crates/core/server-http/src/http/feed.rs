@@ -1,6 +1,7 @@
 //! `GET /gossamer/v1/events/feed`, for plugins that follow pushes without claiming their media types.
 
 mod rights;
+mod stored;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +15,7 @@ use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_registry::{Error, EventsFilter, Registry};
 use gossamer_server_access::access::{self, Access, Principal};
 use gossamer_server_base::warn;
-use gossamer_wire::feed::{FEED_PATH, PUSHES_MAX, Page};
+use gossamer_wire::feed::{FEED_PATH, PUSHES_MAX, Page, STORED_PATH};
 use http::StatusCode;
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
@@ -46,6 +47,7 @@ pub(super) fn router(v2: &V2) -> Router {
     let feed = Feed { registry: v2.registry.clone(), access: Arc::clone(&v2.access) };
     Router::new()
         .route(FEED_PATH, get(boxed(&feed, follow)).post(boxed(&feed, rights::answer)))
+        .route(STORED_PATH, get(boxed(&feed, stored::list)))
         .with_state(())
 }
 

@@ -17,7 +17,7 @@ use crate::exit::{Class, Failure};
 use crate::print;
 
 pub(super) async fn create(options: JobCreate, output: Output) -> anyhow::Result<()> {
-    let JobCreate { hooks, answers, file, directory } = options;
+    let JobCreate { hooks, answers, file, directory, catch_up } = options;
     let mut given = match &file {
         Some(file) => read(file)?,
         None => BTreeMap::new(),
@@ -34,13 +34,15 @@ pub(super) async fn create(options: JobCreate, output: Output) -> anyhow::Result
     let plugins = super::plugins()?;
     let mut respondent = Answers { given, asks: stdin().is_terminal() && stdout().is_terminal() };
     let today = OffsetDateTime::now_utc().date();
-    let job = survey::ask(&plugins, &hooks, &taken, today, &mut respondent).await?;
+    let mut job = survey::ask(&plugins, &hooks, &taken, today, &mut respondent).await?;
+    job.behavior.catch_up = catch_up;
     if let Some(unused) = respondent.given.keys().next() {
         let failure = Failure::new(Class::Failed, format!("there is no question called {unused:?}"));
         return Err(failure.advise("No job was created.").into());
     }
     let directory = directory.join(job.name.as_str());
-    workspace::create(&directory, &job).with_context(|| format!("cannot create {}", directory.display()))?;
+    workspace::create_recommended(&directory, &job)
+        .with_context(|| format!("cannot create {}", directory.display()))?;
     match output {
         Output::Json => print::json(&json!({ "job": job.name.as_str(), "directory": directory })),
         Output::Text => {

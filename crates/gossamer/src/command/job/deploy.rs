@@ -57,6 +57,9 @@ pub(super) async fn deploy(
     verdict.warnings.iter().for_each(|warning| eprintln!("gossamer: warning: {warning}"));
     if output == Output::Text {
         println!("deployed {name} as {manifest}");
+        if let Some(starts) = verdict.starts {
+            eprintln!("gossamer: the schedules start {} now", deployed::count_of_runs(starts));
+        }
     }
     deployed::show(&status, output).map(|()| ExitCode::SUCCESS)
 }

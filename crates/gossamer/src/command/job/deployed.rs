@@ -1,6 +1,5 @@
 //! The commands of `gossamer job` about a deployed project.
 
-use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -9,56 +8,64 @@ use anyhow::Context as _;
 use gossamer_jobs::job::JobName;
 use gossamer_jobs::runtime::parse_time;
 use gossamer_jobs::workspace::Workspace;
-use gossamer_plugin_jobs::types::{Job, ProjectName, Replay, Run, Runs, State, Status, Wanted};
+use gossamer_plugin_jobs::types::{Job, ProjectName, Replay, Run, Runs, Status, Wanted};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-use tokio::time::Instant;
 
+use super::{batches, logs};
 use crate::api::Api;
 use crate::cli::{Deployed, InProject, Output};
 use crate::command::answer::items;
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
-/// How long a log is followed while no instance of the plugin answers.
-const OWNER_CHANGE_MAX: Duration = Duration::from_secs(60);
-
-/// How long the first run of a job that is due is awaited.
-const RECORDED_WITHIN: Duration = Duration::from_secs(30);
-
 pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow::Result<ExitCode> {
     match command {
         Deployed::Status(project) => show(&get(api, &base(api, project).await?).await?, output)?,
-        Deployed::Runs { job, state, limit, all, project } => {
+        Deployed::Runs { job, state, of, stale, limit, all, project } => {
             let mut wanted = Wanted::default();
             (wanted.job, wanted.state) = (job, serde_json::from_value(json!(state))?);
+            wanted.batch = of;
+            wanted.stale = stale;
             list(
                 &runs(api, &base(api, project).await?, wanted, if all { usize::MAX } else { limit }).await?,
                 output,
             )?;
         }
-        Deployed::Logs { run, follow, project } => {
-            return logs(api, &base(api, project).await?, &run, follow, output).await;
+        Deployed::Logs { run, follow, earlier, project } => {
+            let path = logs::find(api, &base(api, project).await?, &run).await?;
+            if follow {
+                return logs::follow(api, &path, output).await;
+            }
+            logs::show(api, &path, earlier, output).await?;
         }
-        Deployed::Replay { run, from, to, project } => {
+        Deployed::Replay { run, from, to, downstream, dry_run, project } => {
             let mut replay = Replay::default();
             (replay.name, replay.from, replay.to) = (run, time(from, "00:00:00")?, time(to, "23:59:59")?);
-            let request = api.request(Method::POST, &format!("{}/replay", base(api, project).await?));
-            list(&api.send(request.json(&replay)).await?.json::<Runs>().await?.runs, output)?;
+            replay.downstream = downstream;
+            replay.dry_run = dry_run;
+            batches::replay(api, &base(api, project).await?, &replay, output).await?;
         }
+        Deployed::Sweep { job, follow, project } => {
+            return batches::sweep(api, &base(api, project).await?, &job, follow, output).await;
+        }
+        Deployed::Delete { project, yes } => delete(api, &project.parse()?, yes, output).await?,
         Deployed::Trigger { job, follow, project } => {
             let base = base(api, project).await?;
             let runs = order(api, &base, &job, "trigger").await?;
             if let Some(run) = runs.first().filter(|_| follow) {
-                return logs(api, &base, &run.id, true, output).await;
+                return logs::follow(api, &path_of(&base, &run.id), output).await;
             }
             list(&runs, output)?;
         }
         Deployed::Pause { job, project } => switch(api, project, &job, "pause", output).await?,
         Deployed::Resume { job, project } => switch(api, project, &job, "resume", output).await?,
+        Deployed::Cancel { run, project } if batches::is_id(&run) => {
+            batches::cancel(api, &base(api, project).await?, &run, output).await?;
+        }
         Deployed::Cancel { run, project } => {
             let path = path_of(&base(api, project).await?, &run);
             api.send(api.request(Method::POST, &format!("{path}/cancel"))).await?;
@@ -73,8 +80,36 @@ pub(super) async fn run(command: Deployed, api: &Api, output: Output) -> anyhow:
     Ok(ExitCode::SUCCESS)
 }
 
+async fn delete(api: &Api, name: &ProjectName, is_confirmed: bool, output: Output) -> anyhow::Result<()> {
+    if !is_confirmed {
+        let question = format!("Stop the project {name}, and delete all its runs and logs?");
+        crate::command::repo::catalog::confirm(&format!("the project {name}"), &question)?;
+    }
+    let mut stopping = 0;
+    loop {
+        let left: Runs =
+            api.send(api.request(Method::DELETE, &format!("/artifacts/jobs/{name}"))).await?.json().await?;
+        if left.runs.is_empty() {
+            break;
+        }
+        if std::mem::replace(&mut stopping, left.runs.len()) != stopping {
+            eprintln!("gossamer: waiting for {} to stop", count_of_runs(stopping));
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    match output {
+        Output::Json => print::json(&json!({ "deleted": name.to_string() }))?,
+        Output::Text => println!("deleted the project {name}"),
+    }
+    Ok(())
+}
+
+pub(super) fn count_of_runs(count: usize) -> String {
+    if count == 1 { "1 run".to_owned() } else { format!("{count} runs") }
+}
+
 /// Returns the runs that have changed.
-async fn order(api: &Api, base: &str, job: &str, verb: &str) -> anyhow::Result<Vec<Run>> {
+pub(super) async fn order(api: &Api, base: &str, job: &str, verb: &str) -> anyhow::Result<Vec<Run>> {
     let path = format!("{base}/jobs/{}/{verb}", job.parse::<JobName>()?);
     Ok(api.send(api.request(Method::POST, &path)).await?.json::<Runs>().await?.runs)
 }
@@ -125,11 +160,16 @@ async fn deployed_projects(api: &Api) -> anyhow::Result<Vec<String>> {
     Ok(deployed)
 }
 
-fn path_of(base: &str, run: &str) -> String {
+pub(super) fn path_of(base: &str, run: &str) -> String {
     format!("{base}/runs/{}", run.replace(['/', '?', '#', '%'], "+"))
 }
 
-async fn runs(api: &Api, base: &str, mut wanted: Wanted, limit: usize) -> anyhow::Result<Vec<Run>> {
+pub(super) async fn runs(
+    api: &Api,
+    base: &str,
+    mut wanted: Wanted,
+    limit: usize,
+) -> anyhow::Result<Vec<Run>> {
     let mut runs = Vec::new();
     while runs.len() < limit {
         wanted.limit = Some(limit - runs.len());
@@ -145,106 +185,6 @@ async fn runs(api: &Api, base: &str, mut wanted: Wanted, limit: usize) -> anyhow
         eprintln!("gossamer: there are older runs; see --limit and --all");
     }
     Ok(runs)
-}
-
-fn after_common_lines<'a>(shown: &[u8], log: &'a [u8]) -> &'a [u8] {
-    let mut rest = log;
-    for line in shown.split_inclusive(|byte| *byte == b'\n') {
-        let Some(after) = rest.strip_prefix(line) else { break };
-        rest = after;
-    }
-    rest
-}
-
-/// The log is that after `seen` bytes if the run still has these replays and attempts, and else all of it.
-async fn run_and_log(
-    api: &Api,
-    path: &str,
-    attempt: Option<(u32, u32)>,
-    seen: usize,
-) -> anyhow::Result<(Run, Vec<u8>)> {
-    // In this order, the output of a run that has ended is complete.
-    let run: Run = get(api, path).await?;
-    let from = if attempt == Some((run.replays, run.attempts)) { seen } else { 0 };
-    let log = api.send(api.request(Method::GET, &format!("{path}/log?from={from}"))).await?.bytes().await?;
-    // The request may have waited for the next owner, in whose log the offset means something else.
-    if from > 0 && !log.is_empty() && !run.state.has_ended() {
-        let Run { attempts, .. } = get(api, path).await?;
-        if attempts != run.attempts {
-            return Ok((run, Vec::new()));
-        }
-    }
-    Ok((run, log.into()))
-}
-
-/// Waits for the first run of a job that is due, which is recorded a moment after its deployment.
-async fn newest_run(api: &Api, base: &str, name: &str) -> anyhow::Result<Run> {
-    let deadline = Instant::now() + RECORDED_WITHIN;
-    loop {
-        // In this order, because a slot ceases to be the next when its run is recorded.
-        let status: Status = get(api, base).await?;
-        let mut wanted = Wanted::default();
-        wanted.job = Some(name.to_owned());
-        if let Some(run) = runs(api, base, wanted, 1).await?.pop() {
-            return Ok(run);
-        }
-        let next = status.jobs.iter().find(|job| job.name == name && !job.paused).and_then(|job| job.next);
-        if next.is_none_or(|slot| slot > OffsetDateTime::now_utc()) || Instant::now() >= deadline {
-            return Err(Failure::new(Class::NotFound, format!("{name} has no run yet")).into());
-        }
-        tokio::time::sleep(Duration::from_millis(250)).await;
-    }
-}
-
-async fn logs(api: &Api, base: &str, name: &str, follows: bool, output: Output) -> anyhow::Result<ExitCode> {
-    let mut path = path_of(base, name);
-    if api.find(api.request(Method::GET, &path)).await?.is_none() {
-        path = path_of(base, &newest_run(api, base, name).await?.id);
-    }
-    let (mut seen, mut attempt) = (Vec::new(), None);
-    let mut answered_at = Instant::now();
-    let run = loop {
-        let (run, more) = match run_and_log(api, &path, attempt, seen.len()).await {
-            Err(error)
-                if follows
-                    && Failure::status_of(&error).is_some_and(|status| status.is_server_error())
-                    && answered_at.elapsed() < OWNER_CHANGE_MAX =>
-            {
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                continue;
-            }
-            answer => answer?,
-        };
-        answered_at = Instant::now();
-        // The log of the next attempt begins with what was recorded, which may be less than was shown.
-        let mut shown = Vec::new();
-        match attempt.replace((run.replays, run.attempts)) {
-            Some((replays, _)) if replays != run.replays => seen.clear(),
-            Some((_, attempts)) if attempts != run.attempts => shown = std::mem::take(&mut seen),
-            Some(_) | None => {}
-        }
-        let new = after_common_lines(&shown, &more);
-        if output == Output::Text
-            && std::io::stdout().write_all(new).and_then(|()| std::io::stdout().flush()).is_err()
-        {
-            return Ok(ExitCode::SUCCESS);
-        }
-        seen.extend_from_slice(&more);
-        if !follows || run.state.has_ended() {
-            break run;
-        }
-        tokio::time::sleep(Duration::from_millis(250)).await;
-    };
-    match output {
-        Output::Json => print::json(&json!({ "run": run, "output": String::from_utf8_lossy(&seen) }))?,
-        Output::Text => eprintln!(
-            "gossamer: {}: {}{}",
-            run.id,
-            run.state,
-            run.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default()
-        ),
-    }
-    Ok(ExitCode::from(if follows && run.state != State::Success { Class::StepFailed.code() } else { 0 }))
 }
 
 pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
@@ -277,6 +217,13 @@ pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
     status.problem.iter().for_each(|problem| println!("problem: {problem}"));
     for job in &status.jobs {
         job.undelivered.iter().for_each(|line| println!("job {}: {line}", job.name));
+        job.sweep.iter().for_each(|sweep| println!("job {}: {}", job.name, batches::progress(sweep)));
+        if let Some(oldest) = &job.oldest_stale {
+            println!(
+                "job {}: {} stale, the oldest is {oldest}; see `gossamer job runs --stale`",
+                job.name, job.stale
+            );
+        }
     }
     if status.missed_pushes_at.is_some() {
         println!(
@@ -287,7 +234,7 @@ pub(super) fn show(status: &Status, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
+pub(super) fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
     if output == Output::Json {
         return print::json(&runs);
     }
@@ -302,11 +249,11 @@ fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
         });
         [
             run.id.clone(),
-            run.state.to_string(),
+            state(run),
             written(run.started_at),
             took.unwrap_or_default(),
             names::shortened(&pushed.unwrap_or_default()).to_owned(),
-            run.reason.clone().unwrap_or_default(),
+            reason(run),
         ]
     };
     print::table(
@@ -316,7 +263,21 @@ fn list(runs: &[Run], output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn written(time: Option<OffsetDateTime>) -> String {
+pub(super) fn state(run: &Run) -> String {
+    if run.is_skipped { "skipped".to_owned() } else { run.state.to_string() }
+}
+
+pub(super) fn reason(run: &Run) -> String {
+    let notes = [
+        run.reason.clone(),
+        run.stale_after.as_ref().map(|upstream| format!("stale since the replay of {upstream}")),
+        run.standing().map(|earlier| format!("until it starts, its result is {}", earlier.state)),
+        run.batch.as_ref().filter(|_| !run.state.has_ended()).map(|batch| format!("part of {batch}")),
+    ];
+    notes.into_iter().flatten().collect::<Vec<_>>().join("; ")
+}
+
+pub(super) fn written(time: Option<OffsetDateTime>) -> String {
     time.and_then(|time| time.to_utc().truncate_to_second().format(&Rfc3339).ok()).unwrap_or_default()
 }
 

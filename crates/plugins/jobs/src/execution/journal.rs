@@ -8,6 +8,7 @@ use gossamer_jobs::plan::Step;
 use gossamer_jobs::plugin::Phase;
 use gossamer_jobs::run::{self, Extras, Remote, Report, StepReport, plan};
 use gossamer_sdk::PluginError;
+use tokio_util::sync::CancellationToken;
 
 use super::directory;
 use crate::attempt::{Attempt, Snapshot};
@@ -39,7 +40,12 @@ impl run::Journal for Journal<'_> {
         let mut state = self.attempt.state();
         state.steps.push(FinishedStep::of(report));
         state.progress.submitted = None;
-        state.log = Some(self.attempt.live.log.whole().into());
+        state.set_log(&self.attempt.live.log);
+    }
+
+    fn renew_timeout(&self) -> Option<CancellationToken> {
+        self.attempt.renew_step_abort();
+        Some(self.attempt.step_abort())
     }
 
     fn before<'a>(&'a self, step: &'a Step) -> BoxFuture<'a, Option<StepResult>> {
@@ -81,7 +87,7 @@ impl Journal<'_> {
         extras.remote = self.remote.as_ref().map(|steps| -> &dyn Remote { steps });
         extras.log = Some(self.attempt.live.log.clone());
         extras.kill = self.attempt.signals.kill.clone();
-        extras.timed_out = Some(self.attempt.signals.abort.clone());
+        extras.timed_out = Some(self.attempt.step_abort());
         Ok(run.run_with(&plan, &extras).await)
     }
 
@@ -95,12 +101,15 @@ impl Journal<'_> {
         let mut snapshot = self.attempt.state().clone();
         let stopped = report.as_ref().ok().and_then(|report| report.steps.get(snapshot.steps.len()));
         let is_complete = report.is_ok() && stopped.is_none();
-        let is_aborted = signals.abort.is_cancelled() && snapshot.progress.submitted.is_none();
+        let has_timed_out =
+            stopped.is_some() && report.as_ref().is_ok_and(|report| report.state == run::State::Failed);
+        let is_aborted =
+            (signals.abort.is_cancelled() || has_timed_out) && snapshot.progress.submitted.is_none();
         if signals.shutdown.is_cancelled() && !is_complete && !is_aborted {
             // The next attempt reads the output of a step at a provider from its beginning.
             if self.remote.is_none() {
                 live.log.note("the run was interrupted; its unfinished step begins again");
-                snapshot.log = Some(live.log.whole().into());
+                snapshot.set_log(&live.log);
                 snapshot.progress.is_log_whole = true;
             }
             return Conclusion { snapshot, end: None };
@@ -108,7 +117,7 @@ impl Journal<'_> {
         let stopped = stopped.map(FinishedStep::of);
         let reason = stopped.iter().chain(&snapshot.steps).find_map(FinishedStep::failure);
         snapshot.steps.extend(stopped);
-        snapshot.log = Some(live.log.whole().into());
+        snapshot.set_log(&live.log);
         let end = match report.map(|report| report.state) {
             Ok(run::State::Success) => (State::Success, None),
             Ok(run::State::Failed) => (State::Failed, reason),

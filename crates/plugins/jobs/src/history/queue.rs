@@ -25,8 +25,8 @@ impl History {
         changed
     }
 
-    /// A run that need wait no longer. The job with the fewest runs going on has its turn, and then the one that has
-    /// waited longest, so that a job's backlog does not hold back the others.
+    /// A run that need wait no longer. Live runs go before replays and sweeps. The job with the fewest runs going on has
+    /// its turn, and then the one that has waited longest, so that a job's backlog does not hold back the others.
     pub(crate) fn next(
         &self,
         jobs: &Jobs,
@@ -43,13 +43,17 @@ impl History {
                 if jobs.get(name).is_some_and(|job| self.limit(&job.spec, jobs).is_some()) {
                     return None;
                 }
+                let is_full = jobs.get(name).is_some_and(|job| self.sweep_limit(&job.spec).is_some());
+                let live = series.waiting().filter(|run| run.is_live());
+                let others = series.waiting().filter(|run| !(run.is_live() || (run.is_swept && is_full)));
                 let mut decided =
-                    series.waiting().filter(is_wanted).map(|run| (run, self.decide(run, jobs, now)));
+                    live.chain(others).filter(is_wanted).map(|run| (run, self.decide(run, jobs, now)));
                 decided.find(|(_, decision)| !matches!(decision, Decision::Wait(_)))
             });
         ready.min_by_key(|(run, decision)| {
             (
                 *decision == Decision::Start,
+                !run.is_live(),
                 self.series(&run.job).begun().count(),
                 self.waits_since(run, now),
                 run.key(),
@@ -94,7 +98,10 @@ impl History {
             loops::brake(run, jobs).or_else(|| ahead_of(run, &job.spec, series).map(waits_for))
         };
         let limited = || {
-            unsuccessful_past(run, &job.spec, series).map(waits_for).or_else(|| self.limit(&job.spec, jobs))
+            unsuccessful_past(run, &job.spec, series)
+                .map(waits_for)
+                .or_else(|| self.limit(&job.spec, jobs))
+                .or_else(|| self.sweep_limit(&job.spec).filter(|_| run.is_swept))
         };
         held.map(Decision::Wait)
             .or_else(|| self.obstacle(run, jobs, now))
@@ -134,5 +141,5 @@ fn unsuccessful_past<'a>(run: &Run, spec: &Spec, series: &'a Series) -> Option<&
     let previous = series.slots(..run.scheduled_at).next_back()?;
     let counts =
         spec.job.behavior.depends_on_past && run.is_slot() && is_within_dates(spec, previous.scheduled_at);
-    (counts && previous.state != State::Success).then_some(previous)
+    (counts && previous.state_for(run) != State::Success).then_some(previous)
 }

@@ -28,7 +28,11 @@ impl History {
             });
             return skipped.or_else(|| successor(spec, series.slots(..).next_back()));
         }
-        if spec.job.behavior.catch_up { successor(spec, last) } else { latest_open(spec, last, now) }
+        if spec.job.behavior.catch_up || self.makes_up_for_delay(spec, now) {
+            successor(spec, last)
+        } else {
+            latest_open(spec, last, now)
+        }
     }
 
     /// The next record that the schedule of a job calls for: the run of a slot that is due, or the withdrawal of one
@@ -42,14 +46,19 @@ impl History {
         if let Some(outdated) = last.or_else(|| series.waiting().take(AHEAD_MAX).find(is_too_early)) {
             return Some(withdrawn(outdated, "the schedule was edited before it began", now));
         }
+        if let Some(delayed) = self.delayed(spec, now) {
+            return Some(delayed);
+        }
         let ahead_max = if spec.job.behavior.catch_up { AHEAD_MAX } else { 1 };
-        let mut ahead = series.slots(..=now).rev().take_while(|run| run.state == State::Waiting);
+        let mut ahead =
+            series.slots(..=now).rev().take_while(|run| run.state == State::Waiting && run.is_live());
         if self.paused.contains(name) || ahead.nth(ahead_max - 1).is_some() {
             return None;
         }
         let slot = self.next_slot(spec, now).filter(|slot| *slot <= now)?;
         let mut run = of_slot(spec, series, slot, now);
         run.scheduling.interval = Some(spec.job.schedule.interval.to_string());
+        run.scheduling.is_delayed = self.makes_up_for_delay(spec, now);
         Some(run)
     }
 

@@ -1,6 +1,7 @@
 //! Schedules, played through without a clock.
 
 mod loops;
+mod repairs;
 mod replays;
 #[path = "../../../../../tests/seeds.rs"]
 mod seeds;

@@ -160,13 +160,14 @@ impl Dependency<'_> {
 
     /// The newest first.
     fn runs_until(&self, key: crate::record::Key) -> impl Iterator<Item = &Run> {
-        self.series.range(..=key).rev().filter(|run| run.is_slot() || run.push.is_some())
+        self.series.range(..=key).rev().filter(|run| run.is_slot() || (run.push.is_some() && !run.is_swept))
     }
 
     /// Whether the upstream follows such pushes too, and has not come to this one.
     fn awaits_same_push(&self) -> bool {
-        let Some(push) = self.run.push.as_ref().filter(|_| self.run.replays == 0) else { return false };
-        let mut pushes = self.series.range(..).rev().filter_map(|run| run.push.as_ref());
+        let Some(push) = self.run.push.as_ref().filter(|_| self.run.is_live()) else { return false };
+        let mut pushes =
+            self.series.range(..).rev().filter(|run| !run.is_swept).filter_map(|run| run.push.as_ref());
         let is_behind = pushes.clone().next().is_none_or(|newest| newest.sequence < push.sequence);
         is_behind
             && match self.upstream {
@@ -309,7 +310,7 @@ impl Dependency<'_> {
             Some((project, _)) => format!("{} of the project {project}", run.id),
             None => run.id.clone(),
         };
-        match run.state {
+        match run.state_for(self.run) {
             State::Success => None,
             State::Waiting | State::Running => Some(Decision::Wait(format!("waits for {}", name()))),
             State::Failed | State::UpstreamFailed | State::Cancelled => {

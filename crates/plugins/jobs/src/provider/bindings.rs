@@ -1,6 +1,6 @@
 //! Applies the bindings of secrets to the item of a Nomad variable, whichever of its names a step uses.
 
-use gossamer_drivers::{Error, Secrets};
+use gossamer_drivers::{Error, Manifest, Secrets};
 
 /// Below this path, a job reads the variable of its own name without a policy. Projects choose that name.
 const JOBS: &str = "nomad/jobs/";
@@ -12,6 +12,18 @@ pub(super) fn check(secrets: &Secrets, job: &str, secret: &str) -> Result<(), Er
     let path = path.split('/').filter(|segment| !segment.is_empty()).collect::<Vec<_>>().join("/");
     check_name(secrets, &format!("{path}:{key}"))?;
     if path.starts_with(JOBS) { check_name(secrets, key) } else { Ok(()) }
+}
+
+/// A hook runs without those of its task's secrets that it may not have under its own name.
+pub(super) fn drop_inherited(secrets: &Secrets, manifest: &mut Manifest) {
+    let Some(inherited) = manifest.config.get("step").and_then(|step| step.get("inherited")?.as_array())
+    else {
+        return;
+    };
+    manifest.credentials.retain(|credential| {
+        let is_inherited = inherited.iter().any(|name| name == credential.name.as_str());
+        !is_inherited || check(secrets, manifest.name.as_str(), &credential.secret).is_ok()
+    });
 }
 
 /// The most exact entry decides. If that is listed in several spellings, one of them must allow it.

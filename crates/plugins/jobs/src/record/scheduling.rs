@@ -26,8 +26,11 @@ pub(crate) struct Scheduling {
     pub(crate) next_window: Option<Window>,
     /// The window with which it had succeeded before a replay gave it another.
     pub(crate) succeeded_with: Option<Window>,
-    /// The schedule was edited before the run began, so it stands for no slot.
+    /// It was skipped, or the schedule was edited before it began, so it stands for no slot.
     pub(crate) is_withdrawn: bool,
+    /// A replay or a sweep may have made it late, so the slots that become due until it ends are not skipped.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_delayed: bool,
     pub(crate) cause: Option<Cause>,
 }
 

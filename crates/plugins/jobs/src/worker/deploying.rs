@@ -13,13 +13,17 @@ use tracing::{info, warn};
 use super::Worker;
 use crate::deployer::{Deployer, Limit};
 use crate::deployment::{Deployment, shortened};
-use crate::history::{REPLAYED_MAX, late_upstream, unwritten};
+use crate::history::{REPLAYED_MAX, check_sweepable, late_upstream, unwritten};
 use crate::secrets;
 use crate::store::{Error, Saved};
 use crate::types::Verdict;
 
 /// Jobs of other projects that a deployment looks for.
 const LOOKED_UP_MAX: usize = 20;
+
+/// The due slots of a project that are counted, and those of a job from which its user is warned.
+const COUNTED_MAX: usize = 100_000;
+const BACKLOG_MIN: usize = 100;
 
 impl Worker {
     /// Opens the accepted project unless it is open. It may need a plugin that this machine lacks.
@@ -62,7 +66,7 @@ impl Worker {
             |(pushed, _): &(Digest, _)| saved.last.as_ref().is_none_or(|last| last.manifest != *pushed);
         let Some((manifest, content)) = self.store.pushed().await?.filter(is_new) else { return Ok(()) };
         let (mut verdict, mut accepted) =
-            (Verdict { manifest, problems: Vec::new(), warnings: Vec::new() }, None);
+            (Verdict { manifest, problems: Vec::new(), warnings: Vec::new(), starts: None }, None);
         match layer(content.as_ref()) {
             Err(reason) => verdict.problems.push(Finding::whole(reason)),
             Ok(layer) => {
@@ -76,6 +80,7 @@ impl Worker {
         if let Some((deployment, bundle)) = &accepted {
             saved = with_deployed(saved, manifest, bundle);
             verdict.warnings.extend(self.note_edits(deployment, &mut saved));
+            self.count_starts(deployment, &saved, &mut verdict);
             saved.cursor = match self.cursor.clone() {
                 _ if !deployment.follows_pushes() => None,
                 None => Some(self.host.context.registry.feed(None).await?.cursor),
@@ -101,6 +106,9 @@ impl Worker {
     /// Notes in `saved` what follows from the edits of schedules, and returns what the user should know of them.
     fn note_edits(&self, new: &Deployment, saved: &mut Saved) -> Vec<Finding> {
         saved.paused.retain(|job| new.jobs.contains_key(job));
+        saved
+            .sweeps
+            .retain(|name, _| new.jobs.get(name).is_some_and(|job| check_sweepable(job, &new.jobs).is_ok()));
         let view = self.project.view.borrow();
         let mut warnings = Vec::new();
         for (name, old) in view.deployment.iter().flat_map(|old| &old.jobs) {
@@ -120,6 +128,30 @@ impl Worker {
             }
         }
         shortened(warnings.into_iter().map(Finding::whole).collect())
+    }
+
+    fn count_starts(&self, deployment: &Deployment, saved: &Saved, verdict: &mut Verdict) {
+        let history = &self.project.view.borrow().history;
+        let now = OffsetDateTime::now_utc();
+        let mut total = 0;
+        let mut warnings = Vec::new();
+        for (name, job) in &deployment.jobs {
+            let limit = COUNTED_MAX.saturating_sub(total).max(BACKLOG_MIN);
+            let until =
+                saved.backfills.get(name).and_then(|until| OffsetDateTime::from_unix_timestamp(*until).ok());
+            let added = until.and_then(|until| history.backfill(&job.spec, until, now)).unwrap_or_default();
+            let count = history.backlog(&job.spec, now, limit) + added.len();
+            total += count;
+            if count >= BACKLOG_MIN {
+                let bound = if count >= limit { "at least " } else { "" };
+                warnings.push(format!("{name} has catch_up, and runs {bound}{count} past slots; `gossamer job pause {name}` stops that"));
+            }
+            if history.is_sweep_due(&job.spec, saved.sweeps.get(name), now) {
+                warnings.push(format!("{name} begins a sweep now, with a run for each stored artifact"));
+            }
+        }
+        verdict.starts = Some(total);
+        verdict.warnings.extend(shortened(warnings.into_iter().map(Finding::whole).collect()));
     }
 
     /// Tells of jobs that will not run, or will run without their upstream.
@@ -163,6 +195,7 @@ impl Worker {
         let problems = secrets::problems(&self.host, name, &deployment).await?;
         deployment.add_problems(problems);
         deployment.check_service_accounts(&self.host, name);
+        deployment.check_sweeps();
         deployment.warn_of_retry_delays(&self.host);
         let warnings = self.channel_warnings(&deployment).await;
         deployment.add_warnings(warnings);

@@ -110,6 +110,8 @@ impl Worker {
         let log = Log::continuing(stored.as_deref().unwrap_or_default());
         if run.log.is_some() && stored.is_none() {
             log.note("the output of earlier attempts is missing from the registry");
+        } else {
+            log.continue_marks(&run.marks);
         }
         let is_whole = run.progress.as_ref().is_some_and(|progress| progress.is_log_whole);
         if run.attempts > 0 && !is_whole && self.host.provider.is_none() {
@@ -117,6 +119,9 @@ impl Worker {
                 "attempt {} was interrupted, and the rest of its output is missing",
                 run.attempts
             ));
+        }
+        if run.attempts > 0 {
+            log.mark("the run goes on after an interruption");
         }
         Ok(log)
     }
@@ -142,12 +147,12 @@ impl Worker {
 
     /// Has a run stopped if a step of it may go on, and returns whether that is so. The wish is recorded first, as it
     /// may be for a later attempt to carry it out.
-    pub(super) async fn cancel_begun(&mut self, id: &str) -> Result<bool, Error> {
-        let Some(run) = self.project.view.borrow().history.find(id).cloned() else { return Ok(false) };
+    pub(super) async fn cancel_begun(&mut self, run: &Run) -> Result<bool, Error> {
+        let id = &run.id;
         if !run.is_submitted() && !self.signals.contains_key(id) {
             return Ok(false);
         }
-        self.record(Run { is_cancelling: true, ..run }, None).await?;
+        self.record(Run { is_cancelling: true, ..run.clone() }, None).await?;
         self.signals.get(id).into_iter().for_each(Signals::cancel);
         Ok(true)
     }
@@ -221,8 +226,11 @@ impl Worker {
         let live = self.project.view.borrow().live.clone();
         let running: Vec<_> = self.project.view.borrow().history.running().cloned().collect();
         for run in running {
-            if let Some(log) = live.get(&run.id).map(|live| live.log.whole()).filter(|log| !log.is_empty()) {
-                self.record(run, Some(log.into())).await?;
+            let Some(Live { log, .. }) = live.get(&run.id) else { continue };
+            let marks = log.marks();
+            let output = log.whole();
+            if !output.is_empty() {
+                self.record(Run { marks, ..run }, Some(output.into())).await?;
             }
         }
         Ok(())

@@ -29,7 +29,12 @@ impl Worker {
         }
         for job in deployment.jobs.values() {
             loop {
-                let Some(run) = self.project.view.borrow().history.due(&job.spec, now) else { break };
+                let due = self.project.view.borrow().history.due(&job.spec, now);
+                let skipped = self.project.view.borrow().history.skipped(&job.spec, due.as_ref(), now);
+                for row in skipped {
+                    self.record(row, None).await?;
+                }
+                let Some(run) = due else { break };
                 self.record(run, None).await?;
             }
         }
@@ -50,7 +55,8 @@ impl Worker {
             self.project.view.borrow().history.backfill(&jobs.get(&job)?.spec, until, now)
         };
         let runs = backfills.into_iter().filter_map(missing).flatten().collect();
-        self.change(runs, now).await?;
+        let runs = self.with_unblocked(runs, now);
+        self.record_all(runs).await?;
         self.save(|saved| saved.backfills.clear()).await
     }
 
@@ -69,7 +75,7 @@ impl Worker {
                 return Ok(false);
             };
             if let Decision::End(state, reason) = decision {
-                self.record(run.ended(state, Some(reason), now), None).await?;
+                self.record(run.not_started(state, reason, now), None).await?;
                 continue;
             }
             let Some(permit) = self.permit(&run, jobs) else { return Ok(false) };
@@ -85,6 +91,7 @@ impl Worker {
             }
             if let Some(job) = jobs.get(&run.job).filter(|_| !run.is_interrupted()) {
                 set_window(&mut run, &job.spec);
+                self.mark_stale_after(&run, jobs).await?;
             }
             self.begin(run, &deployment, permit).await?;
         }
@@ -148,7 +155,7 @@ impl View {
                 "{WAITING_MAX} runs wait, so no further pushes are read; resume or remove the job that has them"
             ));
         }
-        self.history.loop_problem(jobs)
+        self.history.loop_problem(jobs).or_else(|| self.sweep_problem.clone())
     }
 
     pub(crate) fn clock_problem(&self, now: OffsetDateTime) -> Option<String> {

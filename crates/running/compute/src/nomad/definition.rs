@@ -37,6 +37,7 @@ pub(crate) struct Item {
     pub(crate) attribute: String,
     pub(crate) path: String,
     pub(crate) key: String,
+    pub(crate) is_optional: bool,
 }
 
 pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
@@ -84,8 +85,7 @@ pub(crate) fn of(manifest: &Manifest) -> Result<Definition, Error> {
         .into_iter()
         .map(|(name, value)| (name, variable(value)))
         .collect();
-    let (lines, secrets): (String, Vec<_>) =
-        credentials.iter().filter_map(|credential| secret(name.as_str(), credential, &mut refusals)).unzip();
+    let (lines, secrets) = secrets(manifest, &mut refusals)?;
     let template = json!({
         "EmbeddedTmpl": lines, "DestPath": "secrets/credentials.env", "Envvars": true, "ChangeMode": "noop", "Perms": "600",
     });
@@ -173,8 +173,22 @@ fn driver<'a>(manifest: &'a Manifest, refusals: &mut Refusals) -> (&'a str, Valu
     )
 }
 
+fn secrets(manifest: &Manifest, refusals: &mut Refusals) -> Result<(String, Vec<Item>), Error> {
+    let inherited = Step::of(manifest)?.inherited;
+    let read = |credential: &Credential| {
+        let is_optional = inherited.iter().any(|name| name == credential.name.as_str());
+        secret(manifest.name.as_str(), credential, is_optional, refusals)
+    };
+    Ok(manifest.credentials.iter().filter_map(read).unzip())
+}
+
 /// The line of the template that reads a credential on the client.
-fn secret(job: &str, credential: &Credential, refusals: &mut Refusals) -> Option<(String, Item)> {
+fn secret(
+    job: &str,
+    credential: &Credential,
+    is_optional: bool,
+    refusals: &mut Refusals,
+) -> Option<(String, Item)> {
     let (attribute, variable) = (path(credential), credential.name.as_str());
     let (path, key) = match refusals.secret(credential)? {
         SecretName { name, key: Some(key) } => (name.to_owned(), key),
@@ -188,8 +202,16 @@ fn secret(job: &str, credential: &Credential, refusals: &mut Refusals) -> Option
     let complaint = json!(format!("the variable {path} has no {key}"));
     let check = format!("{{{{ if not {item}.Key }}}}{{{{ sprig_fail {complaint} }}}}{{{{ end }}}}");
     let value = format!("{{{{ {item}.Value | toJSON }}}}");
-    let line = format!("{{{{ with nomadVar \"{path}\" }}}}{check}{variable}={value}{{{{ end }}}}\n");
-    Some((line, Item { attribute, path, key: key.to_owned() }))
+    let with_variable = |text: String| format!("{{{{ with nomadVar \"{path}\" }}}}{text}{{{{ end }}}}");
+    let line = if is_optional {
+        // Reading waits for ever for a variable that is missing or forbidden. A list leaves both out.
+        let read = with_variable(format!("{{{{ if {item}.Key }}}}{variable}={value}{{{{ end }}}}"));
+        let if_listed = format!("{{{{ if eq .Path \"{path}\" }}}}{read}{{{{ end }}}}");
+        format!("{{{{ range nomadVarList \"{path}\" }}}}{if_listed}{{{{ end }}}}")
+    } else {
+        with_variable(format!("{check}{variable}={value}"))
+    };
+    Some((line + "\n", Item { attribute, path, key: key.to_owned(), is_optional }))
 }
 
 fn argument(argument: &Argument) -> String {

@@ -179,7 +179,7 @@ pub(super) async fn restore_registered(api: &Api, name: &str) -> Result<(), Erro
 
 /// A task would wait for a missing variable for ever.
 pub(super) async fn check_secrets(api: &Api, secrets: &[Item]) -> Result<(), Error> {
-    for Item { attribute, path, key } in secrets {
+    for Item { attribute, path, key, .. } in secrets.iter().filter(|item| !item.is_optional) {
         let segments: Vec<_> = ["var"].into_iter().chain(path.split('/')).collect();
         match optional(api.get::<Variable>(&segments, &[]).await) {
             Ok(Some(variable)) if variable.items.contains_key(key) => {}

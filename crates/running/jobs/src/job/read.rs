@@ -41,6 +41,8 @@ struct Windows {
 struct Limits {
     concurrency: Option<NonZeroU16>,
     timeout: Option<Duration>,
+    fail_hooks_timeout: Option<Duration>,
+    hooks_get_task_secrets: Option<bool>,
 }
 
 pub(super) fn spec(
@@ -102,6 +104,8 @@ pub(super) fn spec(
         concurrency: limits.concurrency,
         project_concurrency: None,
         timeout: limits.timeout,
+        fail_hooks_timeout: limits.fail_hooks_timeout,
+        hooks_get_task_secrets: limits.hooks_get_task_secrets.unwrap_or(true),
         resources: metadata.resources,
         service_account: metadata.service_account,
         notify,
@@ -211,6 +215,8 @@ fn behavior(place: Place<'_>, node: Node) -> Option<(Behavior, Limits, Retry, No
     let limits = Limits {
         concurrency: fields.optional("concurrency", lenient(concurrency)),
         timeout: fields.optional("timeout", lenient(timeout)),
+        fail_hooks_timeout: fields.optional("fail_hooks_timeout", timeout),
+        hooks_get_task_secrets: fields.optional("hooks_get_task_secrets", boolean),
     };
     let retry = fields.optional("retry", retry).unwrap_or_default();
     let notify = Notify::read(&mut fields);

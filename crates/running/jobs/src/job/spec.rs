@@ -37,6 +37,10 @@ pub struct Spec {
     pub project_concurrency: Option<NonZeroU16>,
     /// `behavior.timeout`, for a whole run.
     pub timeout: Option<Duration>,
+    /// `behavior.fail_hooks_timeout`: the hooks for failures have this time together, in place of `timeout`.
+    pub(crate) fail_hooks_timeout: Option<Duration>,
+    /// `behavior.hooks_get_task_secrets`.
+    pub(crate) hooks_get_task_secrets: bool,
     pub resources: Resources,
     /// `metadata.kubernetes.service_account`.
     pub service_account: Option<String>,
@@ -101,6 +105,8 @@ impl Spec {
             concurrency: None,
             project_concurrency: None,
             timeout: None,
+            fail_hooks_timeout: None,
+            hooks_get_task_secrets: true,
             resources: Resources::default(),
             service_account: None,
             notify: Notify::default(),
@@ -147,6 +153,8 @@ impl Checked<Spec> {
                     has_schedule,
                     concurrency,
                     timeout,
+                    fail_hooks_timeout,
+                    hooks_get_task_secrets,
                     resources,
                     service_account,
                     is_untruncated,
@@ -173,6 +181,8 @@ impl Checked<Spec> {
             (notifies, "behavior.notify"),
             (concurrency.is_some(), "behavior.concurrency"),
             (timeout.is_some(), "behavior.timeout"),
+            (fail_hooks_timeout.is_some(), "behavior.fail_hooks_timeout"),
+            (!hooks_get_task_secrets && !job.hooks.is_empty(), "behavior.hooks_get_task_secrets"),
             (resources != Resources::default() || service_account.is_some(), "metadata"),
         ];
         warnings.extend(

@@ -1,10 +1,15 @@
 //! `on`: the pushes that start a job.
 
+use std::num::NonZeroU16;
+
 use gossamer_drivers::manifest::document::{Node, Place};
 use gossamer_events::RepositoryPattern;
 use gossamer_oci::{MediaType, RepositoryName};
 
-use crate::document::{list, word};
+use crate::document::{concurrency, list, word};
+use crate::interval::Interval;
+
+const SWEEP_CONCURRENCY: u16 = 2;
 
 /// The pushes that start a deployed job.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +17,14 @@ pub struct Trigger {
     repositories: Vec<RepositoryPattern>,
     /// In lower case, perhaps ending in `*`. Empty for all.
     media_types: Vec<String>,
+    sweep: Sweep,
+}
+
+/// `on.sweep`: how the job runs over what is already stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Sweep {
+    interval: Option<Interval>,
+    concurrency: Option<NonZeroU16>,
 }
 
 impl Trigger {
@@ -20,8 +33,22 @@ impl Trigger {
         let fits = |wanted: &String| {
             wanted.strip_suffix('*').map_or(pushed == *wanted, |start| pushed.starts_with(start))
         };
+        self.follows(repository) && (self.media_types.is_empty() || self.media_types.iter().any(fits))
+    }
+
+    #[doc(hidden)]
+    pub fn follows(&self, repository: &RepositoryName) -> bool {
         self.repositories.iter().any(|pattern| pattern.matches(repository))
-            && (self.media_types.is_empty() || self.media_types.iter().any(fits))
+    }
+
+    #[doc(hidden)]
+    pub fn sweep_interval(&self) -> Option<&Interval> {
+        self.sweep.interval.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn sweep_concurrency(&self) -> u16 {
+        self.sweep.concurrency.map_or(SWEEP_CONCURRENCY, NonZeroU16::get)
     }
 
     pub fn repositories(&self) -> impl Iterator<Item = &str> {
@@ -34,12 +61,21 @@ impl Trigger {
         let repositories = fields.required("repositories", |place, node| some(place, node, word));
         let media_types =
             fields.optional("media_types", |place, node| some(place, node, media_type)).unwrap_or_default();
+        let sweep = fields.optional("sweep", sweep).unwrap_or_default();
         fields.end();
         // A mistyped key would start the job for more than its author means.
         let unknown = findings.warnings.split_off(known);
         findings.errors.extend(unknown);
-        Some(Self { repositories: repositories?, media_types })
+        Some(Self { repositories: repositories?, media_types, sweep })
     }
+}
+
+fn sweep(place: Place<'_>, node: Node) -> Option<Sweep> {
+    let mut fields = place.fields(node)?;
+    let interval = fields.optional("interval", word);
+    let concurrency = fields.optional("concurrency", concurrency);
+    fields.end();
+    Some(Sweep { interval, concurrency })
 }
 
 /// One value, or a list that is not empty.

@@ -6,12 +6,25 @@ use super::{Behavior, Dependency, Job, Schedule, Unit, VERSION, format_date};
 use crate::window::Window;
 
 pub(super) fn job(job: &Job) -> String {
+    let Behavior { depends_on_past, catch_up } = job.behavior;
+    with_behavior(job, &[("depends_on_past", depends_on_past), ("catch_up", catch_up)])
+}
+
+/// For a job that has never run, and so cannot rely on its hooks getting the task's secrets.
+pub(crate) fn new_job(job: &Job) -> String {
+    let Behavior { depends_on_past, catch_up } = job.behavior;
+    let mut behavior = vec![("depends_on_past", depends_on_past), ("hooks_get_task_secrets", false)];
+    behavior.extend(catch_up.then_some(("catch_up", true)));
+    with_behavior(job, &behavior)
+}
+
+fn with_behavior(job: &Job, behavior: &[(&str, bool)]) -> String {
     let Job {
         name,
         owner,
         description,
         schedule,
-        behavior,
+        behavior: _,
         task,
         window,
         assets: _,
@@ -20,7 +33,6 @@ pub(super) fn job(job: &Job) -> String {
         hooks,
     } = job;
     let Schedule { start_date, end_date, interval } = schedule;
-    let Behavior { depends_on_past, catch_up } = behavior;
     let Window { size, offset, truncate_to } = window;
     let mut yaml = Yaml(String::new());
     yaml.line(0, "version", VERSION);
@@ -36,8 +48,7 @@ pub(super) fn job(job: &Job) -> String {
     }
     yaml.text(1, "interval", interval);
     yaml.begin(0, "behavior");
-    yaml.line(1, "depends_on_past", depends_on_past);
-    yaml.line(1, "catch_up", catch_up);
+    behavior.iter().for_each(|(key, value)| yaml.line(1, key, value));
     yaml.begin(0, "task");
     yaml.text(1, "name", &task.name);
     yaml.pairs(1, "config", &task.config);

@@ -6,6 +6,25 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+/// Marks are part of a run's record. Beyond this number, those in the middle are dropped.
+const MARKS_MAX: usize = 100;
+const MARK_CHARS_MAX: usize = 300;
+
+/// Says that a step began or ended at a place in the log. It is no part of the output, which programs read.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Mark {
+    /// The bytes of the log before it.
+    pub offset: usize,
+    #[serde(with = "time::serde::rfc3339")]
+    pub at: OffsetDateTime,
+    pub text: String,
+}
+
 /// Kept in memory, so that a full disk loses nothing of it. Clones write to the same log.
 #[derive(Clone, Debug, Default)]
 pub struct Log(Arc<Mutex<Kept>>);
@@ -15,6 +34,8 @@ struct Kept {
     head: Vec<u8>,
     left_out: usize,
     tail: VecDeque<u8>,
+    /// Their offsets count all that was written, also what is left out.
+    marks: Vec<Mark>,
     /// The file with a copy, or the first error in writing it.
     copy: Option<io::Result<File>>,
 }
@@ -67,6 +88,31 @@ impl Log {
         self.write(format!("{line_break}gossamer: {text}\n").as_bytes());
     }
 
+    #[doc(hidden)]
+    pub fn mark(&self, text: &str) {
+        let mut kept = self.kept();
+        if kept.marks.len() >= MARKS_MAX {
+            kept.marks.remove(MARKS_MAX / 2);
+        }
+        let offset = kept.head.len() + kept.left_out + kept.tail.len();
+        let text = text.chars().take(MARK_CHARS_MAX).collect();
+        kept.marks.push(Mark { offset, at: OffsetDateTime::now_utc(), text });
+    }
+
+    /// With their offsets in [`whole`](Self::whole).
+    #[doc(hidden)]
+    pub fn marks(&self) -> Vec<Mark> {
+        let kept = self.kept();
+        kept.marks.iter().map(|mark| mark.moved(kept.left_out, kept.gap().len())).collect()
+    }
+
+    /// Takes the [`marks`](Self::marks) of the log that this one continues.
+    #[doc(hidden)]
+    pub fn continue_marks(&self, marks: &[Mark]) {
+        let mut kept = self.kept();
+        kept.marks = marks.iter().map(|mark| mark.moved(kept.gap().len(), kept.left_out)).collect();
+    }
+
     /// The part after `from` that later output does not change.
     pub fn so_far(&self, from: usize) -> Vec<u8> {
         self.kept().head.get(from..).unwrap_or_default().to_vec()
@@ -88,15 +134,29 @@ impl Log {
     }
 }
 
+impl Mark {
+    /// Where it is when the part between head and tail gets another length.
+    fn moved(&self, old_gap: usize, new_gap: usize) -> Self {
+        let offset = match self.offset.saturating_sub(Log::HALF_BYTES) {
+            0 => self.offset,
+            beyond => Log::HALF_BYTES + new_gap + beyond.saturating_sub(old_gap),
+        };
+        Self { offset, ..self.clone() }
+    }
+}
+
 impl Kept {
+    fn gap(&self) -> String {
+        if self.left_out == 0 { String::new() } else { format!("{GAP_START}{}{GAP_END}", self.left_out) }
+    }
+
     fn is_within_line(&self) -> bool {
         self.tail.back().or(self.head.last()).is_some_and(|last| *last != b'\n')
     }
 
     /// All that follows the head.
     fn rest(&self) -> Vec<u8> {
-        let gap =
-            if self.left_out == 0 { String::new() } else { format!("{GAP_START}{}{GAP_END}", self.left_out) };
+        let gap = self.gap();
         let (older, newer) = self.tail.as_slices();
         [gap.as_bytes(), older, newer].concat()
     }
@@ -124,6 +184,7 @@ mod tests {
         for byte in 0..10 {
             let piece = vec![byte; random.random_range(0..half + half / 4)];
             log.write(&piece);
+            log.mark("end");
             printed.extend_from_slice(&piece);
             let expected = match printed.len().saturating_sub(2 * half) {
                 0 => printed.clone(),
@@ -136,7 +197,11 @@ mod tests {
             };
             assert!(log.whole() == expected && log.so_far(3) == expected[3..half.min(expected.len())]);
             if byte % 2 == 0 {
+                let marks = log.marks();
+                assert_eq!(marks.last().unwrap().offset, expected.len());
                 log = Log::continuing(&expected);
+                log.continue_marks(&marks);
+                assert_eq!(log.marks(), marks);
             }
         }
         assert!(printed.len() > 3 * half);

@@ -72,7 +72,10 @@ impl Run<'_> {
 
     async fn portable(&self, step: &Step, extras: &Extras<'_>) -> Result<Manifest, String> {
         let (schema, mut manifest) = self.manifest(step).await.map_err(|error| chain(&error))?;
-        let (mut context, mut secrets) = self.named_secrets(&self.request(step)).await?;
+        let request = self.request(step);
+        let (mut context, mut secrets) = self.named_secrets(&request).await?;
+        let inherited: Vec<_> =
+            secrets.keys().filter(|name| self.is_inherited(&request, name)).cloned().collect();
         let mut files = std::mem::take(&mut context.files);
         files.insert(VARIABLES_FILE.to_owned(), output::variables(&context.envs).0);
         let secret_path = schema.secret_path.as_deref().filter(|_| manifest.image_and_tag.is_some());
@@ -93,7 +96,7 @@ impl Run<'_> {
         if !manifest.config.is_empty() {
             return Err("config: it is for a driver on this machine, not for a provider".to_owned());
         }
-        manifest.config.insert("step".to_owned(), self.beyond_manifest(secret_file.as_ref()));
+        manifest.config.insert("step".to_owned(), self.beyond_manifest(secret_file.as_ref(), &inherited));
         if let Some(command) = &mut manifest.command {
             command
                 .splice(..0, ["/bin/sh", "-c", PROLOGUE, "sh"].map(|word| Argument::Text(word.to_owned())));
@@ -126,13 +129,13 @@ impl Run<'_> {
     }
 
     /// What a manifest has no attributes for, as `gossamer-compute` reads it.
-    fn beyond_manifest(&self, secret_file: Option<&Value>) -> Value {
+    fn beyond_manifest(&self, secret_file: Option<&Value>, inherited: &[String]) -> Value {
         let spec = self.runtime.spec();
         let Resources { request, limit } = spec.resources;
         json!({
             "cpu_millis": { "request": request.cpu_millis, "limit": limit.cpu_millis },
             "memory_bytes": { "request": request.memory_bytes, "limit": limit.memory_bytes },
-            "service_account": spec.service_account, "secret_file": secret_file,
+            "service_account": spec.service_account, "secret_file": secret_file, "inherited": inherited,
         })
     }
 
@@ -151,7 +154,7 @@ impl Run<'_> {
         }
         let mut whole =
             self.runtime.register_with(request, now, &marks).await.map_err(|error| chain(&error))?.context;
-        let Context { envs, files } = whole.split_off_differences(&open);
+        let Context { envs, files } = self.without_withheld(request, whole.split_off_differences(&open));
         let partial =
             envs.iter().find(|(_, value)| !marks.values().any(|mark| mark == *value)).map(|(name, _)| name);
         if let Some(name) = partial.or(files.keys().next()) {

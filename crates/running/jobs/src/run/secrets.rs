@@ -7,7 +7,7 @@ use time::UtcDateTime;
 use super::{Extras, Run, StepError};
 use crate::context::{Context, ContextError};
 use crate::mask::Mask;
-use crate::plugin::Role;
+use crate::plugin::{Kind, Role};
 use crate::runtime::{RegisterError, Request};
 use crate::template::Values;
 
@@ -37,7 +37,23 @@ impl Run<'_> {
         }
         let mut whole = self.runtime.register_with(request, now, &secrets).await.map_err(discreet)?.context;
         let secret = whole.split_off_differences(&open);
-        Ok((whole, secret))
+        Ok((whole, self.without_withheld(request, secret)))
+    }
+
+    /// Leaves a hook only the secrets of its own configuration, if the job says so.
+    pub(super) fn without_withheld(&self, request: &Request, mut secret: Context) -> Context {
+        if request.kind == Kind::Hook && !self.runtime.spec().hooks_get_task_secrets {
+            secret.envs.retain(|variable, _| !self.is_inherited(request, variable));
+            secret.files.clear();
+        }
+        secret
+    }
+
+    /// Whether a hook gets a variable that its own configuration does not name.
+    pub(super) fn is_inherited(&self, request: &Request, variable: &str) -> bool {
+        let hook = self.runtime.job().hooks.iter().find(|hook| hook.name.as_str() == request.name);
+        request.kind == Kind::Hook
+            && hook.is_some_and(|hook| hook.config.iter().all(|(name, _)| name != variable))
     }
 
     /// Adds the secrets that the run has had so far. Those of earlier steps stay, as steps share a directory.

@@ -108,6 +108,11 @@ impl Run<'_> {
         let seen = if is_container { container::LOCAL.into() } else { local };
         let secret = secret.map(|Secret { here, there }| if is_container { there } else { here });
         task.environment.extend(self.variables(step, context, &seen, secret.as_deref()));
+        if manifest.driver_name() == "exec" {
+            // As under cron. Many programs look there anyway when HOME is not set.
+            let home = task.home_of_user().unwrap_or(seen);
+            task.environment.entry("HOME".to_owned()).or_insert_with(|| home.display().to_string());
+        }
         Ok((manifest, task))
     }
 

@@ -110,7 +110,7 @@ schedule:
   interval: "0 2 * * *"
 behavior:
   depends_on_past: false
-  catch_up: true
+  catch_up: false
 task:
   name: neo
   config:

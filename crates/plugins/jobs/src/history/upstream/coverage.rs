@@ -15,7 +15,7 @@ impl Dependency<'_> {
         let writers = self.writers(own);
         let succeeded = writers.iter().flat_map(|(run, window)| {
             let earlier = run.scheduling.succeeded_with.filter(|earlier| earlier != window);
-            [(run.state == State::Success).then_some(*window), earlier]
+            [(run.state_for(self.run) == State::Success).then_some(*window), earlier]
         });
         let open = without(past, succeeded.flatten().collect());
         let pending: Vec<_> =

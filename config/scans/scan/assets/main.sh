@@ -1,0 +1,13 @@
+#!/bin/sh
+# Scans one image, and attaches the signed result to it.
+set -eu
+
+# Both programs find the run's login here.
+export DOCKER_CONFIG="$JOB_DIR"
+login=$(printf 'run:%s' "$GOSSAMER_REGISTRY_PASSWORD" | base64 | tr -d '\n')
+printf '{"auths": {"%s": {"auth": "%s"} } }' "${GOSSAMER_REGISTRY#http://}" "$login" >"$DOCKER_CONFIG/config.json"
+
+# Two scans at once cannot share a cache on disk.
+trivy image --cache-backend memory --format cosign-vuln --severity CRITICAL --output scan.json "$GOSSAMER_ARTIFACT"
+cosign attest --yes --key env://SCANNER_KEY --use-signing-config=false --tlog-upload=false --allow-http-registry \
+  --type vuln --predicate scan.json "$GOSSAMER_ARTIFACT"
