@@ -39,7 +39,7 @@ pub(crate) enum Deployed {
     Runs {
         /// Only the runs of this job.
         job: Option<String>,
-        /// Only the runs in this state.
+        /// Only the runs in this state. Skipped slots count as cancelled.
         #[arg(long, value_parser = ["waiting", "running", "success", "failed", "upstream_failed", "cancelled"])]
         state: Option<String>,
         /// Only the runs of this replay or sweep.

@@ -124,7 +124,7 @@ impl History {
                 old.filter(|run| Some(run.key()) != last).partition(|run| {
                     // A sweep is judged by these.
                     if run.is_swept {
-                        return run.state != State::Success;
+                        return run.state != State::Success && !run.is_skipped;
                     }
                     // The slot after a failure stays with it, or the failure would seem to be the last result for long.
                     run.is_slot()

@@ -154,6 +154,10 @@ pub struct Runs {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale: Vec<String>,
+    /// For a replay, how many runs it leaves to another that has queued them.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queued_before: Option<usize>,
 }
 
 /// The body of `POST /artifacts/jobs/PROJECT/replay`.

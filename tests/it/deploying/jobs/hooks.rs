@@ -48,6 +48,7 @@ fn assert_withheld_and_limited(site: &Site) {
         late.contains("task shell: the run has exceeded its timeout") && !late.contains("known 9"),
         "{late}"
     );
+    assert!(site.sh("gossamer job runs hung").contains("task shell: "));
     site.refuses_with_all("gossamer job logs hung --follow", &["with 23", "behavior.fail_hooks_timeout"]);
 }
 

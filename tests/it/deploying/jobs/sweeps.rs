@@ -53,8 +53,10 @@ fn a_sweep_finds_each_artifact_once_within_its_limits_although_the_plugin_is_kil
     runs_when(&site, "length == 71");
     site.sh(&push(&site, "team/fresh", 1));
     runs_when(&site, "any(.state == \"success\") and (map(select(.state == \"running\")) | length == 3)");
-    site.sh("touch go");
+    let queued = site.sh(r#"jq -r 'map(select(.state == "waiting").push | select(.repository == "team/many" and .tag != "7"))[0].digest' runs.json"#);
+    site.sh(&format!("{CURL} -X DELETE 127.0.0.1:5000/v2/team/many/manifests/{queued}; touch go"));
     until_swept(&site, 71, "failed");
+    assert_eq!(site.sh("gossamer job runs --all | grep -c 'skipped.*was deleted'"), "1");
     let status = site.sh("gossamer job status");
     assert!(
         status.contains("71 of 71 runs have ended, 1 without success") && status.contains("may not pull: 1"),

@@ -27,7 +27,7 @@ pub(super) fn is_id(text: &str) -> bool {
 
 pub(super) async fn replay(api: &Api, base: &str, replay: &Replay, output: Output) -> anyhow::Result<()> {
     let request = api.request(Method::POST, &format!("{base}/replay")).json(replay);
-    let Runs { runs, stale, .. } = api.send(request).await?.json().await?;
+    let Runs { runs, stale, queued_before, .. } = api.send(request).await?.json().await?;
     list(&runs, output)?;
     let mut queued = runs.iter().filter(|run| run.state == State::Waiting);
     let count = count_of_runs(queued.clone().count());
@@ -35,6 +35,12 @@ pub(super) async fn replay(api: &Api, base: &str, replay: &Replay, output: Outpu
         eprintln!("gossamer: this would queue {count}; nothing was changed");
     } else if let Some(id) = queued.find_map(|run| run.batch.as_ref()) {
         eprintln!("gossamer: queued {count}; `gossamer job cancel {id}` ends the replay");
+    }
+    if let Some(count) = queued_before.filter(|count| *count > 0) {
+        eprintln!(
+            "gossamer: warning: left out {} that another replay or sweep has queued",
+            count_of_runs(count)
+        );
     }
     if !stale.is_empty() {
         let named = stale.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>().join(", ");
@@ -117,7 +123,7 @@ async fn judged_by_runs(api: &Api, base: &str, mut sweep: SweepStatus) -> anyhow
     let runs = runs(api, base, wanted, usize::MAX).await?;
     sweep.found = sweep.found.max(runs.len());
     sweep.ended = sweep.found;
-    sweep.unsuccessful = runs.iter().filter(|run| run.state != State::Success).count();
+    sweep.unsuccessful = runs.iter().filter(|run| run.state != State::Success && !run.is_skipped).count();
     sweep.state = if sweep.unsuccessful + sweep.unreadable == 0 { State::Success } else { State::Failed };
     Ok(sweep)
 }

@@ -77,7 +77,7 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
     };
     ensure!(
         format(&parts) != "jobs",
-        "{given} is a project, whose jobs would keep running: deploy it without them instead"
+        "{given} is a project, whose jobs would keep running: use `gossamer job delete` instead"
     );
     // Who may pull only some parts does not see the others, and would be told that all are deleted.
     api.find(api.request(Method::GET, &format!("/api/v1/browse/{name}"))).await?;

@@ -115,7 +115,11 @@ impl Journal<'_> {
             return Conclusion { snapshot, end: None };
         }
         let stopped = stopped.map(FinishedStep::of);
-        let reason = stopped.iter().chain(&snapshot.steps).find_map(FinishedStep::failure);
+        let failures = [
+            snapshot.steps.iter().find_map(FinishedStep::failure),
+            stopped.as_ref().and_then(FinishedStep::failure),
+        ];
+        let reason = failures.into_iter().flatten().reduce(|first, last| format!("{first}; {last}"));
         snapshot.steps.extend(stopped);
         snapshot.set_log(&live.log);
         let end = match report.map(|report| report.state) {

@@ -70,6 +70,16 @@ impl History {
         found.into_values()
     }
 
+    /// The replay that has made one of the inputs of this run stale. Repeating the run alone does not change that.
+    pub(crate) fn stale_input(&self, run: &Run, jobs: &Jobs) -> Option<String> {
+        let job = jobs.get(&run.job).filter(|_| !run.is_live() && !run.is_swept)?;
+        let upstream = job.upstream.iter().flat_map(|name| self.of_job(name));
+        let mut stale = upstream.filter(|upstream| upstream.stale_after.is_some());
+        let is_input =
+            |upstream: &&Run| self.needing(upstream, &job.spec).iter().any(|other| other.id == run.id);
+        stale.find(is_input)?.stale_after.clone()
+    }
+
     /// The runs of a job that need a run upstream: as the latest, as one since their previous slot, or for its window.
     fn needing(&self, upstream: &Run, spec: &Spec) -> Vec<&Run> {
         let is_needed = |run: &Run| run.is_slot() || (run.push.is_some() && !run.is_swept);

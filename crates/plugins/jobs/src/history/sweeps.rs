@@ -128,7 +128,9 @@ impl History {
         // Runs that have succeeded may be forgotten already.
         let found = sweep.found.max(runs.clone().count());
         let open = runs.clone().filter(|run| !run.state.has_ended()).count();
-        let unsuccessful = runs.filter(|run| run.state.has_ended() && run.state != State::Success).count();
+        let unsuccessful = runs
+            .filter(|run| run.state.has_ended() && run.state != State::Success && !run.is_skipped)
+            .count();
         let state = if sweep.is_listing() || open > 0 {
             State::Running
         } else if sweep.is_cancelled {

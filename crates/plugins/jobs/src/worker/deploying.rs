@@ -114,6 +114,14 @@ impl Worker {
         for (name, old) in view.deployment.iter().flat_map(|old| &old.jobs) {
             let Some(spec) = new.jobs.get(name).map(|job| &job.spec) else { continue };
             warnings.extend(view.history.left_out(&old.spec, spec));
+            let is_widened = spec.on.as_ref().zip(old.spec.on.as_ref()).is_some_and(|(new, old)| {
+                new.repositories().any(|pattern| old.repositories().all(|known| known != pattern))
+            });
+            if is_widened && saved.sweeps.contains_key(name) {
+                warnings.push(format!(
+                    "{name} follows further repositories; `gossamer job sweep {name}` checks what they hold"
+                ));
+            }
             let old_start = old.spec.job.schedule.start();
             if !spec.job.behavior.catch_up || spec.job.schedule.start_date >= old.spec.job.schedule.start_date
             {

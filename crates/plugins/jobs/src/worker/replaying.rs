@@ -17,6 +17,7 @@ impl Worker {
         let runs = self.project.view.borrow().planned(replay, now)?;
         let mut runs = self.with_unblocked(runs, now);
         let stale = self.project.view.borrow().left_stale(&runs);
+        let queued_before = self.project.view.borrow().queued_before(replay, now).len();
         if !replay.dry_run {
             let id = batch_id("replay", &replay.name, now);
             for run in runs.iter_mut().filter(|run| run.state == State::Waiting) {
@@ -24,7 +25,7 @@ impl Worker {
             }
             self.record_all(runs.clone()).await?;
         }
-        Ok(Runs { stale, ..Runs::of(runs) })
+        Ok(Runs { stale, queued_before: Some(queued_before), ..Runs::of(runs) })
     }
 
     /// Before a replay begins, since even one that fails may change what others have read.
@@ -46,14 +47,8 @@ impl View {
         let mut runs = self.replayed(replay, now)?;
         if replay.downstream {
             // So the command can be repeated after an interruption, or to add the flag.
-            let times = replay.from.map(|from| from..=replay.to.unwrap_or(now));
-            let is_meant = |run: &&Run| match &times {
-                Some(times) => run.job == replay.name && times.contains(&run.scheduled_at),
-                None => run.id == replay.name,
-            };
-            let queued =
-                self.history.all().filter(|run| !run.is_live() && !run.state.has_ended()).filter(is_meant);
-            let upstream: Vec<_> = queued.chain(&runs).cloned().collect();
+            let upstream: Vec<_> =
+                self.queued_before(replay, now).into_iter().chain(&runs).cloned().collect();
             runs.extend(self.replayed_downstream(&upstream, now)?);
         }
         if !runs.is_empty() {
@@ -63,6 +58,16 @@ impl View {
             Some(run) => ApiError::Aborted(format!("{} is {}", run.id, run.state)),
             None => ApiError::InvalidArgument(format!("{} has nothing to replay in that time", replay.name)),
         })
+    }
+
+    /// The runs that a replay asks for, and which another has queued already.
+    fn queued_before(&self, replay: &Replay, now: OffsetDateTime) -> Vec<&Run> {
+        let times = replay.from.map(|from| from..=replay.to.unwrap_or(now));
+        let is_meant = |run: &&Run| match &times {
+            Some(times) => run.job == replay.name && times.contains(&run.scheduled_at),
+            None => run.id == replay.name,
+        };
+        self.history.all().filter(|run| !run.is_live() && !run.state.has_ended()).filter(is_meant).collect()
     }
 
     fn replayed_downstream(&self, runs: &[Run], now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
@@ -92,6 +97,9 @@ impl View {
 
     fn replayed_run(&self, id: &str, now: OffsetDateTime) -> Result<Vec<Run>, ApiError> {
         let run = self.run(id)?;
+        if run.is_skipped && run.is_swept {
+            return Err(ApiError::NotFound(format!("the artifact of {id}")));
+        }
         if run.is_skipped {
             let slot = Some(run.scheduled_at);
             return self
@@ -128,12 +136,17 @@ impl View {
         };
         let (job, to) =
             (job.ok_or_else(|| ApiError::NotFound(format!("the job {name}")))?, to.unwrap_or(now));
+        if to < *from {
+            return invalid(format!(
+                "{name} has nothing to replay in that time, which ends before it begins"
+            ));
+        }
         let mut runs =
             self.history.replay(&job.spec, (*from, to), now).or_else(|error| invalid(error.to_string()))?;
         let pushes =
             self.history.all().filter(|run| run.job == *name && run.push.is_some() && run.state.has_ended());
         // Another sweep repeats those that have succeeded.
-        let pushes = pushes.filter(|run| !(run.is_swept && run.state == State::Success));
+        let pushes = pushes.filter(|run| !(run.is_skipped || (run.is_swept && run.state == State::Success)));
         runs.extend(
             pushes.filter(|run| (*from..=to).contains(&run.scheduled_at)).map(|run| run.replayed(now)),
         );

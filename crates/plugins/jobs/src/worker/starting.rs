@@ -89,8 +89,15 @@ impl Worker {
                 }
                 Permission::Undecided => continue,
             }
+            if !run.is_interrupted()
+                && let Some(skipped) = self.skipped_if_deleted(&run).await
+            {
+                self.record(skipped, None).await?;
+                continue;
+            }
             if let Some(job) = jobs.get(&run.job).filter(|_| !run.is_interrupted()) {
                 set_window(&mut run, &job.spec);
+                run.stale_after = self.project.view.borrow().history.stale_input(&run, jobs);
                 self.mark_stale_after(&run, jobs).await?;
             }
             self.begin(run, &deployment, permit).await?;

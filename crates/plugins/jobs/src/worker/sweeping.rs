@@ -1,21 +1,27 @@
 //! Begins sweeps, and records a run for each artifact that they find.
 
+use std::time::Duration;
+
 use gossamer_jobs::job::Trigger;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::feed::{PUSHES_MAX, Push};
 use gossamer_sdk::{ClientError, RegistryClient, RepositoryName};
 use time::OffsetDateTime;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::commands::Refusal;
 use super::{RETRY_AFTER, View, Worker};
 use crate::deployer::Deployer;
 use crate::history::{Position, Sweep, check_sweepable};
+use crate::record::Run;
 use crate::store::Error;
 
 /// Repositories are listed until so many artifacts are found.
 const FOUND_MIN: usize = 32;
+
+/// A run starts anyway if no core says by then whether its artifact is still there.
+const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// The next artifacts of a sweep, or why they are not known.
 pub(super) struct Listed {
@@ -60,6 +66,17 @@ impl Worker {
             Sweep::new(job, self.project.view.borrow().saved.sweeps.get(job), OffsetDateTime::now_utc());
         info!(project = %self.project.name, job, sweep = sweep.id, "A sweep begins");
         self.save(|saved| _ = saved.sweeps.insert(job.to_owned(), sweep)).await
+    }
+
+    /// Clean-up goes on during a sweep, and what it has deleted needs no check.
+    pub(super) async fn skipped_if_deleted(&self, run: &Run) -> Option<Run> {
+        let stored = run.push.as_ref().filter(|_| run.is_swept)?;
+        let reference = stored.digest.into();
+        let found =
+            timeout(ANSWER_MAX, self.host.context.registry.manifest(&stored.repository, &reference)).await;
+        let skipped =
+            || run.clone().skipped("its artifact was deleted".to_owned(), OffsetDateTime::now_utc());
+        matches!(found, Ok(Ok(None))).then(skipped)
     }
 
     pub(super) fn ask_for_artifacts(&mut self) {

@@ -38,7 +38,10 @@ impl Trigger {
 
     #[doc(hidden)]
     pub fn follows(&self, repository: &RepositoryName) -> bool {
-        self.repositories.iter().any(|pattern| pattern.matches(repository))
+        // Cores keep their own records there, beside the images of a cache or a snapshot.
+        let is_internal =
+            ["/gossamer.cache", "/gossamer.snapshot"].iter().any(|end| repository.as_str().ends_with(end));
+        !is_internal && self.repositories.iter().any(|pattern| pattern.matches(repository))
     }
 
     #[doc(hidden)]

@@ -119,7 +119,11 @@ fn root(place: Place<'_>, node: Node) -> Option<Declared> {
     let config = fields.optional("defaultconfig", named_values).unwrap_or_default();
     let assets = fields.optional("defaultassets", named_values).unwrap_or_default();
     let assets = fields.place("defaultassets").hear(Assets::collect(assets));
-    let runs = |manifest: &Manifest| manifest.command.is_some() || manifest.image_and_tag.is_some();
+    let runs = |manifest: &Manifest| {
+        manifest.command.is_some()
+            || manifest.image_and_tag.is_some()
+            || manifest.driver_name() == "build-steps"
+    };
     if image.is_none() && !manifest.as_ref().is_some_and(runs) {
         fields.place("image").wrong("is missing, and there is no manifest that says what to run");
     }

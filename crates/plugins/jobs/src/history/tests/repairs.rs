@@ -71,6 +71,8 @@ fn a_success_stands_for_live_runs_until_its_replay_starts_and_comes_back_if_that
     assert_eq!(history.decide(&sum, &jobs, hour(3)), Decision::Start);
     assert!(matches!(history.decide(&sum.replayed(hour(3)), &jobs, hour(3)), Decision::Wait(_)));
     assert_eq!(again.made_stale_by("other").unwrap().cancelled(hour(3)).stale_after.unwrap(), "other");
+    history.insert(first.made_stale_by("other").unwrap());
+    assert_eq!(history.stale_input(&sum.replayed(hour(3)), &jobs).unwrap(), "other");
     history.insert(Run { state: State::Running, attempts: 1, ..again });
     assert!(matches!(history.decide(&sum, &jobs, hour(3)), Decision::Wait(_)));
 }
@@ -135,4 +137,14 @@ fn slots_that_were_missed_before_a_replay_began_stay_skipped() {
     record_due(&mut history, &jobs, hour(50));
     history.insert(again.ended(State::Success, None, hour(50)));
     assert_eq!(ran(&mut history, &jobs, 50), [1, 50]);
+}
+
+#[test]
+fn the_records_of_a_cache_start_no_job() {
+    let (_, job) = windowed("scan", "@daily", "24h", "on: {repositories: 'hub/**'}", &[]);
+    let on = job.spec.on.unwrap();
+    assert_eq!(
+        ["hub/app", "hub/gossamer.cache"].map(|name| on.matches(&name.parse().unwrap(), None)),
+        [true, false]
+    );
 }
