@@ -178,7 +178,9 @@ fn changing_things(browser: &Browser<'_>) {
     browser.click("a", "demo");
     browser.shows("jobs", "span", "success");
     browser.click("a", "greet.20");
-    assert!(!browser.shows("run", "pre", HOSTILE).contains("Replay"), "ops may not deploy");
+    let page = browser.shows("run", "pre", "--- 20");
+    assert!(page.contains(&format!("attempt 1 of 1\n{HOSTILE}")) && page.contains("exited with 0"), "{page}");
+    assert!(!page.contains("Replay"), "ops may not deploy");
     let rights =
         "127.0.0.1:5000/api/v1/content/repository?repository=artifacts/jobs/demo | jq -r '.rights[-1]'";
     assert_eq!(browser.site.run(HOST, &format!("{CURL} {rights}")).trim(), "deploy");

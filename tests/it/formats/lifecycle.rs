@@ -53,7 +53,8 @@ async fn content(mesh: &TestMesh, repository: &str, name: &str) -> Option<String
 #[tokio::test(flavor = "multi_thread")]
 async fn retention_can_be_set_before_the_first_upload() {
     let mesh = with_static("").await;
-    assert!(run(&mesh, "repo keep static/nightly").ends_with("keeps all versions."));
+    let said = run(&mesh, "repo keep static/nightly");
+    assert!(said.contains("keeps all versions.") && said.contains("does not exist yet"), "{said}");
     assert!(run(&mesh, "repo keep static/nightly 1").contains("has nothing yet"));
     assert!(run(&mesh, "repo keep static/nightly").ends_with("keeps the last 1 versions."));
 
