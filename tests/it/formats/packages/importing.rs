@@ -236,7 +236,8 @@ fn devpi_web_servers_and_directories_are_imported() {
     let _devpi = world.listen(
         "devpi",
         3141,
-        &format!("faketime '{OLD}Z' {:?} --host 127.0.0.1", server.get_program()),
+        // faketime forks, and would leave the server behind.
+        &format!("faketime '{OLD}Z' setpriv --pdeathsig KILL {:?} --host 127.0.0.1", server.get_program()),
     );
     let _web = world.listen("web", 8000, "python3 -m http.server -b 127.0.0.1 -d tree 8000");
     for (index, bases) in [("base", "[]"), ("team", r#"["root/base"]"#)] {
