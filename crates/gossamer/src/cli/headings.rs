@@ -93,7 +93,8 @@ const HEADINGS: [(&str, &[(&str, &str)]); 7] = [
 ];
 
 pub(super) fn apply(command: Command) -> Command {
-    let (header, literal) = (command.get_styles().get_header(), command.get_styles().get_literal());
+    let header = command.get_styles().get_header();
+    let literal = command.get_styles().get_literal();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (heading, commands) in HEADINGS {
         template += &format!("\n{header}{heading}:{header:#}\n");

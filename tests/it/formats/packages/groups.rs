@@ -163,7 +163,8 @@ fn a_core_repeats_a_choice_only_until_something_changes_that_it_depended_on() {
     let set =
         |flags: &str| world.sh(&format!("GOSSAMER_TOKEN_FILE=admin.token gossamer repo set {flags} 2>&1"));
     let assert_repeated = |file| assert_eq!([get(file), get(file)], [(200, false), (200, true)], "{file}");
-    let (ours, free) = ("ours/-/ours-3.0.0", "free/-/free-2.0.0");
+    let ours = "ours/-/ours-3.0.0";
+    let free = "free/-/free-2.0.0";
     set("npm/outer --include npm/all --readers anonymous");
     set("npm/all --include npm/vendor");
     [ours, free].into_iter().for_each(assert_repeated);

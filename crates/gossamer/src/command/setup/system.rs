@@ -42,7 +42,8 @@ impl Client<'_> {
             (false, true) => String::new(),
             (false, false) => format!("[signed-by={}] ", keys.join(",")),
         };
-        let (id, url) = (self.id.clone(), self.url.clone());
+        let id = self.id.clone();
+        let url = self.url.clone();
         let list = directory.join(format!("sources.list.d/{name}.list"));
         require_only_source(&directory, &list, url.as_str(), suite)?;
         let list = self.files.public(&list)?;
