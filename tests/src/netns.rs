@@ -99,6 +99,8 @@ impl Net {
         self.ip(&[&["-n", &switch], &cable[..]].concat());
         self.ip(&["-n", &switch, "link", "set", port, "master", "br0", "up"]);
         self.ip(&["-n", &host, "address", "add", &format!("{address}/24"), "dev", INTERFACE]);
+        // A link-local address would appear a few seconds later, and Chromium drops its requests when an address does.
+        self.ip(&["-n", &host, "link", "set", INTERFACE, "addrgenmode", "none"]);
         self.ip(&["-n", &host, "link", "set", INTERFACE, "up"]);
         self.ip(&["-n", &host, "link", "set", "lo", "up"]);
         let chain = "add chain inet faults arriving { type filter hook input priority 0; }";
