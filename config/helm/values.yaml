@@ -77,6 +77,9 @@ plugins:
   # npm: { replicas: 2 }
   # maven: { replicas: 2 }
   # apt: { replicas: 2 }
+  # nuget: { replicas: 2 }
+  # gems: { replicas: 2 }
+  # helm: { replicas: 2 }
   # cargo: { replicas: 2 }
   # go: { replicas: 2 }
   # mirror: { replicas: 2 }

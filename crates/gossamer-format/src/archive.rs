@@ -46,6 +46,16 @@ impl Member<'_> {
         }
         Ok(content)
     }
+
+    /// The same without the member's own compression, as for `metadata.gz`.
+    pub fn decompressed(&mut self) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        decompress(self.content, self.size, &mut |content| {
+            bytes = Member { path: self.path, is_file: self.is_file, size: self.size, content }.bytes()?;
+            Ok(())
+        })?;
+        Ok(bytes)
+    }
 }
 
 /// Passes `size` bytes to `read`, without their gzip, xz, zstd or bzip2 if they have one.
@@ -101,6 +111,11 @@ pub fn tar(packed: &mut dyn Read, size: u64, visit: &mut dyn FnMut(Member<'_>) -
 
 /// Visits the members of a zip archive.
 pub fn zip(packed: &mut std::fs::File, visit: &mut dyn FnMut(Member<'_>) -> Result<()>) -> Result<()> {
+    zip_in(packed, visit)
+}
+
+/// The same for one that is a part of a form or of another archive.
+pub fn zip_in(mut packed: impl Read + Seek, visit: &mut dyn FnMut(Member<'_>) -> Result<()>) -> Result<()> {
     let left = unpacked_max(packed.seek(SeekFrom::End(0))?).into();
     let mut archive = open_zip(BufReader::new(packed), DIRECTORY_BYTES_MAX).map_err(damaged)?;
     for count in 0..archive.len() {

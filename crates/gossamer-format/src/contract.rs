@@ -138,6 +138,12 @@ pub trait Format: Send + Sync + 'static {
         Err(Error::unsupported("edit"))
     }
 
+    /// A published file with the `facts`, `group` and `description` that this version of the format finds in its
+    /// content. It must keep what an edit has changed, such as a yank.
+    fn reinspect(&self, _file: File, _content: &mut fs::File) -> Result<File> {
+        Err(Error::unsupported("reinspect"))
+    }
+
     /// The files in one of the upstream's indexes, for [`render`](Self::render) and for [`Source::Index`]. The host keeps
     /// the result. A refusal with 404 means that there is no such index; any other that the upstream has failed.
     fn upstream_index(&self, _index: &str, _upstream: &Upstream) -> Result<Vec<File>> {

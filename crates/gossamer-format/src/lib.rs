@@ -5,10 +5,12 @@ mod contract;
 mod host;
 #[doc(hidden)]
 pub mod json;
+pub mod multipart;
 #[doc(hidden)]
 pub mod rules;
 #[doc(hidden)]
 pub mod xml;
+pub mod yaml;
 
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -23,6 +23,10 @@ pub fn upstream_url(text: &str) -> Result<Url, String> {
     if url.query().is_some() || url.fragment().is_some() {
         return Err("an upstream's url must have neither query nor fragment".into());
     }
+    // Clients of NuGet and Helm are given the URL of this document, so that is what people have at hand.
+    if ["/index.json", "/index.yaml"].iter().any(|name| url.path().ends_with(name)) {
+        url = url.join(".").map_err(|error| error.to_string())?;
+    }
     if !url.path().ends_with('/') {
         url.set_path(&format!("{}/", url.path()));
     }

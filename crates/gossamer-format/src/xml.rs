@@ -1,13 +1,15 @@
-//! Reads and writes XML without attributes. Pure.
+//! Reads XML, and writes it without attributes. Pure.
 
 use std::io::Read;
 
 use quick_xml::escape::{escape, unescape};
-use quick_xml::events::Event;
+use quick_xml::events::{BytesStart, Event};
 
 use crate::{Error, Result};
 
 const TEXT_BYTES_MAX: u64 = 16 << 20;
+/// Those of an element that are kept.
+const ATTRIBUTES_MAX: usize = 16;
 const DEPTH_MAX: usize = 200;
 const EVENTS_MAX: usize = 2_000_000;
 /// Each takes up to 350 bytes. The largest POMs and lists of versions have a few ten thousand.
@@ -17,11 +19,22 @@ const ELEMENTS_MAX: usize = 250_000;
 pub struct Element {
     name: Vec<u8>,
     text: String,
+    attributes: Box<[(String, String)]>,
     children: Vec<Element>,
 }
 
 impl Element {
-    fn find(&self, path: &str) -> Option<&Self> {
+    /// Empty if it has none of that name.
+    pub fn attribute(&self, name: &str) -> &str {
+        self.attributes.iter().find(|(own, _)| own == name).map_or("", |(_, value)| value.trim())
+    }
+
+    /// Its children of that name.
+    pub fn named(&self, name: &str) -> impl Iterator<Item = &Self> {
+        self.children.iter().filter(move |child| child.name == name.as_bytes())
+    }
+
+    pub fn find(&self, path: &str) -> Option<&Self> {
         path.split('/')
             .try_fold(self, |at, name| at.children.iter().find(|child| child.name == name.as_bytes()))
     }
@@ -45,11 +58,12 @@ pub fn parse(text: &str, root: &str) -> Result<Element> {
     let mut elements = 0;
     for _ in 0..EVENTS_MAX {
         match reader.read_event().map_err(|error| invalid(&error.to_string()))? {
-            Event::Start(_) if parents.len() == DEPTH_MAX || elements == ELEMENTS_MAX => break,
+            Event::Start(_) if parents.len() == DEPTH_MAX || elements >= ELEMENTS_MAX => break,
             Event::Start(tag) => {
-                elements += 1;
                 parents.push(std::mem::take(&mut open));
                 open.name = tag.local_name().as_ref().into();
+                open.attributes = attributes(&tag);
+                elements += 1 + open.attributes.len();
             }
             Event::End(_) if parents.len() > 1 => {
                 let child = std::mem::replace(&mut open, parents.pop().unwrap_or_default());
@@ -69,6 +83,15 @@ pub fn parse(text: &str, root: &str) -> Result<Element> {
     Err(invalid(&format!(
         "it has too many elements or levels: the limits are {ELEMENTS_MAX} and {DEPTH_MAX}"
     )))
+}
+
+fn attributes(tag: &BytesStart<'_>) -> Box<[(String, String)]> {
+    let read = tag.attributes().take(ATTRIBUTES_MAX).flatten().map(|attribute| {
+        let name = String::from_utf8_lossy(attribute.key.as_ref()).into_owned();
+        let written = String::from_utf8_lossy(&attribute.value);
+        (name, unescape(&written).as_deref().unwrap_or(&written).to_owned())
+    });
+    read.collect()
 }
 
 /// An element with those of the fields that have a text, and then `more` XML. Nothing if it would be empty.

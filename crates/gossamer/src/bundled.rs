@@ -7,7 +7,7 @@ use gossamer_identity::GrantPattern;
 use gossamer_plugin_jobs::Jobs;
 use gossamer_plugin_mirror::Mirror;
 use gossamer_plugin_ostree::Ostree;
-use gossamer_plugin_packages::{Apt, Cargo, Go, Maven, Npm};
+use gossamer_plugin_packages::{Apt, Cargo, Gems, Go, Helm, Maven, Npm, Nuget};
 use gossamer_plugin_pypi::Pypi;
 use gossamer_plugin_static::Static;
 use gossamer_plugin_yum::Yum;
@@ -33,6 +33,9 @@ const PLUGINS: &[Bundled] = &[
     Bundled::format::<Apt>("apt", &["application/vnd.gossamer.apt.*"]),
     Bundled::format::<Cargo>("cargo", &["application/vnd.gossamer.cargo.*"]),
     Bundled::format::<Go>("go", &["application/vnd.gossamer.go.*"]),
+    Bundled::format::<Nuget>("nuget", &["application/vnd.gossamer.nuget.*"]),
+    Bundled::format::<Gems>("gems", &["application/vnd.gossamer.gems.*"]),
+    Bundled::format::<Helm>("helm", &["application/vnd.gossamer.helm.*"]),
     // Trees of files from rsync and HTTP servers.
     Bundled::new::<Mirror>(
         gossamer_plugin_mirror::main_with,
@@ -66,6 +69,11 @@ pub(crate) fn find(name: &str) -> Result<&'static Bundled, Failure> {
             .advise(format!("Bundled plugins: {}.", names.join(", ")))
     };
     PLUGINS.iter().find(|plugin| plugin.name == name).ok_or_else(unknown)
+}
+
+/// Whether `NAME/…` means a format's repository at every core. Many registries have OCI charts below `helm/`.
+pub(crate) fn reserves(name: &str) -> bool {
+    name != "helm" && find(name).is_ok()
 }
 
 /// Tells a core what it may assume of the bundled plugins. Their policies, and that of sidecars, ship with this program,

@@ -226,7 +226,7 @@ pub(crate) enum Command {
     /// List, configure and delete repositories of any format, promote between them, take snapshots, and keep only the last versions.
     #[command(subcommand)]
     Repo(Repo),
-    /// Search and delete packages of npm, maven, apt, cargo, go or your own format, and purge what was fetched.
+    /// Search and delete packages of any package format, and purge what was fetched.
     #[command(subcommand)]
     Package(Package),
     /// Copy the content of Nexus, Artifactory, a repository of packages, or any OCI registry. Run it again to continue or to catch up.

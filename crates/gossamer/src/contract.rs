@@ -2,10 +2,12 @@
 
 mod checks;
 mod format;
+mod proxy;
 mod repository;
 mod rig;
 mod samples;
 mod subscription;
+mod upstream;
 
 use std::future::ready;
 use std::path::PathBuf;
@@ -111,8 +113,18 @@ async fn of_format(rig: &mut Rig, report: &mut Report, given: Option<Samples>, b
             None => report.check(name, check.run(rig, &samples)).await,
         };
     }
-    if proxy {
-        report.check("proxy", ready(format::skipped("the test has no upstream"))).await;
+    match (&samples.upstream, proxy) {
+        (Some(upstream), true) => proxy::check_all(rig, report, upstream, &samples.valid).await,
+        (Some(_), false) => {
+            let reason = "there are samples of an upstream, but the description lacks `proxy`";
+            report.check("proxy", ready(Ok(Verdict::Failed(reason.to_owned())))).await;
+        }
+        (None, true) => {
+            let advice =
+                "the test has no upstream: describe one in upstream.json, beside the list of uploads";
+            report.check("proxy", ready(format::skipped(advice))).await;
+        }
+        (None, false) => {}
     }
 }
 

@@ -123,8 +123,7 @@ pub(crate) async fn warn_if_absent(api: &Api, name: &str) {
 /// For settings, which releases took only for formats: whether `given` names images. An older core has none for those.
 pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
     let given = given.trim_matches('/');
-    if given.starts_with("artifacts/") || format_of(given).is_some_and(|it| crate::bundled::find(it).is_ok())
-    {
+    if given.starts_with("artifacts/") || format_of(given).is_some_and(crate::bundled::reserves) {
         return Ok(false);
     }
     // Only the core knows the other plugins.

@@ -36,6 +36,8 @@ mod source;
 mod strikes;
 pub mod suite;
 mod table;
+#[doc(hidden)]
+pub mod token_places;
 mod trail;
 mod trusted;
 

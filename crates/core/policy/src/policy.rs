@@ -10,6 +10,7 @@ use crate::facts::Facts;
 use crate::parts::Parts;
 use crate::routes::{Forwarding, Refusals, Routes, TokenCall};
 use crate::strikes::{Account, Quarantines, Strikes};
+use crate::token_places::TokenPlaces;
 use crate::trusted::TrustedPolicy;
 use crate::{How, Input, PolicySource, Presentation, Refused, clock};
 
@@ -18,6 +19,7 @@ pub struct Policy {
     source: Arc<PolicySource>,
     facts: Facts,
     parts: Option<Arc<Parts>>,
+    token_places: Option<TokenPlaces>,
     dead_routes: Vec<String>,
     place: Place,
     quarantines: Mutex<Quarantines>,
@@ -51,7 +53,9 @@ impl Permits {
 
 impl Policy {
     pub(crate) fn new(source: PolicySource, facts: Facts, place: Place) -> Result<Arc<Self>, Refused> {
-        let parts = Parts::of_data(source.data()).map_err(|what| Refused::Construct { what, line: 1 })?;
+        let of_data = |what| Refused::Construct { what, line: 1 };
+        let parts = Parts::of_data(source.data()).map_err(of_data)?;
+        let token_places = TokenPlaces::of_data(source.data()).map_err(of_data)?;
         if let Some(read) = facts.routes.presentation().filter(|read| !read.ignored.is_empty()) {
             let Presentation { label, ignored, .. } = &**read;
             tracing::warn!(%label, ?ignored, "gossamer_presentation has keys that this release does not know");
@@ -64,6 +68,7 @@ impl Policy {
             source: Arc::new(source),
             facts,
             parts: parts.map(Arc::new),
+            token_places,
             dead_routes,
             place,
             quarantines: Mutex::new(Quarantines::none()),
@@ -123,6 +128,11 @@ impl Policy {
     #[doc(hidden)]
     pub fn parts(&self) -> Option<Arc<Parts>> {
         self.parts.clone()
+    }
+
+    #[doc(hidden)]
+    pub fn token_places(&self) -> Option<&TokenPlaces> {
+        self.token_places.as_ref()
     }
 
     /// What the policy's author should know, although the policy is admitted.

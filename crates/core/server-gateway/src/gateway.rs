@@ -25,6 +25,7 @@ mod rewrite;
 mod small_files;
 pub mod store;
 mod supplied;
+mod token_places;
 mod unanswered;
 
 use std::sync::Arc;

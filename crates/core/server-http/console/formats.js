@@ -5,7 +5,7 @@ import { core, get } from "./api.js";
 /** @import { Json } from "./dom.js" */
 
 /** What follows a repository's name in the URL that its clients take. @type {Record<string, string>} */
-const ENDINGS = { pypi: "/simple/", cargo: "/index/", yum: "/repo", ostree: "/repo", static: "/file/", go: "", apt: "" };
+const ENDINGS = { pypi: "/simple/", cargo: "/index/", yum: "/repo", ostree: "/repo", static: "/file/", go: "", apt: "", nuget: "/v3/index.json" };
 
 const BY_SYSTEM = "add it to the system's certificates";
 
@@ -13,6 +13,7 @@ const BY_SYSTEM = "add it to the system's certificates";
 const TRUSTING = {
   "": "copy it to certs.d/HOST/ca.crt of Docker or podman", npm: "name it in NODE_EXTRA_CA_CERTS", pypi: "name it in PIP_CERT and TWINE_CERT",
   cargo: "name it in CARGO_HTTP_CAINFO", maven: "run keytool -importcert -cacerts -file tls.pem", yum: "name it as sslcacert", ostree: "name it as tls-ca-path",
+  gems: "name it in SSL_CERT_FILE", helm: "name it with --ca-file",
 };
 
 /** @param {Json} repository */

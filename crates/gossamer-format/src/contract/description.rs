@@ -57,6 +57,21 @@ pub struct Description {
     /// Whether a group lists the versions that all its upstreams have of a package, and not only those of the first.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub merges_upstreams: bool,
+    /// Whether the format gives packages in lower case. The host does that to what users type.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_case: bool,
+    /// A header in which clients send their token. Cores take it from there, and the format never sees it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_header: Option<String>,
+    /// The same for a token in the path: `t` for `/t/TOKEN` before or after the repository's path.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_after_segment: Option<String>,
+    /// Patterns of the upstream's indexes that list many packages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub whole_indexes: Vec<String>,
+    /// Whether a fetched version stays listed when the upstream's index drops it, as some do to stay small.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lists_dropped_versions: bool,
 }
 
 /// What users type, with placeholders such as `{url}` and `{package}`: see `docs/reference/plugin-api.md`.
@@ -91,6 +106,10 @@ impl Description {
         format!("application/vnd.gossamer.{}.{of}.v1", self.name)
     }
 
+    pub(crate) fn is_whole(&self, index: &str) -> bool {
+        self.whole_indexes.iter().any(|pattern| crate::rules::matches(pattern, index))
+    }
+
     #[doc(hidden)]
     pub fn policy(&self) -> Policy {
         let mut routes: Vec<_> = self.routes.iter().map(Route::in_policy).collect();
@@ -102,11 +121,16 @@ impl Description {
         }
         let Self { name, label, commands, error, challenge, .. } = self;
         let label = if label.is_empty() { name } else { label };
-        let data = json!({
+        let mut data = json!({
             "dev.gossamer.parts": serde_json::from_str::<Value>(PARTS).unwrap_or_default(),
             "hidden_names": self.hidden_names,
             "name": name, "label": label, "commands": commands, "routes": routes, "error": error, "challenge": challenge,
         });
+        let has_token_place = self.token_header.is_some() || self.token_after_segment.is_some();
+        if let Some(data) = data.as_object_mut().filter(|_| has_token_place) {
+            let places = json!({ "header": self.token_header, "after_segment": self.token_after_segment });
+            data.insert("dev.gossamer.token".into(), places);
+        }
         let module = concat!(
             include_str!("../../../../policies/format.rego"),
             include_str!("../../../../policies/management.rego")

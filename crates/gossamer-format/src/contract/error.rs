@@ -34,6 +34,7 @@ pub enum Need {
     Fetch(Fetch),
     /// Which of these packages the upstream may hear of.
     Public(Vec<String>),
+    FetchAll(Vec<Fetch>),
 }
 
 impl Error {

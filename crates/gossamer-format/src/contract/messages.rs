@@ -85,8 +85,10 @@ pub struct Document {
     pub content: Bytes,
     /// By default `application/octet-stream`.
     pub content_type: String,
-    /// Of a reply. By default 200.
+    /// Of a reply or a redirect. By default 200, and 302 with the header `location`.
     pub status: Option<u16>,
+    /// Such as `etag` or `location`. Not in a tree. The reference lists those that are allowed.
+    pub headers: BTreeMap<String, String>,
     /// In a tree: its name.
     pub name: String,
     /// In a tree: a second name, made of its checksum, which stays for a while after the tree has changed.
@@ -126,6 +128,12 @@ impl Document {
 
     pub fn json(value: &Value) -> Self {
         Self::new("application/json", value.to_string())
+    }
+
+    #[must_use]
+    pub fn header(mut self, name: &str, value: impl Into<String>) -> Self {
+        self.headers.insert(name.into(), value.into());
+        self
     }
 
     pub fn text(text: impl Into<Bytes>) -> Self {

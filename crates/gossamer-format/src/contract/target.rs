@@ -46,6 +46,9 @@ pub struct Lookup {
     pub also: Option<String>,
     /// If the upstream fails and this index was never read, the files that were fetched of the package stand for it.
     pub or_fetched: bool,
+    /// A package whose versions are all withheld is rendered without files, for clients that take 403 for a wrong login.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub or_empty: bool,
 }
 
 /// The repository's own file of this name, or else the upstream's.

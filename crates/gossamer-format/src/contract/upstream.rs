@@ -37,6 +37,9 @@ pub struct Fetch {
     pub post: Option<String>,
     /// Whether many indexes need this small document, so that it is remembered for a minute.
     pub shared: bool,
+    /// Whether the answer is YAML, which the format then gets as by [`yaml::to_json`](crate::yaml::to_json).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub yaml: bool,
 }
 
 /// An answer of 200.
@@ -80,6 +83,20 @@ impl Upstream {
     /// Refuses with 404 if the upstream has no such document.
     pub fn get(&self, fetch: impl Into<Fetch>) -> Result<&Fetched> {
         self.find(fetch)?.ok_or_else(|| Error::new(404, "the upstream does not have it"))
+    }
+
+    /// Has up to 256 documents fetched at once, such as the pages of an index. Not in a relay.
+    pub fn fetch_all(&self, fetches: impl IntoIterator<Item = impl Into<Fetch>>) -> Result<()> {
+        let mut due: Vec<Fetch> = fetches.into_iter().map(Into::into).collect();
+        due.retain(|fetch| !self.fetched.contains_key(&fetch.url));
+        if due.is_empty() { Ok(()) } else { Err(Error::Needs(Box::new(Need::FetchAll(due)))) }
+    }
+
+    /// What the server says of a file that has a `url`. For [`upstream_time`](super::Format::upstream_time).
+    pub fn last_modified(&self, file: &File) -> Result<Option<OffsetDateTime>> {
+        let Some(url) = &file.url else { return Ok(None) };
+        let answer = self.find(Fetch { head: true, optional: true, ..Fetch::from(url) })?;
+        Ok(answer.and_then(|answer| answer.last_modified))
     }
 
     /// Those of the packages that are neither local nor reserved. Once in a call.

@@ -1,6 +1,7 @@
 //! Documents, stored files and refusals as HTTP answers.
 
 use std::io::Read as _;
+use std::ops::Range;
 
 use axum::body::Body;
 use axum::http::request::Parts;
@@ -12,8 +13,8 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::proxy::Arriving;
-use super::row;
 use super::scratch::{Buffer, Scratch, Weighed as _};
+use super::{headers, row};
 use crate::{Document, Error, Result};
 
 /// Cores send the value of this header in the status line, which is all that Maven, Gradle and apt show.
@@ -26,7 +27,11 @@ const GZIP_BYTES_MIN: usize = 16 << 10;
 /// A document that clients may revalidate.
 pub(super) struct Rendered {
     content_type: String,
-    digest: Digest,
+    /// The format's own.
+    headers: HeaderMap,
+    /// Of a redirect.
+    status: Option<StatusCode>,
+    etag: String,
     size: usize,
     /// The document, followed by its compressed form if it has one.
     pub(super) forms: Buffer,
@@ -46,13 +51,20 @@ pub(super) struct Blob<'a> {
 
 impl Rendered {
     /// For one request.
-    pub(super) fn new(Document { content, content_type, .. }: Document) -> Self {
-        Self {
-            content_type,
-            digest: Digest::sha256(&content),
-            size: content.len(),
-            forms: Buffer::Memory(content),
-        }
+    pub(super) fn new(document: Document) -> Result<Self> {
+        let (status, headers) = headers::of_document(&document)?;
+        let etag = match text(&headers, &header::ETAG) {
+            "" => format!("\"{}\"", Digest::sha256(&document.content)),
+            own => own.to_owned(),
+        };
+        Ok(Self {
+            content_type: document.content_type,
+            status: headers.contains_key(header::LOCATION).then_some(status),
+            headers,
+            etag,
+            size: document.content.len(),
+            forms: Buffer::Memory(document.content),
+        })
     }
 
     /// For many requests. Blocks.
@@ -63,7 +75,7 @@ impl Rendered {
             if is_text && content.len() >= GZIP_BYTES_MIN { row::gzip(content)? } else { Vec::new() };
         let forms = scratch.read(&mut content.as_ref().chain(packed.as_slice()));
         let forms = forms.unwrap_or_else(|_| Buffer::Memory([content.as_ref(), &packed].concat().into()));
-        Ok(Self { forms, ..Self::new(document) })
+        Ok(Self { forms, ..Self::new(document)? })
     }
 
     /// Blocks.
@@ -72,21 +84,46 @@ impl Rendered {
     }
 
     pub(super) fn answer(&self, request: &HeaderMap) -> Result<Response> {
-        let takes_gzip =
-            text(request, &header::ACCEPT_ENCODING).split(',').any(|coding| coding.trim() == "gzip");
-        let is_packed = takes_gzip && self.forms.bytes() > self.size;
-        let etag = format!("\"{}\"", self.digest);
-        let mut response = StatusCode::NOT_MODIFIED.into_response();
-        if !text(request, &header::IF_NONE_MATCH).contains(&etag) {
-            let range = if is_packed { self.size..self.forms.bytes() } else { 0..self.size };
-            response = reply(Document::new(&self.content_type, ""));
-            set(&mut response, header::CONTENT_LENGTH, &range.len().to_string());
-            set(&mut response, header::CONTENT_ENCODING, if is_packed { "gzip" } else { "" });
-            *response.body_mut() = self.forms.body(range)?;
+        if let Some(status) = self.status {
+            return Ok((status, self.headers.clone(), self.forms.body(0..self.size)?).into_response());
         }
-        set(&mut response, header::ETAG, &[if is_packed { "W/" } else { "" }, &etag].concat());
+        let part = headers::range(request, &self.etag, self.size);
+        let takes_gzip = text(request, &header::ACCEPT_ENCODING)
+            .split(',')
+            .any(|coding| ["gzip", "gzip;q=1.0"].contains(&coding.trim()));
+        let is_packed = takes_gzip && part.is_none() && self.forms.bytes() > self.size;
+        let mut response = match part {
+            _ if text(request, &header::IF_NONE_MATCH).contains(&self.etag) => {
+                StatusCode::NOT_MODIFIED.into_response()
+            }
+            Some(part) => self.partial(part)?,
+            None if is_packed => {
+                ([(header::CONTENT_ENCODING, "gzip")], self.bytes(self.size..self.forms.bytes())?)
+                    .into_response()
+            }
+            None => self.bytes(0..self.size)?,
+        };
+        response.headers_mut().extend(self.headers.clone());
+        set(&mut response, header::ETAG, &[if is_packed { "W/" } else { "" }, &self.etag].concat());
+        set(&mut response, header::ACCEPT_RANGES, "bytes");
         set(&mut response, header::VARY, "accept, accept-encoding");
         set(&mut response, header::CACHE_CONTROL, "no-cache");
+        Ok(response)
+    }
+
+    fn partial(&self, part: Range<usize>) -> Result<Response> {
+        if part.is_empty() {
+            let size = [(header::CONTENT_RANGE, format!("bytes */{}", self.size))];
+            return Ok((StatusCode::RANGE_NOT_SATISFIABLE, size).into_response());
+        }
+        let place = [(header::CONTENT_RANGE, format!("bytes {}-{}/{}", part.start, part.end - 1, self.size))];
+        Ok((StatusCode::PARTIAL_CONTENT, place, self.bytes(part)?).into_response())
+    }
+
+    fn bytes(&self, range: Range<usize>) -> Result<Response> {
+        let mut response = typed(Document::new(&self.content_type, ""));
+        set(&mut response, header::CONTENT_LENGTH, &range.len().to_string());
+        *response.body_mut() = self.forms.body(range)?;
         Ok(response)
     }
 }
@@ -155,11 +192,14 @@ pub(super) fn arriving(Arriving { content, size }: Arriving) -> Response {
     response
 }
 
-pub(super) fn reply(document: Document) -> Response {
-    let status =
-        StatusCode::from_u16(document.status.unwrap_or(200)).ok().filter(|status| !status.is_informational());
-    let mut response =
-        (status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), document.content).into_response();
+pub(super) fn reply(document: Document) -> Result<Response> {
+    let (status, headers) = headers::of_document(&document)?;
+    Ok((status, headers, typed(document)).into_response())
+}
+
+/// Only the content and its type.
+fn typed(document: Document) -> Response {
+    let mut response = document.content.into_response();
     set(&mut response, header::CONTENT_TYPE, &document.content_type);
     response
 }
@@ -173,7 +213,9 @@ pub(super) fn refusal(error: &Error, template: Option<&Value>) -> Response {
         Some(template) => Document::new("application/json", fill(template)),
         None => Document::text(format!("{reason}\n")),
     };
-    let mut response = reply(Document { status: Some(error.status()), ..document });
+    let mut response = typed(document);
+    *response.status_mut() =
+        StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let phrase = reason.chars().map(|letter| if letter.is_ascii_graphic() { letter } else { ' ' });
     set(&mut response, REASON, phrase.take(REASON_CHARS_MAX).collect::<String>().trim());
     if let Error::Limited { seconds } = error {

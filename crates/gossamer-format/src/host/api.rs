@@ -13,6 +13,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tracing::info;
 
+use super::reinspect::Reinspection;
 use super::settings::Settings;
 use super::store::Repository;
 use super::{Shared, answer};
@@ -98,6 +99,7 @@ pub(super) fn router(format: &str) -> Router<Arc<Shared>> {
         .route(&path("doc/format"), get(describe))
         .route(&path("repository"), delete(delete_repository))
         .route(&path("repository/packages"), get(search).delete(delete_package))
+        .route(&path("repository/reinspect"), post(reinspect))
 }
 
 /// The calls that change what the host stores about an upstream.
@@ -228,6 +230,16 @@ async fn delete_package(
     Ok(Answer(
         json!({ "deleted": host.delete(&repository, &package, (call.version.as_deref(), call.exact), call.forget).await? }),
     ))
+}
+
+async fn reinspect(
+    State(host): Host,
+    Parameters(call, _): Parameters<Reinspection>,
+) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let package = call.package.as_ref().map(|name| package(&host, name)).transpose()?;
+    require_existence(&host, &repository).await?;
+    Ok(Answer(json!(host.reinspect(&repository, &package.unwrap_or_default(), call).await?)))
 }
 
 async fn purge(State(host): Host, Parameters(call, _): Parameters<Purge>) -> Result<Answer, Failure> {

@@ -43,7 +43,13 @@ impl Shared {
 
     /// A package as the format writes it, from what a user has typed.
     pub(super) fn spelled(&self, name: &str) -> String {
-        if self.description.folds_names { name.to_lowercase().replace('_', "-") } else { name.to_owned() }
+        if self.description.folds_names {
+            name.to_lowercase().replace('_', "-")
+        } else if self.description.ignores_case {
+            name.to_lowercase()
+        } else {
+            name.to_owned()
+        }
     }
 
     /// Whether `PACKAGE` or `PACKAGE@VERSION`, as a user has typed it, names the file.

@@ -15,6 +15,7 @@ mod indexes;
 mod listings;
 mod misses;
 mod names;
+mod oci;
 mod offer;
 mod outage;
 mod presence;
@@ -43,7 +44,7 @@ use super::store::{Repository, hashed};
 use crate::{Error, Result, rules};
 
 pub(super) use download::Arriving;
-pub(super) use exchange::{NEEDS_MAX, too_many_needs};
+pub(super) use exchange::{NEEDS_MAX, several_in_relay, too_many_needs};
 pub(super) use files::Found;
 pub(super) use offer::{Offer, Supply};
 pub(super) use relay::Relayed;

@@ -16,7 +16,7 @@ use time::format_description::well_known::Rfc3339;
 use super::changes::{self, Plan};
 use super::group::GROUP;
 use super::store::{Repository, Rows};
-use super::{Shared, content, functions, notes, row};
+use super::{Shared, content, functions, headers, notes, row};
 use crate::{Content, Document, Error, Format, Request, Result, Upload};
 
 /// The header with which an import keeps a file's date.
@@ -58,6 +58,7 @@ impl Shared {
         let is_retry = !request.header("gossamer-retry").is_empty();
         let inspect = move |format: &dyn Format| {
             let mut upload = format.inspect(&request, &mut body)?;
+            upload.reply.as_ref().map(headers::of_document).transpose()?; // before anything is stored
             changes::prepare(&mut upload, published.unwrap_or_else(now))?;
             memory.shrink_to(weight(&upload, size));
             upload.files.iter_mut().try_for_each(|file| content::measure(file, &body, &algorithms))?;

@@ -59,7 +59,7 @@ impl Shared {
         let routed = Arc::clone(&request);
         let target = self.call(move |format| format.route(&routed)).await?;
         if matches!(target, Target::Write) && request.method != "GET" {
-            return self.write(&repository, request, body).boxed().await.map(answer::reply);
+            return self.write(&repository, request, body).boxed().await.and_then(answer::reply);
         }
         let (is_rendered, again) =
             (matches!(target, Target::Index(_) | Target::Tree(_)), Arc::clone(&request));
@@ -85,9 +85,9 @@ impl Shared {
         (head, body): (&Parts, Body),
     ) -> Result<Response> {
         let rendered = match (target, request.method == "GET") {
-            (Target::Reply(document), _) => return Ok(answer::reply(document)),
+            (Target::Reply(document), _) => return answer::reply(document),
             (Target::Relay, _) => {
-                return self.relay(&repository, request, body).boxed().await.map(answer::reply);
+                return self.relay(&repository, request, body).boxed().await.and_then(answer::reply);
             }
             (Target::Write, true) | (_, false) => {
                 return Err(Error::new(405, format!("this path does not take {}", head.method)));
@@ -109,10 +109,10 @@ impl Shared {
             (Target::Checksum { algorithm, of }, true) => {
                 let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed();
                 let Ok(hex) = tokio::time::timeout(WAIT, hex).await else { return wait_again(&request) };
-                Arc::new(Rendered::new(Document::text(hex?)))
+                Arc::new(Rendered::new(Document::text(hex?))?)
             }
             (Target::PublicKey, true) => {
-                Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?))
+                Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?)?)
             }
         };
         rendered.answer(&head.headers)
@@ -144,6 +144,10 @@ impl Shared {
             headers: headers.collect(),
             ..Request::default()
         };
+        // An older core leaves it there.
+        if let Some(name) = &self.description.token_header {
+            request.headers.remove(&name.to_lowercase());
+        }
         request.user = percent_decode_str(request.header("gossamer-user")).decode_utf8_lossy().into_owned();
         request.url = match request.header("gossamer-repository-url") {
             "" => format!("{}/{name}", request.header("gossamer-base-url").trim_end_matches('/')),

@@ -153,13 +153,18 @@ pub(super) fn put(file: &File) -> Result<PutFile> {
         undated,
         kind: file.kind,
         group: file.group.clone(),
-        description: file.description.chars().take(DESCRIPTION_CHARS_MAX).collect(),
+        description: shortened(&file.description),
         checksums: file.checksums.clone(),
         facts: if packed.is_some() { Facts::default() } else { file.facts.clone() },
         packed: packed.map(|packed| STANDARD.encode(packed)),
         deleted: None,
     };
     encode(file, format!("sha256:{}", file.checksum("sha256")).parse().map_err(Error::internal)?, &stored)
+}
+
+/// What is stored of a description.
+pub(super) fn shortened(description: &str) -> String {
+    description.chars().take(DESCRIPTION_CHARS_MAX).collect()
 }
 
 /// The file with the size and SHA-256 of this content.

@@ -89,7 +89,7 @@ impl Shared {
             }
             if let Some(documents) = &state.unstored {
                 let document = documents.get(name).cloned().ok_or_else(|| Error::not_found(name))?;
-                return Rendered::new(document).answer(&head.headers).map(Some);
+                return Rendered::new(document)?.answer(&head.headers).map(Some);
             }
             row = self.row(&part, name).await?;
         }
@@ -254,6 +254,11 @@ fn render(
     let dated = index.time.unwrap_or_else(OffsetDateTime::now_utc);
     let mut documents = BTreeMap::new();
     for document in format.render(&index)? {
+        if !document.headers.is_empty() {
+            return Err(Error::internal(
+                "the documents of a tree are served as files, and cannot have headers",
+            ));
+        }
         let signatures = key.map(|key| key.signatures(&document, dated)).transpose()?;
         documents.extend(document.by_hash.clone().map(|name| (name, document.clone())));
         documents

@@ -23,6 +23,17 @@ pub(crate) enum Package {
         #[arg(long)]
         forget: bool,
     },
+    /// Have the format read the published files again, after an upgrade with which it finds more in them.
+    Reinspect {
+        /// The repository, with its format: `gems/team`.
+        repository: String,
+        /// Only this package.
+        #[arg(value_name = "NAME")]
+        package: Option<String>,
+        /// Only list the files whose entries would change.
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Delete what was fetched from upstreams, so that it is fetched again.
     Purge {
         /// The repository, with its format: `npm/team`.

@@ -35,7 +35,7 @@ pub(crate) enum Repo {
         /// The target: `yum/stable`.
         to: String,
         /// Only the files or tags with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
-        /// npm, maven, apt, cargo and go take `PACKAGE[@VERSION]`.
+        /// The other package formats take `PACKAGE[@VERSION]`.
         names: Vec<String>,
         /// Replace files, tags and signatures of the target that have other content.
         #[arg(long)]

@@ -85,7 +85,7 @@ impl<'a> Managed<'a> {
             "yum" | "mirror" | "ostree" => {
                 format!("This command is not for {plugin}: see `gossamer {plugin} --help`.")
             }
-            _ => "This command is for npm, maven, apt, cargo, go, pypi and your own formats. \
+            _ => "This command is for npm, maven, apt, cargo, go, nuget, gems, helm, pypi and your own formats. \
                   See `gossamer repo list` and `gossamer mesh plugins`."
                 .to_owned(),
         };

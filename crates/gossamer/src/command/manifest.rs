@@ -177,7 +177,7 @@ fn parse(file: &Path, text: &str) -> Result<Checked, InvalidManifest> {
 #[cfg(test)]
 mod tests {
     use gossamer_format::Format as _;
-    use gossamer_plugin_packages::{Apt, Cargo, Go, Maven, Npm};
+    use gossamer_plugin_packages::{Apt, Cargo, Gems, Go, Helm, Maven, Npm, Nuget};
 
     use super::*;
 
@@ -242,7 +242,16 @@ mod tests {
 
     #[test]
     fn the_policies_of_the_bundled_formats_have_no_route_that_never_matches() {
-        for format in [Apt.describe(), Cargo.describe(), Go.describe(), Maven.describe(), Npm.describe()] {
+        for format in [
+            Apt.describe(),
+            Cargo.describe(),
+            Go.describe(),
+            Maven.describe(),
+            Npm.describe(),
+            Nuget.describe(),
+            Gems.describe(),
+            Helm.describe(),
+        ] {
             let policy = format.policy();
             let data = serde_json::from_str(&policy.data).unwrap();
             let modules = vec![("policy".to_owned(), policy.module)];

@@ -1,8 +1,9 @@
-//! `gossamer package`: searches and deletes the packages of any format, and purges what was fetched.
+//! `gossamer package`: searches, reinspects and deletes the packages of any format, and purges what was fetched.
 
 use anyhow::{Context as _, ensure};
 use gossamer_format::rules::split_version;
 use reqwest::Method;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
@@ -15,13 +16,26 @@ use crate::print;
 const PAGE: &str = "1000";
 const CELL_CHARS_MAX: usize = 100;
 
+#[derive(Default, Serialize, Deserialize)]
+struct Reinspected {
+    read: usize,
+    changed: Vec<String>,
+    failed: Vec<String>,
+    #[serde(skip_serializing)]
+    next: Option<String>,
+}
+
 pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::Result<()> {
     let (Package::Search { repository, .. }
     | Package::Delete { repository, .. }
+    | Package::Reinspect { repository, .. }
     | Package::Purge { repository, .. }) = &command;
     let repository = Managed::parse(api, repository)?;
     let (call, fields, what) = match &command {
         Package::Search { words, .. } => return search(&repository, &words.join(" "), output).await,
+        Package::Reinspect { package, dry_run, .. } => {
+            return reinspect(&repository, package.as_deref(), *dry_run, output).await;
+        }
         Package::Delete { package: given, forget, .. } => {
             let fields = match parse(given)? {
                 (package, None) => json!({ "package": package, "forget": forget }),
@@ -52,6 +66,39 @@ fn parse(given: &str) -> anyhow::Result<(&str, Option<&str>)> {
     let (package, version) = split_version(given.trim());
     ensure!(!package.is_empty() && version != Some(""), "{given:?} is neither NAME nor NAME@VERSION");
     Ok((package, version))
+}
+
+async fn reinspect(
+    repository: &Managed<'_>,
+    package: Option<&str>,
+    dry_run: bool,
+    output: Output,
+) -> anyhow::Result<()> {
+    let mut all = Reinspected::default();
+    loop {
+        let fields = json!({ "package": package, "after": all.next, "dry_run": dry_run });
+        let page = repository.call(Method::POST, "/reinspect", fields).await;
+        let page: Reinspected =
+            serde_json::from_value(page.with_context(|| format!("cannot reinspect {repository}"))?)?;
+        all.read += page.read;
+        all.changed.extend(page.changed);
+        all.failed.extend(page.failed);
+        all.next = page.next;
+        if all.next.is_none() {
+            break;
+        }
+        eprintln!("Read {} files so far.", all.read);
+    }
+    if output == Output::Json {
+        print::json(&json!(all))?;
+    } else {
+        let verb = if dry_run { "Would update" } else { "Updated" };
+        all.changed.iter().for_each(|name| println!("{verb} {}", print::visible(name)));
+        all.failed.iter().for_each(|reason| eprintln!("Failed: {}", print::visible(reason)));
+        println!("{verb} {} of {} files.", all.changed.len(), all.read);
+    }
+    ensure!(all.failed.is_empty(), "{} files have failed, and stay as they were", all.failed.len());
+    Ok(())
 }
 
 async fn search(repository: &Managed<'_>, words: &str, output: Output) -> anyhow::Result<()> {

@@ -1,12 +1,16 @@
 //! `gossamer setup`: writes a client's settings and login. It starts no program, and takes no text from a plugin.
 
 mod files;
+mod gems;
+mod helm;
 mod ini;
 mod languages;
 mod login;
 mod maven;
 mod netrc;
+mod nuget;
 mod system;
+mod xml;
 
 use std::path::PathBuf;
 
@@ -26,7 +30,8 @@ use crate::logins::{self, Logins};
 use crate::{names, print};
 
 const SYSTEM: &[&str] = &["apt", "ostree", "yum"];
-const PERSONAL: &[&str] = &["cargo", "go", "maven", "mirror", "npm", "pypi", "static"];
+const PERSONAL: &[&str] =
+    &["cargo", "gems", "go", "helm", "maven", "mirror", "npm", "nuget", "pypi", "static"];
 
 /// One run of the command.
 struct Client<'a> {
@@ -170,6 +175,9 @@ impl Client<'_> {
             "maven" => self.maven().await,
             "cargo" => self.cargo().await,
             "go" => self.go().await,
+            "nuget" => self.nuget().await,
+            "gems" => self.gems().await,
+            "helm" => self.helm().await,
             "apt" => self.apt().await,
             "yum" => self.yum().await,
             "ostree" => self.ostree().await,

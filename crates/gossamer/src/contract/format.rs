@@ -18,7 +18,7 @@ use super::rig::{ANSWER_MAX, Rig};
 use super::samples::{Sample, Samples, Upload};
 
 /// The repository that `upload` fills, and later checks read.
-const FILLED: &str = "samples";
+pub(super) const FILLED: &str = "samples";
 
 /// The checks that need samples, each with its name. They rely on `upload`.
 pub(super) const WITH_SAMPLES: [(&str, Check); 8] = [
@@ -94,7 +94,7 @@ pub(super) async fn upload(rig: &Rig, samples: &[Sample]) -> anyhow::Result<Verd
 
 impl Check {
     pub(super) async fn run(self, rig: &mut Rig, samples: &Samples) -> anyhow::Result<Verdict> {
-        let Samples { valid, invalid } = samples;
+        let Samples { valid, invalid, .. } = samples;
         match self {
             Self::Download => {
                 Repository::new(rig, FILLED).ensure_has(valid).await?;
@@ -227,7 +227,7 @@ async fn empty_disk(rig: &mut Rig, samples: &[Sample]) -> anyhow::Result<Verdict
     passed("a new instance has the same indexes at once")
 }
 
-fn passed(detail: &str) -> anyhow::Result<Verdict> {
+pub(super) fn passed(detail: &str) -> anyhow::Result<Verdict> {
     Ok(Verdict::Passed(detail.to_owned()))
 }
 

@@ -86,7 +86,13 @@ impl Rig {
         let own = match program {
             Some(program) => {
                 let (data, log) = (data.path().join("plugin"), data.path().join("plugin.log"));
-                let instance = Instance { program, data, log, token: Some(token), defaults: &[] };
+                let instance = Instance {
+                    program,
+                    data,
+                    log,
+                    token: Some(token),
+                    defaults: &[("GOSSAMER_EGRESS_ALLOW", "127.0.0.1")],
+                };
                 let process = instance.spawn()?;
                 Some(StartedPlugin { instance, process })
             }

@@ -1,4 +1,4 @@
-//! The uploads with which an author has a format checked.
+//! The uploads, and the upstream, with which an author has a format checked.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -18,6 +18,50 @@ pub(super) struct Samples {
     pub(super) valid: Vec<Sample>,
     /// Each with a part of the reason for its refusal.
     pub(super) invalid: Vec<(Upload, String)>,
+    pub(super) upstream: Option<UpstreamSamples>,
+}
+
+/// `upstream.json`, beside the list of uploads.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct UpstreamSamples {
+    /// What the upstream serves: the directory `upstream` beside this file.
+    #[serde(skip)]
+    pub(super) directory: PathBuf,
+    pub(super) files: Vec<UpstreamFile>,
+    pub(super) large: Option<LargeIndex>,
+    /// Whether clients get the upstream's indexes as they are, so that nothing is left out of them or merged.
+    #[serde(default)]
+    pub(super) unchanged_indexes: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct UpstreamFile {
+    /// Its path at the upstream.
+    pub(super) file: String,
+    pub(super) package: String,
+    pub(super) version: String,
+    pub(super) download: String,
+    pub(super) index: String,
+    pub(super) shows: String,
+}
+
+/// How to make an index of any size. `entry` and `shows` have `{n}` for the number of an entry.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct LargeIndex {
+    /// Its path at the upstream.
+    pub(super) file: String,
+    #[serde(default)]
+    pub(super) begin: String,
+    pub(super) entry: String,
+    #[serde(default)]
+    pub(super) separator: String,
+    #[serde(default)]
+    pub(super) end: String,
+    pub(super) index: String,
+    pub(super) shows: String,
 }
 
 /// Paths are below the repository.
@@ -74,6 +118,11 @@ impl Samples {
             samples.add(entry, list).with_context(|| format!("sample {number} of {}", list.display()))?;
         }
         ensure!(!samples.valid.is_empty(), "{} needs a sample that is not refused", list.display());
+        let upstream = list.with_file_name("upstream.json");
+        if upstream.exists() {
+            let read = UpstreamSamples::read(&upstream);
+            samples.upstream = Some(read.with_context(|| format!("cannot read {}", upstream.display()))?);
+        }
         Ok(samples)
     }
 
@@ -96,5 +145,24 @@ impl Samples {
             _ => bail!("it needs either `download`, `index` and `shows`, or only `refused`"),
         }
         Ok(())
+    }
+}
+
+impl UpstreamSamples {
+    fn read(file: &Path) -> anyhow::Result<Self> {
+        let samples: Self = serde_json::from_str(&gossamer_disk::text::read(file)?)?;
+        let directory = file.with_file_name("upstream");
+        ensure!(!samples.files.is_empty(), "`files` is empty");
+        for UpstreamFile { file, shows, .. } in &samples.files {
+            ensure!(directory.join(file).is_file(), "{} lacks {file}", directory.display());
+            ensure!(!shows.is_empty(), "`shows` of {file} is empty");
+        }
+        if let Some(LargeIndex { entry, shows, .. }) = &samples.large {
+            ensure!(
+                entry.contains("{n}") && shows.contains("{n}"),
+                "`entry` and `shows` of `large` need {{n}}"
+            );
+        }
+        Ok(Self { directory, ..samples })
     }
 }

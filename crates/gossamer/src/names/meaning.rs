@@ -150,7 +150,7 @@ fn with_parts(long: &str) -> String {
 fn is_of_known_format(given: &str, stored: &[RepositoryName]) -> bool {
     let Some(format) = format_of(given) else { return false };
     let prefix = format!("{PREFIX}{format}/");
-    bundled::find(format).is_ok() || stored.iter().any(|name| name.as_str().starts_with(&prefix))
+    bundled::reserves(format) || stored.iter().any(|name| name.as_str().starts_with(&prefix))
 }
 
 fn has_repository(stored: &[RepositoryName], long: &str) -> bool {

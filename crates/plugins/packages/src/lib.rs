@@ -2,9 +2,12 @@
 
 mod apt;
 mod cargo;
+mod gems;
 mod go;
+mod helm;
 mod maven;
 mod npm;
+mod nuget;
 #[cfg(test)]
 mod tests;
 
@@ -13,3 +16,5 @@ pub use cargo::Cargo;
 pub use go::Go;
 pub use maven::Maven;
 pub use npm::Npm;
+#[doc(hidden)]
+pub use {gems::Gems, helm::Helm, nuget::Nuget};

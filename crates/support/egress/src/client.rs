@@ -52,6 +52,8 @@ pub struct Client {
     pub(crate) uploads: Routes,
     pub(crate) limits: RateLimits,
     upstream: Option<Box<Url>>,
+    /// Whether an index has named the host, and not a user.
+    pub(crate) is_linked: bool,
     pub(crate) leases: Option<Arc<Leases>>,
     pub(crate) own: Option<Box<OwnRoute>>,
 }
@@ -117,6 +119,7 @@ impl Client {
             uploads,
             limits: RateLimits::default(),
             upstream: None,
+            is_linked: false,
             leases: None,
             own: None,
         }
@@ -158,6 +161,13 @@ impl Client {
     #[must_use]
     pub fn for_upstream(self, url: &Url) -> Self {
         Self { upstream: Some(Box::new(url.clone())), ..self }
+    }
+
+    /// The same client for a registry that an index names. That gets its own login and tokens, but no default login.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_linked_registry(self) -> Self {
+        Self { upstream: None, is_linked: true, ..self }
     }
 
     /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
@@ -263,7 +273,7 @@ impl Client {
     fn choose(&self, netrc: &Netrc, host: &str, has_default: bool) -> Credentials {
         let settings = &self.routes.settings;
         let choose = if settings.is_of_team { Netrc::choose_bound } else { Netrc::choose };
-        let choice = choose(netrc, host, settings.repository.as_deref(), has_default);
+        let choice = choose(netrc, host, settings.repository.as_deref(), has_default && !self.is_linked);
         let withheld =
             choice.withheld.map(|reason| settings.withholding(&format!("a login for {host}"), reason));
         Credentials { login: choice.login.cloned(), withheld }

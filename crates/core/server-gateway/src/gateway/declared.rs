@@ -58,7 +58,7 @@ impl Gateway {
 }
 
 /// An input with only the method, the host and the path.
-fn address<B>(request: &Request<B>) -> Input {
+pub(super) fn address<B>(request: &Request<B>) -> Input {
     let path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
     let host = input::host(request.uri(), request.headers()).map(input::without_port);
     let mut input = Input::new(request.method(), path);

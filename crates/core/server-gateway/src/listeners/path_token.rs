@@ -1,4 +1,4 @@
-//! Takes a token out of a request's path, where npm puts it to log out, before anything records that path.
+//! Takes a token out of a request's path, where conda puts it, and npm to log out, before anything records that path.
 //!
 //! This needs no route, so that it also holds if the URL is mistyped or the plugin is not known yet.
 
@@ -8,16 +8,26 @@ use http::header::AUTHORIZATION;
 use http::{Method, Request, Uri};
 use percent_encoding::percent_decode_str;
 
-/// What the last segment of a request's path was. The path has `***` in its place.
+pub(crate) const CONCEALED: &str = "***";
+
+/// What a segment of a request's path was. The path has `***` in its place.
 #[derive(Clone)]
 pub struct PathToken(pub String);
 
 impl PathToken {
-    /// Moves the last segment of a DELETE into the extensions, if it is an access token or the request's bearer token.
+    /// Moves an access token into the extensions, and the request's bearer token if it ends the path of a DELETE.
     pub(super) fn conceal<B>(request: &mut Request<B>) {
         let path = request.uri().path();
         // These have their own answer to that mistake.
-        if request.method() != Method::DELETE || path.starts_with("/api/v1/") {
+        if path.starts_with("/api/v1/") {
+            return;
+        }
+        if let Some(token) = path.split('/').find(|segment| is_access_token(segment)).map(str::to_owned) {
+            set_path(request, &path.replace(&token, CONCEALED));
+            request.extensions_mut().insert(Self(token));
+            return;
+        }
+        if request.method() != Method::DELETE {
             return;
         }
         let last = split(path).1;
@@ -35,12 +45,16 @@ impl PathToken {
             return concealed;
         }
         let (before, last) = split(request.uri().path());
-        let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
-        let mut parts = request.uri().clone().into_parts();
-        parts.path_and_query = format!("{before}/***{query}").parse().ok();
-        *request.uri_mut() = Uri::from_parts(parts).unwrap_or_default();
+        set_path(request, &format!("{before}/{CONCEALED}"));
         Self(last)
     }
+}
+
+fn set_path<B>(request: &mut Request<B>, path: &str) {
+    let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut parts = request.uri().clone().into_parts();
+    parts.path_and_query = format!("{path}{query}").parse().ok();
+    *request.uri_mut() = Uri::from_parts(parts).unwrap_or_default();
 }
 
 /// What precedes the last slash, and the decoded rest.

@@ -9,7 +9,9 @@ use axum::response::{IntoResponse, Response};
 use futures::future::{Either, ready};
 use gossamer_server_gateway::gateway::store::Uploader;
 use gossamer_server_gateway::gateway::{Gateway, Offer};
+use http::header::LOCATION;
 use http::{Method, StatusCode};
+use percent_encoding::percent_decode_str;
 
 use super::authenticate::authenticated;
 use super::package_login;
@@ -40,10 +42,12 @@ pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
     let handler = async |State(entrance): State<Arc<Entrance>>, mut request: Request| {
         let gateway = &entrance.gateway;
         gateway.resolve_repository_mount(&mut request);
+        let token_prefix = gateway.move_token(&mut request);
         if let Some(call) = gateway.token_call(&request) {
             return Box::pin(package_login::answer(Arc::clone(gateway), call, request)).await;
         }
-        authenticated(gateway, request, |request| {
+        let with_token = token_prefix.map(|prefix| (prefix, request.uri().clone()));
+        let mut response = authenticated(gateway, request, |request| {
             if let Some(page) = console(gateway, &request) {
                 return Either::Left(ready(page));
             }
@@ -54,9 +58,24 @@ pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
                 Either::Right(gateway.respond(entrance.equip(request)))
             }
         })
-        .await
+        .await;
+        if let Some((prefix, asked)) = with_token {
+            keep_token(&mut response, &prefix, asked.path());
+        }
+        response
     };
     Router::new().fallback(handler).with_state(entrance)
+}
+
+/// A client that is sent to the same path again, to wait for an upstream, needs its token there too.
+fn keep_token(response: &mut Response, prefix: &str, path: &str) {
+    let decoded = |path| percent_decode_str(path).decode_utf8_lossy();
+    if let Some(location) = response.headers().get(LOCATION).and_then(|location| location.to_str().ok())
+        && location.split('?').next().map(decoded) == Some(decoded(path))
+        && let Ok(location) = format!("{prefix}{location}").parse()
+    {
+        response.headers_mut().insert(LOCATION, location);
+    }
 }
 
 /// Like [`router`], and routes can store bodies.

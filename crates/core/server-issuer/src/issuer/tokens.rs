@@ -12,6 +12,8 @@ use super::{Issuer, IssuerState, TOKEN_LIFETIME_MAX, TokenError};
 
 /// Other plugins get only the room that is left in a grant, so that one which was valid stays so.
 const BUNDLED_IN_0_1: [&str; 6] = ["jobs", "mirror", "ostree", "pypi", "static", "yum"];
+/// These get that room first.
+const BUNDLED_IN_0_2: [&str; 5] = ["apt", "cargo", "go", "maven", "npm"];
 
 /// How long a token is valid, for how many nodes, and whether it has the DNS names of the cores.
 #[derive(Clone, Copy, Debug)]
@@ -64,7 +66,9 @@ impl Issuer {
     pub fn completed(&self, mut grant: Grant) -> Grant {
         let is_newer = |plugin: &str| !BUNDLED_IN_0_1.contains(&plugin);
         let mut bundled = Vec::from_iter(&self.state.settings.bundled);
-        bundled.sort_by_key(|(plugin, _)| is_newer(plugin.as_str()));
+        bundled.sort_by_key(|(plugin, _)| {
+            (is_newer(plugin.as_str()), !BUNDLED_IN_0_2.contains(&plugin.as_str()))
+        });
         for (plugin, patterns) in bundled {
             if is_newer(plugin.as_str()) && grant.media_types.len() + patterns.len() > Grant::MEDIA_TYPES_MAX
             {

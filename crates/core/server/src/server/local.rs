@@ -204,8 +204,9 @@ impl Settings {
         Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
     }
 
+    /// The names that mean a format before its plugin has joined. Many registries have OCI charts below `helm/`.
     pub(super) fn bundled_names(&self) -> BTreeSet<String> {
-        self.program.bundled.keys().map(ToString::to_string).collect()
+        self.program.bundled.keys().map(ToString::to_string).filter(|name| name != "helm").collect()
     }
 
     /// The DNS names, with ports, by which other nodes can find the cores when their addresses change.

@@ -35,7 +35,7 @@ fn of_list(settings: &Settings, key: &str, filters: &[&str], long: fn(&str) -> S
     let mut warnings = Vec::new();
     for filter in filters {
         let format = filter.split('/').next().unwrap_or_default();
-        let is_bundled = settings.program.bundled.keys().any(|plugin| plugin.as_str() == format);
+        let is_bundled = settings.bundled_names().contains(format);
         let meant = long(filter);
         if is_bundled && !filters.contains(&meant.as_str()) {
             warnings.push(format!(

@@ -16,6 +16,7 @@ impl Group {
         }
         as_plugin(async {
             let package = self.package_of(download).await?;
+            let download = &self.with_package(download, &package);
             let surveyed = self.survey(&package, false).await?;
             let mut choice = self.choose_by(&package, &surveyed).await?;
             let is_general = choice.package.is_empty() && !matches!(download.source, Source::Local);
@@ -67,13 +68,27 @@ impl Group {
         }
         let mut choice = self.choose("").await?;
         for member in choice.upstreams.clone() {
-            let entry = self.remote(member).await?.describe(download).await;
+            let remote = self.remote(member).await?;
+            let entry = remote.describe(download).await;
+            if entry.is_err() && remote.has_lacked(download, true).await? {
+                continue;
+            }
             let entry = entry.map_err(|error| choice.note_error(member, error))?;
             if let Some(file) = entry.filter(|file| member.admits(&file.package)) {
                 return Ok(file.package);
             }
         }
         Err(choice.missing(&download.name))
+    }
+
+    /// Names the package if the download's index does not depend on that.
+    fn with_package(&self, download: &Download, package: &str) -> Download {
+        let is_whole =
+            matches!(&download.source, Source::Index(index) if self.host.description.is_whole(index));
+        Download {
+            package: if is_whole { package } else { &download.package }.to_owned(),
+            ..download.clone()
+        }
     }
 
     async fn find_by<'a>(&'a self, download: &Download, choice: &mut Choice<'a>) -> Result<Found> {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::member::Member;
 use super::{Group, as_plugin};
-use crate::host::proxy::{NEEDS_MAX, Relayed, too_many_needs};
+use crate::host::proxy::{NEEDS_MAX, Relayed, several_in_relay, too_many_needs};
 use crate::{Document, Error, Fetch, Fetched, Need, Result, Upstream};
 
 /// The names that one upstream is asked about.
@@ -35,6 +35,7 @@ impl Group {
                         self.share_out(names, &mut shares).await?;
                         all.public = Some(shares.iter().flat_map(|share| share.names.clone()).collect());
                     }
+                    Need::FetchAll(_) => return Err(several_in_relay()),
                     Need::Fetch(fetch) => {
                         let answer = self.ask_each(relayed, &all, &shares).await?;
                         all.fetched.insert(fetch.url, answer);

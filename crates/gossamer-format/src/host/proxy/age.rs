@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use super::exchange::Exchange;
 use super::status::Topic;
-use super::stored_index::{IndexName, Listed, version_key};
+use super::stored_index::{Listed, version_key};
 use super::{Remote, dates, reconcile};
 use crate::host::origin::CallOrigin;
 use crate::host::row::Row;
@@ -101,7 +101,7 @@ impl Remote {
         let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else {
             return Ok(None);
         };
-        let name = IndexName::new(name, &download.package);
+        let name = self.index_name(name, &download.package);
         if may_ask {
             return match self.find_listed(&name, key).await {
                 Err(error) if error.is_miss() || !self.host.description.authors_choose_times => Ok(None),

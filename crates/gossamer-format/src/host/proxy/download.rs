@@ -12,9 +12,9 @@ use reqwest::{Method, Response, StatusCode, header};
 use time::OffsetDateTime;
 use url::Url;
 
-use super::Remote;
 use super::fetch::{self, is_packed, unusable};
 use super::listings::NewListing;
+use super::{Remote, oci};
 use crate::host::content::{self, FILE_BYTES_MAX};
 use crate::host::memory::Memory;
 use crate::{Error, File, Kind, Result, archive, escape};
@@ -65,6 +65,9 @@ impl Received {
 impl Remote {
     /// The answer is 200, or 304 for this entity tag.
     pub(super) async fn open(&self, file: &File, etag: Option<&str>) -> Result<Response> {
+        if oci::is_layer(file) {
+            return Box::pin(self.open_layer(file)).await;
+        }
         let url =
             file.url.clone().unwrap_or_else(|| escape::path(&file.name).to_string().replace("%40", "@"));
         let mut request = self.request(Method::GET, &url)?;

@@ -19,10 +19,12 @@ use crate::host::content;
 use crate::host::functions::blocking;
 use crate::host::memory::Memory;
 use crate::host::scratch::{Buffer, SMALL_BYTES_MAX, Weighed};
-use crate::{Error, Fetch, Fetched, File, Format, Need, Result, Upstream, escape};
+use crate::{Error, Fetch, Fetched, File, Format, Need, Result, Upstream, escape, yaml};
 
 pub(super) const DOCUMENT_BYTES_MAX: usize = 256 << 20;
 pub(in crate::host) const NEEDS_MAX: usize = 16;
+const FETCH_ALL_MAX: usize = 256;
+const FETCH_ALL_AT_ONCE: usize = 8;
 /// From the request to the last byte of a document.
 const ANSWER_MAX: Duration = Duration::from_secs(300);
 const SHARED_FOR: Duration = Duration::from_secs(60);
@@ -81,6 +83,11 @@ impl Exchange {
         Self { is_closed: true, ..self }
     }
 
+    /// Of its documents.
+    fn size(&self) -> usize {
+        self.answers.values().filter_map(Answer::content).map(Buffer::bytes).sum()
+    }
+
     /// The upstream's own words, if the format has given up after a miss.
     fn last_miss(&self) -> Option<Error> {
         match self.answers.get(&self.requests.last()?.0.url)? {
@@ -133,7 +140,7 @@ impl Remote {
         let mut upstream = Upstream { url: self.url.to_string(), options, ..Upstream::default() };
         for _ in 0..=NEEDS_MAX {
             let answers = exchange.answers.clone();
-            let size: usize = answers.values().filter_map(Answer::content).map(Buffer::bytes).sum();
+            let size = exchange.size();
             let memory =
                 Memory::for_text(if size == 0 { 0 } else { size as u64 + exchange.size_besides }).await;
             let function = Arc::clone(&function);
@@ -156,6 +163,7 @@ impl Remote {
                     let answer = self.supply_need(exchange, &fetch).await?;
                     exchange.add(fetch, answer);
                 }
+                Need::FetchAll(fetches) => self.supply_all(exchange, fetches).await?,
                 Need::Public(names) => {
                     let public = upstream.public.insert([].into());
                     for name in names {
@@ -165,6 +173,28 @@ impl Remote {
             }
         }
         Err(too_many_needs())
+    }
+
+    async fn supply_all(&self, exchange: &mut Exchange, fetches: Vec<Fetch>) -> Result<()> {
+        if fetches.len() > FETCH_ALL_MAX {
+            return Err(Error::new(
+                502,
+                format!("the upstream's index has more than {FETCH_ALL_MAX} documents"),
+            ));
+        }
+        let is_closed = exchange.is_closed;
+        let supply = |fetch| async move {
+            let answer = self.supply_need(&mut Exchange { is_closed, ..Exchange::default() }, &fetch).await?;
+            Result::<_>::Ok((fetch, answer))
+        };
+        let mut answers = stream::iter(fetches).map(supply).buffered(FETCH_ALL_AT_ONCE);
+        while let Some((fetch, answer)) = answers.try_next().await? {
+            exchange.add(fetch, answer);
+            if exchange.size() > DOCUMENT_BYTES_MAX {
+                return Err(unusable(content::too_long(DOCUMENT_BYTES_MAX as u64)));
+            }
+        }
+        Ok(())
     }
 
     async fn supply_need(&self, exchange: &mut Exchange, fetch: &Fetch) -> Result<Answer> {
@@ -218,7 +248,7 @@ impl Remote {
         }
         self.require_secure(answer.url())?;
         let answer = match answer.status() {
-            StatusCode::OK => self.found(answer, fetch.head).await?,
+            StatusCode::OK => self.found(answer, fetch).await?,
             StatusCode::NOT_MODIFIED if etag.is_some() => Answer::Same,
             _ if fetch.optional && is_refusal(&answer) => Answer::Missing(Error::not_found(&fetch.url)),
             _ => match self.refusal(answer).await {
@@ -247,7 +277,7 @@ impl Remote {
         self.send(request.header(header::ACCEPT_ENCODING, "gzip").timeout(ANSWER_MAX), false).await
     }
 
-    async fn found(&self, answer: Response, is_head: bool) -> Result<Answer> {
+    async fn found(&self, answer: Response, fetch: &Fetch) -> Result<Answer> {
         let is_chunked = answer.headers().contains_key(header::TRANSFER_ENCODING);
         let head = Fetched {
             last_modified: fetch::last_modified(&answer),
@@ -256,8 +286,16 @@ impl Remote {
             ..Fetched::default()
         };
         let etag = fetch::etag(&answer);
-        let content =
-            if is_head { Buffer::Memory("".into()) } else { self.content(answer).await.map_err(unusable)? };
+        if fetch.head {
+            return Ok(Answer::Found { head, content: Buffer::Memory("".into()), etag });
+        }
+        let mut content = self.content(answer).await.map_err(unusable)?;
+        if fetch.yaml {
+            let _memory = Memory::for_text(content.bytes() as u64 / 2).await;
+            let scratch = Arc::clone(&self.host.scratch);
+            let converting = blocking(move || Ok(scratch.buffer(yaml::to_json(&content.load()?)?.into())));
+            content = converting.await.map_err(unusable)?;
+        }
         Ok(Answer::Found { head, content, etag })
     }
 
@@ -295,4 +333,8 @@ impl Remote {
 
 pub(in crate::host) fn too_many_needs() -> Error {
     Error::internal(format!("the format asks the upstream more than {NEEDS_MAX} times in one call"))
+}
+
+pub(in crate::host) fn several_in_relay() -> Error {
+    Error::internal("in a relay, the format must ask for one document at a time")
 }

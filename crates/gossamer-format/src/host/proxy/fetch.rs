@@ -30,14 +30,17 @@ impl Remote {
         self.client.request(method, &resolve(&self.url, url)?).map_err(|error| failed(&error))
     }
 
-    /// Every request to the upstream passes here. The answer may have any status.
-    pub(super) async fn send(&self, request: RequestBuilder, has_checksum: bool) -> Result<Response> {
+    /// Every request passes here.
+    pub(super) fn require_online(&self) -> Result<()> {
         if self.settings.frozen {
             return Err(Error::new(404, "it had not been fetched when this snapshot was taken"));
         }
-        if self.settings.offline {
-            return Err(self.outage());
-        }
+        if self.settings.offline { Err(self.outage()) } else { Ok(()) }
+    }
+
+    /// The answer may have any status.
+    pub(super) async fn send(&self, request: RequestBuilder, has_checksum: bool) -> Result<Response> {
+        self.require_online()?;
         let now = Instant::now();
         if let Some(pause) = self.state.borrow().pause(now) {
             return Err(Error::Limited { seconds: pause.as_secs_f32().ceil() as u32 });

@@ -13,9 +13,8 @@ use super::age::is_judged;
 use super::download::{Arriving, Received, Verified};
 use super::exchange::Exchange;
 use super::status::Topic;
-use super::stored_index::IndexName;
 use super::waiting::Fallback;
-use super::{Remote, misses, vanished};
+use super::{Remote, misses, oci, vanished};
 use crate::host::row::Row;
 use crate::host::scratch::Weighed;
 use crate::{Content, Download, Error, File, Format, Kind, Result, Source};
@@ -161,7 +160,7 @@ impl Remote {
             (_, Some(listed)) => listed,
             (Source::Local, None) => return Err(Error::not_found(name)),
             (Source::Index(index), None) => {
-                let listed = self.find_listed(&IndexName::new(index, package), name).await?;
+                let listed = self.find_listed(&self.index_name(index, package), name).await?;
                 listed.ok_or_else(|| Error::not_found(name))?.file
             }
             (Source::Path { .. } | Source::Listing, None) => {
@@ -182,6 +181,9 @@ impl Remote {
         if is_excepted {
             file.checksums.clear();
             file.size = None;
+        }
+        if oci::is_layer(&file) {
+            self.find_layer(&mut file).boxed().await?;
         }
         let received = exchange.received.filter(|_| file.url.is_none());
         Ok((file, received))

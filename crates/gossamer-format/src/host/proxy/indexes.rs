@@ -12,7 +12,7 @@ use super::stored_index::{IndexName, Listed, Packed, UpstreamIndex};
 use super::waiting::{FAILED_FOR, Fallback};
 use super::{Remote, misses, reconcile, vanished};
 use crate::host::memory::Memory;
-use crate::{Error, Result};
+use crate::{Error, File, Result};
 
 impl Remote {
     /// The best that there is of an index. `otherwise` is what the caller has if nothing is known of it.
@@ -109,11 +109,7 @@ impl Remote {
                 let last = last.unpack().await?;
                 let fetched = self.fetched_files(&name.package).await?;
                 self.note_withdrawn(name, &fetched, &last.files, &[]).await;
-                return Err(if reconcile::share_a_version(&fetched, &last.files) {
-                    vanished()
-                } else {
-                    error
-                });
+                return Err(if name.is_in_use(&fetched, &last.files) { vanished() } else { error });
             }
             (read, _) => read?,
         };
@@ -123,8 +119,7 @@ impl Remote {
         if let Some(last) = last {
             let last = last.unpack().await?;
             if index.files.is_empty() && !last.files.is_empty() {
-                let is_in_use =
-                    reconcile::share_a_version(&self.fetched_files(&name.package).await?, &last.files);
+                let is_in_use = name.is_in_use(&self.fetched_files(&name.package).await?, &last.files);
                 return if is_in_use {
                     Err(Error::new(502, "its index no longer lists any file"))
                 } else {
@@ -154,6 +149,9 @@ impl Remote {
     async fn carry_over(&self, name: &IndexName, last: UpstreamIndex, new: &mut UpstreamIndex) -> Result<()> {
         let mut fetched = self.fetched_files(&name.package).await?;
         self.note_withdrawn(name, &fetched, &last.files, &new.files).await;
+        if self.host.description.lists_dropped_versions {
+            reconcile::add_dropped(&mut new.files, &last.files, &fetched);
+        }
         fetched.retain(|file| !self.settings.checksum_exceptions.contains(&file.name));
         if let Some(changed) = reconcile::with_stored(&mut new.files, &last, &fetched) {
             let reason =
@@ -167,6 +165,13 @@ impl Remote {
             new.dates.reopen(self.host.description.authors_choose_times);
         }
         Ok(())
+    }
+}
+
+impl IndexName {
+    /// Whether clients have fetched something by it. One of many packages may only name them, without their versions.
+    fn is_in_use(&self, fetched: &[File], listed: &[File]) -> bool {
+        (self.package.is_empty() && !fetched.is_empty()) || reconcile::share_a_version(fetched, listed)
     }
 }
 

@@ -6,7 +6,8 @@ use gossamer_sdk::Digest;
 use time::OffsetDateTime;
 
 use super::dating::{self, Age};
-use super::stored_index::{IndexName, UpstreamIndex};
+use super::status::Topic;
+use super::stored_index::UpstreamIndex;
 use super::waiting::{FAILED_FOR, Fallback};
 use super::{Remote, age, names};
 use crate::host::memory::Memory;
@@ -89,7 +90,7 @@ impl Remote {
         if !is_public {
             return Ok(Supply::Nothing(Some(names::hidden(package))));
         }
-        let name = IndexName::new(name, package);
+        let name = self.index_name(name, package);
         let mut fetched = Vec::new();
         if lookup.or_fetched && self.latest(&name).is_none() {
             fetched = self.fetched_files(package).await?;
@@ -97,8 +98,13 @@ impl Remote {
         }
         match self.index(&name, if fetched.is_empty() { Fallback::Nothing } else { Fallback::Guess }).await {
             Ok(digest) => Ok(Supply::Index(digest)),
-            Err(error) if error.is_miss() && package.is_empty() && !self.settings.frozen => {
-                Err(Error::new(502, "the upstream has no index; check its URL"))
+            Err(error) if error.is_miss() && package.is_empty() => {
+                // It may lack one platform. If it has nothing else either, clients get a list that looks complete.
+                if self.last_served.lock().is_ok_and(|served| served.is_none()) {
+                    let reason = Error::new(502, "the upstream has no such index; check its URL");
+                    self.record(Topic::Indexes, &name.name, Some(&reason));
+                }
+                Ok(Supply::Nothing(Some(error)))
             }
             Err(error) if error.is_miss() => {
                 Ok(Supply::Nothing(Some(Error::new(404, format!("{package} does not exist: {error}")))))
@@ -117,6 +123,13 @@ impl Remote {
             Supply::Fetched(files) => UpstreamIndex { files, ..UpstreamIndex::default() },
             Supply::Index(digest) => self.dated_index(digest, lookup, &mut offer).await?,
         };
+        let is_whole = lookup.upstream.as_ref().is_some_and(|name| self.host.description.is_whole(name));
+        if is_whole && !lookup.package.is_empty() {
+            index.files.retain(|file| file.package == lookup.package);
+            if index.files.is_empty() {
+                return Ok(Offer::nothing(Error::not_found(&lookup.package)));
+            }
+        }
         self.hide_local(&mut index.files, own);
         if self.settings.frozen && !self.host.format.locks_unfetched_versions() {
             let mut fetched = self.fetched_files(&lookup.package).await?;
@@ -139,7 +152,7 @@ impl Remote {
         }
         let fallback = if has_old(&index.files, &ages) { Fallback::Stored } else { Fallback::Nothing };
         drop((index, memory));
-        let name = IndexName::new(lookup.upstream.as_deref().unwrap_or_default(), &lookup.package);
+        let name = self.index_name(lookup.upstream.as_deref().unwrap_or_default(), &lookup.package);
         let dated = self.date(&name, digest, fallback).await;
         let (memory, index) = self.load_index(self.latest(&name).unwrap_or(digest)).await?;
         // Old versions must not pass for young ones.
@@ -181,7 +194,7 @@ impl Remote {
                 offer.of_version = Some(age::withheld(file, until));
             }
             // Python's installers ask other indexes after an empty page, and give up after 403.
-            if !self.host.is_embedded() {
+            if !self.host.is_embedded() && !lookup.or_empty {
                 offer.if_empty.get_or_insert_with(|| age::withheld(file, until));
             }
             false

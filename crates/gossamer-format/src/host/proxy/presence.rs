@@ -17,7 +17,7 @@ impl Remote {
 
     /// Asks the upstream for the download's index, but not for its file.
     pub(in crate::host) async fn has_package(&self, download: &Download, package: &str) -> Result<bool> {
-        let Some(name) = index_of(download) else { return Ok(false) };
+        let Some(name) = self.index_of(download) else { return Ok(false) };
         if !self.is_public(package).await? {
             return Ok(false);
         }
@@ -54,7 +54,7 @@ impl Remote {
         }
         let Source::Index(index) = &download.source else { return Ok(None) };
         self.require_public(&download.package, "").await?;
-        match self.find_listed(&IndexName::new(index, &download.package), &download.name).await {
+        match self.find_listed(&self.index_name(index, &download.package), &download.name).await {
             Err(error) if error.is_miss() => Ok(None),
             listed => Ok(listed?.map(|listed| listed.file)),
         }
@@ -64,17 +64,17 @@ impl Remote {
     pub(in crate::host) async fn has_lacked(&self, download: &Download, is_merged: bool) -> Result<bool> {
         let is_merged = is_merged || self.host.description.merges_upstreams;
         let is_by_index = matches!(download.source, Source::Index(_));
-        let index = index_of(download).filter(|_| is_by_index || !is_merged);
+        let index = self.index_of(download).filter(|_| is_by_index || !is_merged);
         if let Some(index) = index
             && !self.is_missing(&index.record()).await?
         {
             // Unless upstreams merge, one that has the package decides on all its files.
-            let Some(stored) = self.stored_index(&index).await?.filter(|_| is_merged) else {
+            let may_lack = is_merged || index.package != download.package;
+            let Some(stored) = self.stored_index(&index).await?.filter(|_| may_lack) else {
                 return Ok(false);
             };
-            return Ok(
-                self.find_in(stored, &download.name).await?.is_none() && !self.has_stored(download).await?
-            );
+            let key = if is_merged { download.name.clone() } else { package_key(&download.package) };
+            return Ok(self.find_in(stored, &key).await?.is_none() && !self.has_stored(download).await?);
         }
         Ok(is_by_index || self.is_missing(&misses::of_file(&download.name, "")).await?)
     }
@@ -84,7 +84,7 @@ impl Remote {
         let is_by_index = matches!(download.source, Source::Index(_));
         let mut records = Vec::new();
         if let Some(index) =
-            index_of(download).filter(|_| is_by_index || !self.host.description.merges_upstreams)
+            self.index_of(download).filter(|_| is_by_index || !self.host.description.merges_upstreams)
         {
             records.push(self.record_of_miss(&index.record()).await?);
         }
@@ -107,9 +107,11 @@ impl Remote {
         let versions = self.fetched_files(package).await?.into_iter().map(|file| file.version);
         Ok(versions.filter(|version| !version.is_empty()).collect())
     }
-}
 
-fn index_of(download: &Download) -> Option<IndexName> {
-    let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else { return None };
-    Some(IndexName::new(name, &download.package))
+    fn index_of(&self, download: &Download) -> Option<IndexName> {
+        let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else {
+            return None;
+        };
+        Some(self.index_name(name, &download.package))
+    }
 }

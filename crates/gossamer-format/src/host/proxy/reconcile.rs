@@ -10,6 +10,15 @@ pub(super) fn share_a_version(some: &[File], others: &[File]) -> bool {
     others.iter().any(|file| versions.contains(&file.version))
 }
 
+/// Adds the last entries of the stored files that are no longer listed.
+pub(super) fn add_dropped(files: &mut Vec<File>, last: &[File], stored: &[File]) {
+    let mut dropped: HashSet<_> = stored.iter().map(|file| file.name.clone()).collect();
+    for file in files.iter() {
+        dropped.remove(&file.name);
+    }
+    files.extend(last.iter().filter(|file| dropped.contains(&file.name)).cloned());
+}
+
 /// Returns the name of a stored file that the upstream has changed. Clients get the stored bytes, so it keeps its entry.
 pub(super) fn with_stored(files: &mut Vec<File>, last: &UpstreamIndex, stored: &[File]) -> Option<String> {
     let stored = stored.iter().filter(|file| file.kind != Kind::Mutable);

@@ -10,7 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::budget::{Budget, Reservation};
 
 use super::Remote;
-use super::exchange::{NEEDS_MAX, too_many_needs};
+use super::exchange::{NEEDS_MAX, several_in_relay, too_many_needs};
 use super::status::Topic;
 use crate::host::store::Repository;
 use crate::host::{Shared, content, functions, row};
@@ -91,6 +91,7 @@ impl Shared {
                     upstream.public = Some(names.into_iter().collect());
                 }
                 (Need::Fetch(fetch), None) => drop(upstream.fetched.insert(fetch.url, None)),
+                (Need::FetchAll(_), _) => return Err(several_in_relay()),
                 (Need::Public(_), None) => upstream.public = Some([].into()),
             }
         }

@@ -24,7 +24,7 @@ use crate::{Error, Facts, Fetch, File, Kind, Result};
 /// What is stored can be larger than what was fetched.
 const STORED_BYTES_MAX: usize = 2 * DOCUMENT_BYTES_MAX;
 
-/// The name of an index, and its package.
+/// The name of an index, and its package unless it lists many.
 #[derive(Clone)]
 pub(super) struct IndexName {
     pub(super) name: String,
@@ -73,10 +73,6 @@ pub(super) struct Listed {
 struct Latest(Digest);
 
 impl IndexName {
-    pub(super) fn new(name: &str, package: &str) -> Self {
-        Self { name: name.to_owned(), package: package.to_owned() }
-    }
-
     pub(super) fn record(&self) -> String {
         format!("indexes/{}", hashed(&self.name))
     }
@@ -121,6 +117,12 @@ impl Weighed for Latest {
 }
 
 impl Remote {
+    /// The index in which a request for this package looks.
+    pub(super) fn index_name(&self, name: &str, package: &str) -> IndexName {
+        let is_whole = self.host.description.is_whole(name);
+        IndexName { name: name.to_owned(), package: if is_whole { "" } else { package }.to_owned() }
+    }
+
     /// What any instance has stored last.
     pub(super) async fn stored_index(&self, name: &IndexName) -> Result<Option<Digest>> {
         if let Some(row) = self.find_record(&name.record()).await? {
@@ -141,7 +143,7 @@ impl Remote {
     /// Only an index that is named after its package is found; cargo's may spell `-` as `_`, or the reverse.
     pub(in crate::host) async fn add_listed_facts(&self, package: &str, files: &mut Vec<File>) -> Result<()> {
         for name in [package.to_owned(), package.replace('-', "_"), package.replace('_', "-")] {
-            let Some(digest) = self.stored_index(&IndexName::new(&name, package)).await? else { continue };
+            let Some(digest) = self.stored_index(&self.index_name(&name, package)).await? else { continue };
             let (_memory, index) = self.load_index(digest).await?;
             let listed = index.files.into_iter().filter(|file| file.package == package);
             let mut listed: BTreeMap<_, _> = listed.map(|file| (file.name.clone(), file)).collect();

@@ -11,7 +11,7 @@ use super::layout::Layout;
 use crate::bundled::Bundled;
 
 /// The formats in which a published name hides the upstream's.
-const WITH_UPSTREAMS: [&str; 5] = ["cargo", "go", "maven", "npm", "pypi"];
+const WITH_UPSTREAMS: [&str; 8] = ["cargo", "gems", "go", "helm", "maven", "npm", "nuget", "pypi"];
 
 /// What the agent's token needs for them.
 pub(in crate::command) fn grant(plugins: &[&Bundled]) -> impl Iterator<Item = GrantPattern> {

@@ -49,7 +49,7 @@ pub(super) async fn run(command: &Repo, api: &Api) -> anyhow::Result<Option<Done
 fn image(name: &str) -> Option<&str> {
     let name = name.trim_matches('/');
     let first = name.split_once('/').map(|(first, _)| first);
-    let is_of_plugin = first.is_some_and(|first| first == "artifacts" || bundled::find(first).is_ok());
+    let is_of_plugin = first.is_some_and(|first| first == "artifacts" || bundled::reserves(first));
     (!is_of_plugin).then_some(name)
 }
 

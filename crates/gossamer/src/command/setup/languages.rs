@@ -187,7 +187,7 @@ impl Client<'_> {
         Ok(())
     }
 
-    fn hostname(&self) -> String {
+    pub(super) fn hostname(&self) -> String {
         self.url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned()
     }
 
@@ -200,7 +200,7 @@ impl Client<'_> {
         Ok(())
     }
 
-    async fn may_be_default(
+    pub(super) async fn may_be_default(
         &mut self,
         (key, present): (&str, Option<String>),
         url: &str,
@@ -240,7 +240,7 @@ impl Client<'_> {
         Ok(())
     }
 
-    fn note_other_authorities(&mut self, file: Option<&str>) {
+    pub(super) fn note_other_authorities(&mut self, file: Option<&str>) {
         self.notes.extend(file.map(|file| {
             format!("The client trusts only {file}, so that must have the registry's certificate.")
         }));

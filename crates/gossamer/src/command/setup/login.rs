@@ -147,8 +147,10 @@ impl Client<'_> {
             home(".m2/settings.xml")?,
             cargo.join("credentials"),
             cargo.join("credentials.toml"),
+            super::nuget::file()?,
+            super::helm::file()?,
         ];
-        for file in files {
+        for file in files.into_iter().chain(super::gems::files()?) {
             let present = std::fs::read_to_string(&file).unwrap_or_default();
             for old in token.replaced.iter().filter(|old| **old != token.secret && present.contains(*old)) {
                 let text = self.files.secret(&file)?;

@@ -1,11 +1,8 @@
 //! Changes the entries of Maven's `settings.xml`, and leaves the rest of its text as it is. Pure.
 
-use std::ops::Range;
-
-use anyhow::Context as _;
-use quick_xml::Reader;
 use quick_xml::escape::escape;
-use quick_xml::events::Event;
+
+use super::xml::{Element, elements, prepend};
 
 /// A repository as Maven is to use it.
 pub(super) struct Repository<'a> {
@@ -23,14 +20,6 @@ pub(super) enum Role {
     Central,
     /// It would serve what the one in that place withholds, so a build must name its profile.
     Inactive,
-}
-
-struct Element {
-    /// Such as `settings/servers/server`.
-    path: String,
-    whole: Range<usize>,
-    /// None for `<servers/>`.
-    content: Option<Range<usize>>,
 }
 
 pub(super) fn add(
@@ -102,21 +91,7 @@ fn remove(text: &mut String, name: &str, id: &str) -> anyhow::Result<()> {
     if let Some(old) =
         all.iter().find(|entry| entry.path == format!("settings/{name}s/{name}") && has_id(*entry))
     {
-        let start = text.get(..old.whole.start).unwrap_or_default().trim_end().len();
-        text.replace_range(start..old.whole.end, "");
-    }
-    Ok(())
-}
-
-fn prepend(text: &mut String, path: &str, new: &str) -> anyhow::Result<()> {
-    let parent =
-        elements(text)?.into_iter().find(|element| element.path == path).context("it has no <settings>")?;
-    let name = path.rsplit('/').next().unwrap_or(path);
-    match parent.content {
-        Some(content) => text.insert_str(content.start, new),
-        None => {
-            text.replace_range(parent.whole.end - "/>".len()..parent.whole.end, &format!(">{new}\n</{name}>"))
-        }
+        old.remove_from(text);
     }
     Ok(())
 }
@@ -127,35 +102,6 @@ fn field<'a>(text: &'a str, all: &[Element], parent: &Element, below: &str) -> &
         parent.whole.contains(&it.whole.start) && it.path.strip_prefix(&parent.path) == Some(below)
     };
     all.iter().find(is_it).and_then(|it| text.get(it.content.clone()?)).unwrap_or_default().trim()
-}
-
-fn elements(text: &str) -> anyhow::Result<Vec<Element>> {
-    let mut reader = Reader::from_str(text);
-    let mut open = Vec::<(String, Range<usize>)>::new();
-    let mut all = Vec::new();
-    loop {
-        let start = usize::try_from(reader.buffer_position())?;
-        let event = reader.read_event()?;
-        let end = usize::try_from(reader.buffer_position())?;
-        if let Event::Start(tag) | Event::Empty(tag) = &event {
-            let name = String::from_utf8_lossy(tag.name().into_inner());
-            let path = open.last().map_or(name.to_string(), |(parent, _)| format!("{parent}/{name}"));
-            if matches!(event, Event::Empty(_)) {
-                all.push(Element { path, whole: start..end, content: None });
-            } else {
-                open.push((path, start..end));
-            }
-        } else if matches!(event, Event::End(_)) {
-            all.extend(open.pop().map(|(path, tag)| Element {
-                path,
-                whole: tag.start..end,
-                content: Some(tag.end..start),
-            }));
-        } else if event == Event::Eof {
-            anyhow::ensure!(open.is_empty(), "it is cut off");
-            return Ok(all);
-        }
-    }
 }
 
 #[cfg(test)]

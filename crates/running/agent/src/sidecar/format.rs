@@ -34,6 +34,7 @@ impl FormatPlugin {
     ) -> Result<Self, PluginError> {
         let format = ProgramFormat {
             description: config.description(declaration),
+            contract: config.contract,
             unpack: config.unpack.clone(),
             caller: Caller::new(Arc::clone(&gate), config.answer_max),
             bodies: Bodies::listen().await?,

@@ -52,6 +52,9 @@ fn repository(source: &Source, entry: &Value, settings: &Value) -> Repository {
                     .unwrap_or_default(),
             }
         }
+        "remote" if format == "nuget" => {
+            Role::Proxy { upstream: setting("v3FeedUrl").or(setting("url")).unwrap_or_default() }
+        }
         "remote" => Role::Proxy { upstream: setting("url").unwrap_or_else(|| text(entry, "url")) },
         "virtual" => Role::Group {
             members: items(settings, "repositories").filter_map(Value::as_str).map(str::to_owned).collect(),
@@ -65,6 +68,9 @@ fn repository(source: &Source, entry: &Value, settings: &Value) -> Repository {
     let (api, index) = match repository.format {
         Some(Format::Npm) => ("api/npm/", ""),
         Some(Format::Go) => ("api/go/", ""),
+        Some(Format::Gems) => ("api/gems/", ""),
+        Some(Format::Helm) => ("api/helm/", ""),
+        Some(Format::Nuget) => ("api/nuget/v3/", ""),
         Some(Format::Pypi) => ("api/pypi/", "simple/"),
         Some(Format::Cargo) => ("api/cargo/", "index/"),
         Some(Format::Images) => ("api/docker/", ""),

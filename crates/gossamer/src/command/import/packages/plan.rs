@@ -12,10 +12,13 @@ pub(super) enum Format {
     Apt,
     Cargo,
     Files,
+    Gems,
     Go,
+    Helm,
     Images,
     Maven,
     Npm,
+    Nuget,
     Pypi,
     Yum,
 }
@@ -62,10 +65,13 @@ impl Format {
             Self::Apt => "apt",
             Self::Cargo => "cargo",
             Self::Files => "static",
+            Self::Gems => "gems",
             Self::Go => "go",
+            Self::Helm => "helm",
             Self::Images => "",
             Self::Maven => "maven",
             Self::Npm => "npm",
+            Self::Nuget => "nuget",
             Self::Pypi => "pypi",
             Self::Yum => "yum",
         }
@@ -86,6 +92,14 @@ impl Format {
                         .any(|start| path.starts_with(start))
             }
             Self::Cargo => !(name.ends_with(".crate") || (name == "download" && path.starts_with("crates/"))),
+            Self::Gems => {
+                let is_index = ["api/", "dependencies/", "info/", "quick/", "names", "versions"]
+                    .iter()
+                    .any(|start| path.starts_with(start));
+                !name.ends_with(".gem") && (is_checksum || is_index || name.contains("specs.4.8"))
+            }
+            Self::Helm => is_checksum || name == "index.yaml",
+            Self::Nuget => is_checksum || ends(&[".json", ".nuspec"]),
             Self::Go => ends(&[".mod", ".info", "list", "@latest"]),
             Self::Npm => {
                 let is_name = path.matches('/').count() == usize::from(path.starts_with('@'));
@@ -134,7 +148,10 @@ impl Repository {
             "apt" | "debian" => Some(Format::Apt),
             "cargo" => Some(Format::Cargo),
             "docker" | "oci" | "helmoci" => Some(Format::Images),
+            "gems" | "rubygems" => Some(Format::Gems),
             "go" => Some(Format::Go),
+            "helm" => Some(Format::Helm),
+            "nuget" => Some(Format::Nuget),
             "maven" | "maven2" | "gradle" => Some(Format::Maven),
             "npm" => Some(Format::Npm),
             "pypi" => Some(Format::Pypi),
@@ -182,6 +199,10 @@ impl Repository {
             Role::Proxy { upstream } => {
                 ensure!(!upstream.is_empty(), UNREAD);
                 let url = gossamer_format::rules::upstream_url(upstream).map_err(anyhow::Error::msg)?;
+                ensure!(
+                    format != Format::Nuget || upstream.ends_with("/index.json") || upstream.contains("/v3"),
+                    "its upstream has NuGet's older protocol: set the URL of an index.json by hand"
+                );
                 let is_git = url.path().ends_with(".git/") || url.host_str() == Some("github.com");
                 ensure!(
                     !is_git || format == Format::Files,
@@ -189,8 +210,7 @@ impl Repository {
                 );
             }
             Role::Group { members, .. } => {
-                let has_groups =
-                    [Format::Cargo, Format::Go, Format::Maven, Format::Npm, Format::Pypi].contains(&format);
+                let has_groups = ![Format::Apt, Format::Files, Format::Images, Format::Yum].contains(&format);
                 ensure!(
                     has_groups,
                     "the format {theirs} has no groups here: give clients the URLs of its members"

@@ -1,5 +1,6 @@
 //! Copies one file, unless it is here already.
 
+use std::io::Seek as _;
 use std::rc::Rc;
 
 use anyhow::{Context as _, ensure};
@@ -7,6 +8,7 @@ use futures::{StreamExt as _, stream};
 use gossamer_format::embedded::PUBLISHED;
 use gossamer_oci::escape;
 use gossamer_oci::files::Naming;
+use gossamer_plugin_packages::{Gems, Helm, Nuget};
 use gossamer_plugin_pypi::import::Listed;
 use gossamer_sdk::Checksum;
 use reqwest::header::CONTENT_LENGTH;
@@ -59,6 +61,19 @@ impl<'a> Uploader<'a> {
                 self.put(asset, ("packages", Naming::Md5, asset.name()), &format!("repo/{}", asset.name()))
                     .await
             }
+            Format::Gems => {
+                let route = (Method::POST, "api/v1/gems");
+                Box::pin(self.inspected(asset, &Gems, route, &format!("gems/{}", asset.name()))).await
+            }
+            Format::Helm => {
+                let route = (Method::POST, if path.ends_with(".prov") { "api/prov" } else { "api/charts" });
+                Box::pin(self.inspected(asset, &Helm, route, asset.name())).await
+            }
+            Format::Nuget => {
+                // Nexus has a package at ID/VERSION.
+                let usual = format!("{path}/{}.nupkg", path.replace('/', ".")).to_lowercase();
+                Box::pin(self.inspected(asset, &Nuget, (Method::PUT, "v3/package"), &usual)).await
+            }
             Format::Apt => Box::pin(self.deb(asset)).await,
             Format::Cargo => Box::pin(self.crate_file(asset)).await,
             Format::Images => Box::pin(self.image(path)).await,
@@ -74,6 +89,30 @@ impl<'a> Uploader<'a> {
             }
             Compared::Done(outcome) => Ok(outcome),
         }
+    }
+
+    /// For a file whose content decides its name here. It is downloaded unless it is here under its `usual` name.
+    async fn inspected(
+        &self,
+        asset: &Asset,
+        format: &dyn gossamer_format::Format,
+        (method, path): (Method, &str),
+        usual: &str,
+    ) -> anyhow::Result<Outcome> {
+        let mut download = match self.compare(asset, ("files", Naming::Sha256, usual)).await? {
+            Compared::Due(download) => download,
+            Compared::Done(outcome) => return Ok(outcome),
+        };
+        let mut request = gossamer_format::Request::default();
+        request.method = method.to_string();
+        request.path = path.to_owned();
+        let upload = format.inspect(&request, &mut download.file)?;
+        let name = &upload.files.first().context("it has no file")?.name;
+        if self.checksums_here(("files", Naming::Sha256, name)).await?.contains(&download.digest.hex()) {
+            return Ok(Outcome::Present);
+        }
+        download.file.rewind()?;
+        self.send(self.request(method, path), Default::default(), download).await
     }
 
     /// Only its content tells its name here, so it is always sent. The same upload again changes nothing.

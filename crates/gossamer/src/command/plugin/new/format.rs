@@ -12,6 +12,7 @@ use crate::dev;
 /// `mesh.format` of its manifest.
 pub(super) fn description() -> Value {
     json!({
+        "contract": 2,
         "label": "Helm charts",
         "commands": [
             { "title": "Add the repository", "step": "setup", "text": "{if login}echo {token} | {end}helm repo add --force-update {id} {url}{if login} --username token --password-stdin{end}" },

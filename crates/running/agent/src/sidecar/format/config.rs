@@ -29,8 +29,17 @@ const EGRESS_VARIABLES: [&str; 8] = [
 #[serde(try_from = "Value")]
 pub(crate) struct FormatConfig {
     description: Description,
+    pub(super) contract: Contract,
     pub(super) unpack: Vec<Unpack>,
     pub(super) answer_max: Duration,
+}
+
+/// The calls that a program is written for. It gets no function, argument or field of a later version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Contract {
+    V1,
+    /// Adds the function `reinspect`, and the `parts` of a body.
+    V2,
 }
 
 /// Whether the host reads this variable: it makes a format's outgoing requests and signatures.
@@ -59,11 +68,23 @@ impl TryFrom<Value> for FormatConfig {
         if let Some(key) = ["name", "version"].into_iter().find(|key| keys.contains_key(*key)) {
             return Err(format!("format.{key}: a format has the {key} of its plugin; remove this key"));
         }
+        let contract = match take(&mut keys, "contract")?.unwrap_or(1_u32) {
+            1 => Contract::V1,
+            2 => Contract::V2,
+            other => {
+                return Err(format!(
+                    "format.contract: this gossamer knows 1 and 2, but not {other}; upgrade it"
+                ));
+            }
+        };
         let unpack: Vec<Unpack> = take(&mut keys, "unpack")?.unwrap_or_default();
         unpack.iter().try_for_each(Unpack::check).map_err(|reason| format!("format.unpack: {reason}"))?;
+        if contract < Contract::V2 && unpack.iter().any(|rule| rule.part.is_some()) {
+            return Err("format.unpack: part needs \"contract\": 2".to_owned());
+        }
         let seconds = take(&mut keys, "answer_seconds")?.map_or(ANSWER_SECONDS, NonZeroU16::get);
         let description = serde_json::from_value(keys.into()).map_err(|error| format!("format: {error}"))?;
-        Ok(Self { description, unpack, answer_max: Duration::from_secs(seconds.into()) })
+        Ok(Self { description, contract, unpack, answer_max: Duration::from_secs(seconds.into()) })
     }
 }
 

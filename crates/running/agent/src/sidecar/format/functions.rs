@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use axum::response::Response;
+use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
-    Changes, Description, Document, File, Format, Index, Listing, Request, Result, Target, Upload, Upstream,
-    sort_semver,
+    Changes, Description, Document, Error, File, Format, Index, Listing, Request, Result, Target, Upload,
+    Upstream, sort_semver,
 };
 use http::request::Parts;
 use serde::Deserialize;
@@ -15,10 +16,15 @@ use time::OffsetDateTime;
 
 use super::bodies::{Bodies, Served};
 use super::calls::{Argument, Caller, argument, failure};
+use super::config::Contract;
 use super::unpack::{Unpack, encode};
+
+/// A part of a form comes with its content up to this size.
+const FIELD_BYTES_MAX: u64 = 16 << 10;
 
 pub(super) struct ProgramFormat {
     pub(super) description: Description,
+    pub(super) contract: Contract,
     pub(super) unpack: Vec<Unpack>,
     pub(super) caller: Caller,
     pub(super) bodies: Bodies,
@@ -29,15 +35,34 @@ struct Time(#[serde(with = "time::serde::rfc3339::option")] Option<OffsetDateTim
 
 impl ProgramFormat {
     /// What stands for a body in a call. It is unpacked if the manifest says so for `path`.
-    fn body(&self, path: Option<&str>, file: &mut fs::File) -> Result<(Argument, Served<'_>)> {
+    fn body(&self, path: Option<&str>, file: &fs::File, parts: &[Part]) -> Result<(Argument, Served<'_>)> {
         let size = file.metadata()?.len();
         let members = match path.and_then(|path| self.unpack.iter().find(|rule| rule.applies_to(path))) {
-            Some(rule) => rule.members(file, size)?,
+            Some(rule) => rule.members(file, parts)?,
             None => BTreeMap::new(),
         };
         let served = self.bodies.serve(file, size)?;
-        Ok((argument("body", &json!({ "url": served.url(), "size": size, "members": members }))?, served))
+        let mut body = vec![("url", json!(served.url())), ("size", json!(size)), ("members", json!(members))];
+        if self.contract >= Contract::V2 {
+            body.push(("parts", parts.iter().map(|part| describe(part, file)).collect::<Result<_>>()?));
+        }
+        Ok((argument("body", &Value::from_iter(body))?, served))
     }
+
+    fn content(&self, file: &File, content: &fs::File) -> Result<(Argument, Served<'_>)> {
+        self.body(Some(&file.name), content, &[Part::whole(content)?])
+    }
+}
+
+fn describe(part: &Part, body: &fs::File) -> Result<Value> {
+    let content =
+        (part.length <= FIELD_BYTES_MAX).then(|| part.beginning(body, FIELD_BYTES_MAX)).transpose()?;
+    Ok(json!({
+        "name": part.name,
+        "filename": part.filename,
+        "range": { "start": part.start, "length": part.length },
+        "content": content.as_deref().map(encode),
+    }))
 }
 
 impl Format for ProgramFormat {
@@ -56,8 +81,12 @@ impl Format for ProgramFormat {
     }
 
     fn inspect(&self, request: &Request, body: &mut fs::File) -> Result<Upload> {
+        let parts = match self.contract {
+            Contract::V1 => vec![Part::whole(body)?],
+            Contract::V2 => multipart::parts(request, body)?,
+        };
         let (body, _served) =
-            self.body((request.method != "DELETE").then_some(request.path.as_str()), body)?;
+            self.body((request.method != "DELETE").then_some(request.path.as_str()), body, &parts)?;
         let upload: Upload = self.caller.required("inspect", &[argument("request", request)?, body])?;
         // `{}` or `[]` would acknowledge an upload and store nothing.
         if upload.files.is_empty() && upload.edit.is_none() && upload.reply.is_none() {
@@ -103,6 +132,14 @@ impl Format for ProgramFormat {
         self.caller.required("edit", &[argument("edit", edit)?, argument("files", files)?])
     }
 
+    fn reinspect(&self, file: File, content: &mut fs::File) -> Result<File> {
+        if self.contract < Contract::V2 {
+            return Err(Error::unsupported("reinspect, which needs \"contract\": 2"));
+        }
+        let (body, _served) = self.content(&file, content)?;
+        self.caller.required("reinspect", &[argument("file", &file)?, body])
+    }
+
     fn upstream_index(&self, index: &str, upstream: &Upstream) -> Result<Vec<File>> {
         self.caller.required("upstream_index", &[argument("index", index)?, argument("upstream", upstream)?])
     }
@@ -118,7 +155,7 @@ impl Format for ProgramFormat {
     }
 
     fn verify(&self, file: &File, content: &mut fs::File) -> Result<Option<Listing>> {
-        let (body, _served) = self.body(Some(&file.name), content)?;
+        let (body, _served) = self.content(file, content)?;
         Ok(self.caller.optional::<Option<Listing>>("verify", &[argument("file", file)?, body])?.flatten())
     }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::Seek as _;
-use std::os::unix::fs::FileExt as _;
+use std::io::{Cursor, Read, Seek};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gossamer_drivers::manifest::Node;
-use gossamer_format::{Error, Result, archive};
+use gossamer_format::multipart::Part;
+use gossamer_format::{Error, Result, archive, yaml};
 use gossamer_sdk::matches_pattern;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -17,6 +17,11 @@ use serde_json::{Value, json};
 const MEMBERS_MAX: usize = 1000;
 const MEMBERS_BYTES_MAX: usize = 16 << 20;
 const YAML_BYTES_MAX: usize = 1 << 20;
+
+/// Each inner archive may inflate as far as the outer one, so they are few, and hardly larger than that.
+const INNER_ARCHIVES_MAX: usize = 16;
+const INNER_RATIO_MAX: u64 = 4;
+const INNER_BYTES_MIN: u64 = 1 << 20;
 
 /// Linux's `PATH_MAX`. Matching takes time for each character.
 const PATH_BYTES_MAX: usize = 4096;
@@ -30,6 +35,21 @@ pub(super) struct Unpack {
     archive: Archive,
     #[serde(default)]
     members: Vec<String>,
+    /// The field of a form that has the archive. By default its first file.
+    pub(super) part: Option<String>,
+    /// For archives inside this one. Their `paths` match its members.
+    #[serde(default)]
+    inner: Vec<Unpack>,
+}
+
+/// The members that the program gets, by their paths.
+#[derive(Default)]
+struct Unpacked {
+    members: BTreeMap<String, Member>,
+    bytes: usize,
+    inner_archives: Vec<String>,
+    /// What the inner archives may still have together.
+    inner_bytes_left: u64,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -40,6 +60,10 @@ enum Archive {
     /// For clients that read only gzip.
     Tgz,
     Zip,
+    /// Inside an archive: one compressed file.
+    Compressed,
+    /// The same, and it is parsed whatever its name.
+    Yaml,
 }
 
 #[derive(Debug, Serialize)]
@@ -56,6 +80,27 @@ pub(super) fn encode(bytes: &[u8]) -> Value {
 impl Unpack {
     /// Refuses what could never match, and so would leave archives unchecked.
     pub(super) fn check(&self) -> Result<(), String> {
+        if self.is_one_file() {
+            return Err("compressed and yaml are only for entries of inner".to_owned());
+        }
+        for inner in &self.inner {
+            if inner.part.is_some()
+                || !inner.inner.is_empty()
+                || (inner.is_one_file() && !inner.members.is_empty())
+            {
+                return Err("an entry of inner has neither part nor inner, and members only for tar or zip"
+                    .to_owned());
+            }
+            inner.check_patterns()?;
+        }
+        self.check_patterns()
+    }
+
+    fn is_one_file(&self) -> bool {
+        matches!(self.archive, Archive::Compressed | Archive::Yaml)
+    }
+
+    fn check_patterns(&self) -> Result<(), String> {
         if self.paths.is_empty() {
             return Err("paths needs a pattern, such as *.tgz".to_owned());
         }
@@ -71,53 +116,98 @@ impl Unpack {
     }
 
     /// Reads the archive to its end, and returns the wanted members by their paths.
-    pub(super) fn members(&self, file: &mut File, size: u64) -> Result<BTreeMap<String, Member>> {
-        let (mut members, mut bytes) = (BTreeMap::new(), 0);
-        let mut visit = |mut found: archive::Member<'_>| -> Result<()> {
-            let path = found.path;
-            if path.len() > PATH_BYTES_MAX {
-                return Err(Error::invalid(format!(
-                    "the archive has a path of more than {PATH_BYTES_MAX} bytes"
-                )));
-            }
-            if !matches_any(&self.members, path) {
-                return Ok(());
-            }
-            // A client could read something else than the program has seen.
-            if !found.is_file || members.contains_key(path) {
-                return Err(Error::invalid(format!(
-                    "{path} must be in the archive once, and as a regular file"
-                )));
-            }
-            let content = found.bytes()?;
-            let is_yaml = path.ends_with(".yaml") || path.ends_with(".yml");
-            let yaml = if is_yaml { parse_yaml(&content) } else { Ok(Value::Null) };
-            let yaml = yaml.map_err(|reason| Error::invalid(format!("{path}: {reason}")))?;
-            // Aliases make YAML larger than its text.
-            bytes += content.len().max(yaml.to_string().len());
-            if members.len() >= MEMBERS_MAX || bytes > MEMBERS_BYTES_MAX {
-                return Err(Error::invalid(format!(
-                    "the archive's metadata exceeds {MEMBERS_MAX} files or 16 MiB"
-                )));
-            }
-            members.insert(path.to_owned(), Member { content: encode(&content), yaml });
-            Ok(())
+    pub(super) fn members(&self, body: &File, parts: &[Part]) -> Result<BTreeMap<String, Member>> {
+        let is_meant =
+            |part: &&Part| part.start == 0 || self.part.as_ref().is_none_or(|name| *name == part.name);
+        let part = parts.iter().filter(is_meant).min_by_key(|part| part.filename.is_empty());
+        let wanted = self.part.as_deref().unwrap_or("with a file");
+        let part = part.ok_or_else(|| Error::invalid(format!("the form has no field {wanted}")))?;
+        let mut unpacked = Unpacked {
+            inner_bytes_left: INNER_RATIO_MAX * part.length + INNER_BYTES_MIN,
+            ..Unpacked::default()
         };
-        file.rewind()?;
         match self.archive {
-            Archive::Tgz if !is_gzip(file)? => {
-                return Err(Error::invalid("this is no tar archive with gzip"));
+            Archive::Zip => unpacked.read_zip(self, "", part.open(body)?)?,
+            Archive::Tar | Archive::Tgz | Archive::Compressed | Archive::Yaml => {
+                unpacked.read_tar(self, "", &mut part.open(body)?, part.length)?;
             }
-            Archive::Tar | Archive::Tgz => archive::tar(file, size, &mut visit)?,
-            Archive::Zip => archive::zip(file, &mut visit)?,
         }
-        Ok(members)
+        Ok(unpacked.members)
     }
 }
 
-fn is_gzip(file: &File) -> Result<bool> {
-    let mut magic = [0; 2];
-    Ok(file.read_at(&mut magic, 0)? == 2 && magic == [0x1f, 0x8b])
+/// `prefix` is the path of an inner archive with a slash.
+impl Unpacked {
+    fn read_zip(&mut self, rule: &Unpack, prefix: &str, content: impl Read + Seek) -> Result<()> {
+        archive::zip_in(content, &mut |found| self.visit(rule, prefix, found))
+    }
+
+    fn read_tar(&mut self, rule: &Unpack, prefix: &str, content: &mut dyn Read, size: u64) -> Result<()> {
+        let mut magic = Vec::new();
+        content.take(2).read_to_end(&mut magic)?;
+        if matches!(rule.archive, Archive::Tgz) && magic != [0x1f, 0x8b] {
+            return Err(Error::invalid("this is no tar archive with gzip"));
+        }
+        archive::tar(&mut magic.chain(content), size, &mut |found| self.visit(rule, prefix, found))
+    }
+
+    fn visit(&mut self, rule: &Unpack, prefix: &str, mut found: archive::Member<'_>) -> Result<()> {
+        if found.path.len() > PATH_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the archive has a path of more than {PATH_BYTES_MAX} bytes"
+            )));
+        }
+        let inner = rule.inner.iter().find(|inner| inner.applies_to(found.path));
+        if inner.is_none() && !matches_any(&rule.members, found.path) {
+            return Ok(());
+        }
+        let path = format!("{prefix}{}", found.path);
+        // A client could read something else than the program has seen.
+        if !found.is_file || self.members.contains_key(&path) || self.inner_archives.contains(&path) {
+            return Err(Error::invalid(format!("{path} must be in the archive once, and as a regular file")));
+        }
+        if let Some(inner) = inner {
+            return self.read_inner(inner, path, found);
+        }
+        let content = found.bytes()?;
+        let is_yaml = path.ends_with(".yaml") || path.ends_with(".yml");
+        let yaml = if is_yaml { parse_yaml(&content) } else { Ok(Value::Null) };
+        let yaml = yaml.map_err(|reason| Error::invalid(format!("{path}: {reason}")))?;
+        self.add(path, &content, yaml)
+    }
+
+    fn read_inner(&mut self, rule: &Unpack, path: String, mut found: archive::Member<'_>) -> Result<()> {
+        if self.inner_archives.len() == INNER_ARCHIVES_MAX || found.size > self.inner_bytes_left {
+            return Err(Error::invalid("the archives inside the archive are too many, or inflate too much"));
+        }
+        self.inner_bytes_left -= found.size;
+        self.inner_archives.push(path.clone());
+        let prefix = format!("{path}/");
+        match rule.archive {
+            Archive::Tar | Archive::Tgz => self.read_tar(rule, &prefix, found.content, found.size),
+            Archive::Zip => self.read_zip(rule, &prefix, Cursor::new(found.bytes()?)),
+            Archive::Compressed => self.add(path, &found.decompressed()?, Value::Null),
+            Archive::Yaml => {
+                let content = found.decompressed()?;
+                if content.len() > YAML_BYTES_MAX {
+                    return Err(Error::invalid(format!("{path}: it has more than 1 MiB")));
+                }
+                self.add(path, &content, serde_json::from_slice(&yaml::to_json(&content)?)?)
+            }
+        }
+    }
+
+    fn add(&mut self, path: String, content: &[u8], yaml: Value) -> Result<()> {
+        // Aliases make YAML larger than its text.
+        self.bytes += content.len().max(yaml.to_string().len());
+        if self.members.len() >= MEMBERS_MAX || self.bytes > MEMBERS_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the archive's metadata exceeds {MEMBERS_MAX} files or 16 MiB"
+            )));
+        }
+        self.members.insert(path, Member { content: encode(content), yaml });
+        Ok(())
+    }
 }
 
 fn matches_any(patterns: &[String], path: &str) -> bool {

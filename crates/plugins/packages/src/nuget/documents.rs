@@ -1,0 +1,103 @@
+//! Renders the service index, and a package's versions and registration. Every link leads to this repository. Pure.
+
+use gossamer_format::{Document, Error, File, Index, Result, escape};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+
+use super::metadata::Metadata;
+use super::names::is_package;
+use super::search::Query;
+
+/// All are below the service index, since clients send their login unasked only there.
+const RESOURCES: [(&str, &str); 7] = [
+    ("PackageBaseAddress/3.0.0", "content/"),
+    ("PackagePublish/2.0.0", "package"),
+    // The older types would have to hide the versions that only SemVer 2 allows.
+    ("RegistrationsBaseUrl/3.6.0", "registration/"),
+    ("SearchQueryService", "search"),
+    ("SearchQueryService/3.0.0-beta", "search"),
+    ("SearchQueryService/3.0.0-rc", "search"),
+    ("SearchQueryService/3.5.0", "search"),
+];
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum View {
+    Versions,
+    Registration,
+    /// Of this version.
+    Leaf(String),
+    Search(Query),
+}
+
+#[derive(Serialize)]
+struct CatalogEntry<'a> {
+    #[serde(rename = "@id")]
+    url: &'a str,
+    #[serde(flatten)]
+    metadata: Metadata,
+    listed: bool,
+    #[serde(with = "time::serde::rfc3339::option", skip_serializing_if = "Option::is_none")]
+    published: Option<OffsetDateTime>,
+    #[serde(rename = "packageContent")]
+    content: &'a str,
+}
+
+pub(super) fn service_index(url: &str) -> Document {
+    let resources = RESOURCES.map(|(kind, path)| json!({"@id": format!("{url}/v3/{path}"), "@type": kind}));
+    Document::json(&json!({"version": "3.0.0", "resources": resources}))
+}
+
+impl View {
+    pub(super) fn render(&self, Index { files, url, .. }: &Index) -> Result<Value> {
+        let packages: Vec<_> = files.iter().filter(|file| is_package(file)).collect();
+        let document = match self {
+            Self::Versions => {
+                Some(json!({"versions": Vec::from_iter(packages.iter().map(|file| &file.version))}))
+            }
+            Self::Registration => registration(url, &packages),
+            Self::Leaf(version) => {
+                packages.iter().find(|file| file.version == *version).map(|file| leaf(url, file))
+            }
+            Self::Search(query) => Some(query.answer(url, &packages)),
+        };
+        document.ok_or_else(|| Error::not_found("this version"))
+    }
+}
+
+/// With one page, so that a client needs one request.
+fn registration(url: &str, packages: &[&File]) -> Option<Value> {
+    let own = registration_url(url, packages.first()?, "index");
+    let page = json!({
+        "@id": format!("{own}#page"),
+        "count": packages.len(),
+        "lower": packages.first()?.version,
+        "upper": packages.last()?.version,
+        "items": Vec::from_iter(packages.iter().map(|file| leaf(url, file))),
+    });
+    Some(json!({"@id": own, "count": 1, "items": [page]}))
+}
+
+fn leaf(url: &str, file: &File) -> Value {
+    let own = registration_url(url, file, &file.version);
+    let content = format!("{url}/v3/content/{}", escape::path(&file.name));
+    let metadata = Metadata::of(file);
+    let entry = CatalogEntry {
+        url: &own,
+        listed: !metadata.yanked,
+        metadata,
+        published: file.published,
+        content: &content,
+    };
+    json!({
+        "@id": own,
+        "catalogEntry": entry,
+        "listed": entry.listed,
+        "packageContent": content,
+        "registration": registration_url(url, file, "index"),
+    })
+}
+
+pub(super) fn registration_url(url: &str, file: &File, document: &str) -> String {
+    format!("{url}/v3/registration/{}/{document}.json", escape::path(&file.package))
+}
