@@ -3,6 +3,7 @@
 mod apt;
 mod cargo;
 mod files;
+mod gems;
 mod go;
 mod groups;
 mod guides;
@@ -11,11 +12,13 @@ mod host;
 mod importing;
 mod maven;
 mod npm;
+mod nuget;
 mod outages;
 mod parts;
 mod pasted;
 mod pypi;
 mod refusals;
+mod templates;
 
 use gossamer_tests::process::Process;
 

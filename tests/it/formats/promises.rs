@@ -31,15 +31,18 @@ macro_rules! suite {
 suite! {
     apt_keeps_its_promises: APT,
     cargo_keeps_its_promises: CARGO,
+    gems_keeps_its_promises: GEMS,
     go_keeps_its_promises: GO,
+    helm_keeps_its_promises: HELM,
     maven_keeps_its_promises: MAVEN,
     npm_keeps_its_promises: NPM,
+    nuget_keeps_its_promises: NUGET,
     pypi_keeps_its_promises: PYPI,
     yum_keeps_its_promises: YUM,
 }
 
 const DIFFERENCES: &[(Difference, &[&str])] = &[
-    (Difference::RefusesTheSameFileAgain, &["cargo", "npm"]),
+    (Difference::RefusesTheSameFileAgain, &["cargo", "gems", "npm", "nuget"]),
     (Difference::AnswersOtherContentWith400, &["pypi"]),
     (Difference::ReplacesFiles, &["yum"]),
     (Difference::FreesDeletedNames, &["pypi", "yum"]),

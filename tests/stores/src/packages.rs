@@ -56,6 +56,27 @@ pub fn go_zip(module: &str, version: &str, note: &str) -> Vec<u8> {
     ])
 }
 
+pub fn chart(name: &str, version: &str, note: &str) -> Vec<u8> {
+    tgz(
+        &format!("{name}/Chart.yaml"),
+        &format!("apiVersion: v2\nname: {name}\nversion: {version}\ndescription: {note}\n"),
+    )
+}
+
+/// `more` is XML.
+pub fn nupkg(id: &str, version: &str, more: &str) -> Vec<u8> {
+    let nuspec =
+        format!("<package><metadata><id>{id}</id><version>{version}</version>{more}</metadata></package>");
+    zip(&[(&format!("{id}.nuspec"), nuspec.as_bytes())])
+}
+
+/// Enough for a server, but not for Ruby.
+pub fn gem(name: &str, version: &str, note: &str) -> Vec<u8> {
+    let metadata =
+        format!("name: {name}\nversion: !ruby/object:Gem::Version\n  version: {version}\nsummary: {note}\n");
+    tar(&[("metadata.gz", &gzip(metadata.as_bytes())), ("data.tar.gz", &tgz("README.md", note))])
+}
+
 /// A Debian package for all architectures.
 pub fn deb(name: &str, version: &str, note: &str) -> Vec<u8> {
     deb_with(name, version, ("data.tar.gz", &tgz("note", note)))
@@ -76,12 +97,18 @@ pub fn deb_with(name: &str, version: &str, data: (&str, &[u8])) -> Vec<u8> {
 
 /// A tar archive with one file, compressed with gzip.
 pub fn tgz(path: &str, content: &str) -> Vec<u8> {
-    let mut header = tar::Header::new_gnu();
-    header.set_size(content.len() as u64);
-    header.set_mode(0o644);
+    gzip(&tar(&[(path, content.as_bytes())]))
+}
+
+pub fn tar(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = tar::Builder::new(Vec::new());
-    archive.append_data(&mut header, path, content.as_bytes()).unwrap();
-    gzip(&archive.into_inner().unwrap())
+    for (path, content) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        header.set_mode(0o644);
+        archive.append_data(&mut header, path, *content).unwrap();
+    }
+    archive.into_inner().unwrap()
 }
 
 /// The same archive, which goes on to unpack to zeros beyond every limit.

@@ -4,10 +4,13 @@
 mod apt;
 mod cargo;
 mod editions;
+mod gems;
 mod go;
 mod groups;
+mod helm;
 mod maven;
 mod npm;
+mod nuget;
 mod outages;
 mod publishing;
 mod withholding;

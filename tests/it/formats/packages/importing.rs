@@ -1,6 +1,6 @@
 //! `gossamer import --from`: mocks of Nexus and Artifactory, the real Verdaccio and devpi, and directories.
 
-use gossamer_test_stores::packages::{go_zip, pom, zip};
+use gossamer_test_stores::packages::{chart, gem, go_zip, nupkg, pom, zip};
 use gossamer_tests::python;
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn fill(world: &World) {
         group("maven-public", "maven2", &["maven-releases", "maven-snapshots"]), group("npm-all", "npm", &["NPM-Own", "npm-proxy"]),
         hosted("maven-releases", "maven2"), hosted("maven-snapshots", "maven2"), hosted("NPM-Own", "npm"), hosted("python", "pypi"),
         hosted("crates", "cargo"), hosted("modules", "go"), hosted("files", "raw"), hosted("rpms", "yum"), hosted("debs", "apt"),
-        hosted("images", "docker"), hosted("nuget-hosted", "nuget"),
+        hosted("images", "docker"), hosted("conan-hosted", "conan"),
         { "name": "npm-proxy", "format": "npm", "type": "proxy", "proxy": { "remoteUrl": "https://ann:hunter2@mirror.example.org/npm" } },
     ]);
     world.write("old/repositories.json", all.to_string());
@@ -157,11 +157,11 @@ fn an_import_from_artifactory_fails_until_all_is_here_and_then_continues() {
     let Some(world) = world("artifactory") else { return };
     let import = format!("gossamer import {SOURCE} --from artifactory --credentials-file login");
     world.write("old/NPM-Own/@s/p/-/p-2.0.0.tgz.wrong", "");
-    world.write("old/nuget-hosted/a.nupkg", "");
+    world.write("old/conan-hosted/a.tgz", "");
     let said = world.sh(&format!("gossamer repo keep go/modules 1 --yes; ! {import} --output json"));
     for cause in [
         "does not match the checksum",
-        "nuget cannot be imported",
+        "conan cannot be imported",
         "waits until all of its member NPM-Own",
         "could delete",
     ] {
@@ -184,12 +184,42 @@ fn an_import_from_artifactory_fails_until_all_is_here_and_then_continues() {
     );
     world.write("old/files/a b#1.txt", "changed");
     world.refuses(&format!("{import} files"), "has other content here");
-    world.sh(&format!("{import} --exclude 'nuget-*' --exclude 'files/*.txt'; {import} files --overwrite"));
+    world.sh(&format!("{import} --exclude 'conan-*' --exclude 'files/*.txt'; {import} files --overwrite"));
     assert_eq!(world.get("/artifactory/files/a%20b%231.txt"), "changed");
 
     let inner = json!({ "name": "inner", "format": "npm", "type": "proxy", "proxy": { "remoteUrl": "http://192.168.77.1/" } });
     world.write("old/repositories.json", json!([inner]).to_string());
     world.refuses(&format!("{import} --dry-run"), "--upstream-allow");
+}
+
+#[test]
+fn nuget_packages_gems_and_charts_keep_their_dates_groups_and_urls() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let all = ["nuget", "rubygems", "helm"].map(|format| [
+        json!({ "name": format, "format": format, "type": "hosted" }),
+        json!({ "name": format!("{format}-all"), "format": format, "type": "group", "group": { "memberNames": [format] } }),
+    ]);
+    world.write("old/repositories.json", json!(all.concat()).to_string());
+    world.write("old/nuget/A.B/1.0.0", nupkg("A.B", "1.0.0", ""));
+    world.write("old/nuget/anywhere/A.B.2.0.nupkg", nupkg("A.B", "2.0", ""));
+    world.write("old/rubygems/gems/a-1.0.gem", gem("a", "1.0", ""));
+    world.write("old/helm/a/renamed.tgz", chart("a", "1.0.0", ""));
+    for index in ["rubygems/specs.4.8.gz", "rubygems/info/a", "helm/index.yaml"] {
+        world.write(format!("old/{index}"), "outdated");
+    }
+    world.sh(&format!("echo admin:secret >login; find old -type f -exec touch -d {OLD}Z {{}} +"));
+    let _managers = world.listen("managers", 8081, &format!("python3 {MANAGERS} 8081 old"));
+    let import = format!("gossamer import {SOURCE} --credentials-file login --from");
+    world.refuses(&format!("{import} nexus --dry-run --mounts-file mounts.toml"), "cannot reach");
+    let mounts = world.read("mounts.toml");
+    let world = world.with_packages(&mounts, &["nuget", "gems", "helm"]);
+
+    assert!(world.sh(&format!("{import} nexus")).contains("Copied 4 files"));
+    assert!(world.sh(&format!("{import} artifactory")).contains("4 were here already"));
+    for index in ["nuget-all/v3/registration/a.b/index.json", "rubygems-all/info/a", "helm-all/index.yaml"] {
+        assert!(world.get(&format!("/repository/{index}")).contains(OLD), "{index}");
+    }
+    assert!(world.get("/repository/nuget-all/index.json").contains("/repository/nuget-all/v3/content/"));
 }
 
 #[test]

@@ -12,8 +12,9 @@ use crate::registry::image_layout;
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/it/formats/packages/pasted");
 
 /// The functions of `clients.sh`, by the scheme with which they run unless `GOSSAMER_BOTH_SCHEMES` is set.
-const WITH_TLS: &[&str] = &["static", "mirror", "yum", "ostree", "npm", "apt", "cargo", "go", "charts"];
-const WITHOUT_TLS: &[&str] = &["pypi", "maven", "podman", "oras", "helm"];
+const WITH_TLS: &[&str] =
+    &["static", "mirror", "yum", "ostree", "npm", "apt", "cargo", "go", "charts", "gems", "helm"];
+const WITHOUT_TLS: &[&str] = &["pypi", "maven", "nuget", "podman", "oras", "helm_oci"];
 
 /// Pastes all commands of a private core that clients reach at `url`. With `GOSSAMER_ANONYMOUS`, anybody may pull and
 /// push, and the commands are those for a visitor.
@@ -21,14 +22,16 @@ fn paste_at(url: &str, chosen: &[&str]) -> Option<()> {
     let all = [WITH_TLS, WITHOUT_TLS].concat();
     let chosen = if std::env::var_os("GOSSAMER_BOTH_SCHEMES").is_some() { all.as_slice() } else { chosen };
     let mut plugins = chosen.to_vec();
-    plugins.retain(|name| !["charts", "podman", "oras", "helm"].contains(name));
+    plugins.retain(|name| !["charts", "podman", "oras", "helm_oci"].contains(name));
     let is_signed = url.starts_with("https:");
     let maven =
         std::env::var("GOSSAMER_MAVEN_TOOLS").ok().or_else(|| tool::skip("Maven is not installed"))?;
     let npm = std::env::var("GOSSAMER_NPM_TOOLS").ok().or_else(|| tool::skip("npm is not installed"))?;
     let node = tool::find_node("typescript")?.join("bin/node");
-    let clients = ["script", "wget", "dnf", "ostree", "apt-get", "gpg", "go", "podman", "oras", "helm"];
+    let clients =
+        ["script", "wget", "dnf", "ostree", "apt-get", "gpg", "go", "podman", "oras", "helm", "bundle"];
     let world = World::new(&clients)?.with_python()?.with_web();
+    super::nuget::add_client(&world)?;
     world.write("env", world.read("env") + include_str!("apt/functions.sh"));
     world.sh(&format!("prepare; ln -s {node:?} {npm}/node_modules/.bin/npm {maven}/bin/mvn bin"));
     world.sh(if is_signed {

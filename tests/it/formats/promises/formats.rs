@@ -97,6 +97,42 @@ pub(super) const GO: Format = Format {
     root: "",
 };
 
+pub(super) const NUGET: Format = Format {
+    name: "nuget",
+    package: "demo",
+    version_prefix: "",
+    content: |version, note| packages::nupkg("Demo", version, &format!("<title>{note}</title>")),
+    upload: |_, content| put("v3/package", content),
+    file: |version| format!("v3/content/demo/{version}/demo.{version}.nupkg"),
+    index: "v3/content/demo/index.json",
+    list_in_index: |_| None,
+    root: "v3/index.json",
+};
+
+pub(super) const GEMS: Format = Format {
+    name: "gems",
+    package: "demo",
+    version_prefix: "",
+    content: |version, note| packages::gem("demo", version, note),
+    upload: |_, content| Upload { method: Method::POST, ..put("api/v1/gems", content) },
+    file: |version| format!("gems/demo-{version}.gem"),
+    index: "info/demo",
+    list_in_index: |_| None,
+    root: "",
+};
+
+pub(super) const HELM: Format = Format {
+    name: "helm",
+    package: "demo",
+    version_prefix: "",
+    content: |version, note| packages::chart("demo", version, note),
+    upload: |version, content| put(&format!("demo-{version}.tgz"), content),
+    file: |version| format!("charts/demo-{version}.tgz"),
+    index: "index.yaml",
+    list_in_index: |_| None,
+    root: "",
+};
+
 pub(super) const PYPI: Format = Format {
     name: "pypi",
     package: "demo",

@@ -6,7 +6,7 @@ use gossamer_tests::ports;
 use reqwest::StatusCode;
 use serde_json::json;
 
-use super::formats::{APT, CARGO, GO, MAVEN, NPM, PYPI};
+use super::formats::{APT, CARGO, GEMS, GO, HELM, MAVEN, NPM, NUGET, PYPI};
 use super::repository::Repository;
 use super::start_instance;
 use crate::{PROGRAMS, stores};
@@ -19,7 +19,7 @@ async fn indexes_and_files_are_served_and_uploads_are_refused() {
     let s3 = S3::start();
     let url = format!("postgresql://gossamer@127.0.0.1:{}/postgres?sslmode=disable", postgres.port());
     let mut mesh = TestMesh::start_with(PROGRAMS, &stores::shared(&url, &s3)).await;
-    let formats = [&APT, &CARGO, &GO, &MAVEN, &NPM, &PYPI];
+    let formats = [&APT, &CARGO, &GEMS, &GO, &HELM, &MAVEN, &NPM, &NUGET, &PYPI];
     for format in formats {
         start_instance(&mut mesh, format, format.name).await;
         let own = Repository { mesh: &mesh, format, name: "own" };

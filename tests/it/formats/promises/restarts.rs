@@ -16,12 +16,12 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::task::JoinSet;
 
-use super::formats::{APT, CARGO, Format, GO, MAVEN, NPM, PYPI, Upload, YUM};
+use super::formats::{APT, CARGO, Format, GEMS, GO, HELM, MAVEN, NPM, NUGET, PYPI, Upload, YUM};
 use super::repository::Answer;
 use crate::formats::manual::blocks;
 use crate::{PROGRAMS, stores};
 
-const FORMATS: [&Format; 7] = [&APT, &CARGO, &GO, &MAVEN, &NPM, &PYPI, &YUM];
+const FORMATS: [&Format; 10] = [&APT, &CARGO, &GEMS, &GO, &HELM, &MAVEN, &NPM, &NUGET, &PYPI, &YUM];
 
 /// Leaves the processors some time for the restarts.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -16,12 +16,15 @@ const READER: usize = 1;
 const DEVELOPER: usize = 2;
 const MAINTAINER: usize = 3;
 
-const FORMATS: [&Format; 7] = [
+const FORMATS: [&Format; 10] = [
     &formats::APT,
     &formats::CARGO,
+    &formats::GEMS,
     &formats::GO,
+    &formats::HELM,
     &formats::MAVEN,
     &formats::NPM,
+    &formats::NUGET,
     &formats::PYPI,
     &formats::YUM,
 ];

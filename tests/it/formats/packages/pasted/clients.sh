@@ -51,6 +51,7 @@ paste() {
     echo "$title" >>~/titles
     case $file:$text in
       :*' login '*--username*) echo a-long-password | script -qec "$text" /dev/null ;; # it asks on a terminal
+      :*'repo add '*'--username token') eval "$text --password-stdin" <<<"$secret" ;;
       :*' -u token '*) eval "${text/-u token/-u token:$secret}" ;;
       :*) eval "$text" ;;
       *) if [ "$1" = use ]; then echo "$text" >"for-$file"; else append "${file/#\~/$HOME}" "$text"; fi ;;
@@ -320,6 +321,52 @@ with_cargo() {
   cargo fetch
 }
 
+with_nuget() {
+  open artifacts/nuget/team
+  paste setup {}
+  dotnet new classlib --name app --output .
+  echo '# Text' >README.md
+  echo '<package><metadata><id>Acme.Text</id><version>1.0-RC</version><readme>README.md</readme></metadata></package>' >a.nuspec
+  zip a.nupkg a.nuspec README.md
+  paste publish {} FILE=a.nupkg
+  about '.readme.tokens[1].text == "Text"'
+  by_hand ~/.nuget/NuGet/NuGet.Config
+  paste use "$(version)"
+  test -f ~/.nuget/packages/acme.text/1.0.0-rc/README.md
+}
+
+with_gems() {
+  export GEM_HOME=$PWD/installed
+  open artifacts/gems/team
+  paste setup {}
+  echo '# Text' >README.md
+  echo "Gem::Specification.new('text', '1.0') { |s| s.summary = s.author = 'a'; s.files = ['README.md'] }" >a.gemspec
+  gem build a.gemspec
+  umask 077
+  by_hand '~/.config/gem/* ~/.local/share/gem/credentials'
+  paste publish {} FILE=text-1.0.gem
+  about '.readme.tokens[1].text == "Text"'
+  paste use "$(version)"
+  BUNDLE_GEMFILE=for-Gemfile BUNDLE_PATH=bundled bundle install
+  cmp installed/gems/text-1.0/README.md bundled/ruby/*/gems/text-1.0/README.md
+}
+
+with_helm() {
+  # There is no cluster.
+  # shellcheck disable=SC2317
+  helm() { if [ "$1" = install ]; then command helm "$@" --dry-run=client; else command helm "$@"; fi; }
+  open artifacts/helm/team
+  paste setup {}
+  paste publish {} FILE=~/charts/samples/hello-0.9.0.tgz
+  about '.summary.description == "A sample chart"'
+  by_hand ~/.config/helm/repositories.yaml
+  paste use "$(version)"
+  helm create app
+  cat for-Chart.yaml >>app/Chart.yaml
+  helm dependency update app
+  cmp hello-0.9.0.tgz app/charts/hello-0.9.0.tgz
+}
+
 with_go() {
   export GOTOOLCHAIN=local GOFLAGS=-modcacherw
   go telemetry off
@@ -384,7 +431,7 @@ with_oras() {
   grep mine notes.txt
 }
 
-with_helm() {
+with_helm_oci() {
   registry team/hello application/vnd.cncf.helm.config.v1+json FILE=~/charts/samples/hello-0.9.0.tgz
   cmp hello-0.9.0.tgz ~/charts/samples/hello-0.9.0.tgz
 }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::ROLES;
 use crate::teams::Person;
 
-const HOSTED: &str = "apt,cargo,go,maven,npm";
-const ALL: &str = "apt,cargo,go,maven,npm,pypi,yum,static,ostree,mirror";
+const HOSTED: &str = "apt,cargo,gems,go,helm,maven,npm,nuget";
+const ALL: &str = "apt,cargo,gems,go,helm,maven,npm,nuget,pypi,yum,static,ostree,mirror";
 
 /// It has no upstream, so no request leaves the core.
 const REPOSITORY: &str = "shop-testing";

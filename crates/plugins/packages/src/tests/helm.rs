@@ -1,0 +1,101 @@
+//! An index that covers a whole upstream, and entries that lead elsewhere.
+
+use gossamer_test_stores::packages::chart;
+
+use super::*;
+use crate::Helm;
+
+fn entry(name: &str, version: &str, url: &str) -> Value {
+    json!({ "name": name, "version": version, "urls": [url] })
+}
+
+fn list(upstream: &Upstream, entries: &[Value]) {
+    upstream.put(
+        "index.yaml",
+        json!({ "apiVersion": "v1", "entries": { "any": entries, "none": null } }).to_string(),
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn charts_come_from_other_hosts_and_from_registries_that_want_a_token() {
+    let instance = Instance::start::<Helm>().await;
+    let [upstream, other] = [(); 2].map(|()| Upstream::start());
+    let content = chart("a", "1.0.0", "");
+    let digest = format!("sha256:{}", checksum("sha256", &content));
+    let layer = json!({ "mediaType": "application/vnd.cncf.helm.chart.content.v1.tar+gzip", "digest": digest, "size": content.len() });
+    other.put("v2/x/a/manifests/1.0.0", json!({ "layers": [layer] }).to_string());
+    other.put(&format!("v2/x/a/blobs/{digest}"), &content);
+    other.put("download", &content);
+    other.put("token", r#"{"token": "t"}"#);
+    let challenge = format!("Bearer realm=\"{}\"", other.url("token"));
+    other.handle(move |asked, reply| {
+        let is_refused = asked.path.starts_with("v2/") && asked.header("authorization") != Some("Bearer t");
+        if is_refused { Reply::status(401).header("www-authenticate", &challenge) } else { reply }
+    });
+    let mut forged = entry("c", "1.0.0", &other.url("download"));
+    forged["digest"] = json!("0".repeat(64));
+    let oci = format!("oci://{}/x/a", other.address());
+    list(
+        &upstream,
+        &[
+            entry("a", "1.0.0", &oci),
+            entry("b", "1.0.0", &other.url("download")),
+            forged,
+            entry("d", "1", "s3://x/y"),
+            json!(7),
+        ],
+    );
+    instance.set("team", json!({ "upstream": upstream.url("index.yaml") })).await;
+
+    let index = instance.get("team/index.yaml").await;
+    assert!(
+        index.json()["entries"].as_object().unwrap().keys().eq(["a", "b", "c"])
+            && !index.text().contains("127.0.0.1")
+    );
+    for name in ["a", "b"] {
+        assert_eq!(instance.get(&format!("team/charts/{name}-1.0.0.tgz")).await.ok(), content);
+        instance.get(&format!("team/charts/{name}-1.0.0.tgz.prov")).await.is_refused(404, "");
+        assert_eq!(
+            instance.get(&format!("team/api/charts/{name}")).await.json().as_array().unwrap().len(),
+            1
+        );
+    }
+    instance.get("team/charts/c-1.0.0.tgz").await.is_refused(502, "checksum");
+    instance.get("team/api/charts/d").await.is_refused(404, "");
+    assert_eq!(upstream.requests().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_charts_are_listed_if_the_upstream_has_no_index_and_doctor_says_so() {
+    let instance = Instance::start::<Helm>().await;
+    let upstream = Upstream::start();
+    instance
+        .put("team/a-1.10.tgz", chart("a", "1.10", "true\nappVersion: 1.0\nkeywords: x\nunknown: 1"))
+        .await
+        .ok();
+    instance.set("team", json!({ "upstream": upstream.url("") })).await;
+    let listed = instance.get("team/index.yaml").await.json()["entries"]["a"][0].take();
+    let fields = ["version", "description", "appVersion", "keywords", "unknown"].map(|key| &listed[key]);
+    assert_eq!(json!(fields), json!(["1.10", "true", "1.0", null, null]));
+    instance.until_found("check its URL").await;
+
+    instance.send("DELETE", "team/api/charts/a/1.10", &[], "").await.ok();
+    assert_eq!(instance.get("team/api/charts").await.json(), json!({}));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_whose_name_does_not_tell_its_chart_passes_a_group_also_in_an_outage() {
+    let instance = Instance::start::<Helm>().await;
+    let upstreams = ["first", "second"].map(|name| (name, Upstream::start()));
+    for (name, upstream) in &upstreams {
+        upstream.put("file", chart(name, "1.0.0-1", ""));
+        list(upstream, &[entry(name, "1.0.0-1", "file")]);
+        instance.set(name, json!({ "upstream": upstream.url("") })).await;
+    }
+    instance.set("all", json!({ "includes": ["helm/first", "helm/second"] })).await;
+    instance.get("all/charts/second-1.0.0-1.tgz").await.ok();
+    instance.set("first", json!({ "offline": true })).await;
+    instance.get("all/charts/second-1.0.0-1.tgz").await.ok();
+    instance.set("all", json!({ "reserved": ["second"] })).await;
+    instance.get("all/charts/second-1.0.0-1.tgz").await.is_refused(404, "");
+}
