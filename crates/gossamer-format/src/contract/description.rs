@@ -69,9 +69,12 @@ pub struct Description {
     /// Patterns of the upstream's indexes that list many packages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub whole_indexes: Vec<String>,
-    /// Whether a fetched version stays listed when the upstream's index drops it, as some do to stay small.
+    /// Whether a fetched version stays listed when the upstream's index drops it and has a higher one.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lists_dropped_versions: bool,
+    /// Whether a slow download is passed on as it arrives. Otherwise clients wait for it by following redirects.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub streams_downloads: bool,
 }
 
 /// What users type, with placeholders such as `{url}` and `{package}`: see `docs/reference/plugin-api.md`.

@@ -72,11 +72,14 @@ pub(super) fn range(request: &HeaderMap, etag: &str, size: usize) -> Option<Rang
     if request.get(header::IF_RANGE).is_some_and(|known| known != etag) {
         return None;
     }
-    Some(match text(request, &header::RANGE).strip_prefix("bytes=")?.split_once('-')? {
+    let range = match text(request, &header::RANGE).strip_prefix("bytes=")?.split_once('-')? {
         ("", suffix) => size.saturating_sub(suffix.parse().ok()?)..size,
         (first, "") => first.parse().ok()?..size,
         (first, last) => first.parse().ok()?..size.min(last.parse::<usize>().ok()?.saturating_add(1)),
-    })
+    };
+    // The client updates its copy, and the document has shrunk. After 416, Bundler asks for gzip and cannot read it.
+    let is_outgrown = range.is_empty() && request.contains_key(header::IF_NONE_MATCH);
+    (!is_outgrown).then_some(range)
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
 
 const RESULTS_DEFAULT: usize = 20;
 const RESULTS_MAX: usize = 250;
+const VIEWS_AT_ONCE: usize = 4;
 const LISTS_AT_ONCE: usize = 8;
 
 /// A request for an index.
@@ -102,6 +103,9 @@ impl Shared {
         {
             return known.result.clone();
         }
+        // Each view of all packages copies all their files, and a search has a view for each query.
+        let _turn =
+            self.permits.acquire(format!("views {repository} {}", lookup.package), VIEWS_AT_ONCE).await;
         let (mut files, offer) = content.await?;
         let mut names = BTreeSet::new();
         files.retain(|file| names.insert(file.name.clone()));

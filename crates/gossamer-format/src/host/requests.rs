@@ -74,7 +74,7 @@ impl Shared {
             let reading = TaskScope::current().run(tokio::time::timeout(RENDERING_MAX, reading));
             self.context.spawn(origin::scope(CallOrigin::current(), reading).map(drop));
         }
-        if may_wait { wait_again(&again) } else { Err(late()) }
+        if may_wait { self.wait_again(&again) } else { Err(late()) }
     }
 
     async fn read(
@@ -108,7 +108,7 @@ impl Shared {
             (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
             (Target::Checksum { algorithm, of }, true) => {
                 let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed();
-                let Ok(hex) = tokio::time::timeout(WAIT, hex).await else { return wait_again(&request) };
+                let Ok(hex) = tokio::time::timeout(WAIT, hex).await else { return self.wait_again(&request) };
                 Arc::new(Rendered::new(Document::text(hex?))?)
             }
             (Target::PublicKey, true) => {
@@ -170,7 +170,7 @@ impl Shared {
             return self.index(repository, &lookup, &request.url).boxed().await?.answer(&head.headers);
         }
         let answer = tokio::time::timeout(WAIT, self.send_file(repository, download, head)).await;
-        answer.unwrap_or_else(|_| wait_again(request))
+        answer.unwrap_or_else(|_| self.wait_again(request))
     }
 
     async fn supplies_version(
@@ -266,18 +266,18 @@ impl Shared {
             .remove(algorithm)
             .ok_or_else(|| Error::not_found(format!("the {algorithm} of {}", download.name)))
     }
-}
 
-/// A redirect, because go and Maven do not try again after an error. The download goes on meanwhile.
-fn wait_again(request: &Request) -> Result<Response> {
-    let waited: u32 = request.query.get("waited").and_then(|count| count.parse().ok()).unwrap_or(0);
-    if waited >= WAITS_MAX {
-        return Err(late());
+    /// A redirect, because go and Maven do not try again after an error. The download goes on meanwhile.
+    fn wait_again(&self, request: &Request) -> Result<Response> {
+        let waited: u32 = request.query.get("waited").and_then(|count| count.parse().ok()).unwrap_or(0);
+        if waited >= WAITS_MAX || self.description.streams_downloads {
+            return Err(late());
+        }
+        // Without the host: a client that knows the core by another name would not send its credentials there.
+        let base = request.url.splitn(4, '/').nth(3).map(|path| format!("/{path}")).unwrap_or_default();
+        let location = format!("{base}/{}?waited={}", escape::path(&request.path), waited + 1);
+        Ok(Redirect::temporary(&location).into_response())
     }
-    // Without the host: a client that knows the core by another name would not send its credentials there.
-    let base = request.url.splitn(4, '/').nth(3).map(|path| format!("/{path}")).unwrap_or_default();
-    let location = format!("{base}/{}?waited={}", escape::path(&request.path), waited + 1);
-    Ok(Redirect::temporary(&location).into_response())
 }
 
 pub(super) fn late() -> Error {

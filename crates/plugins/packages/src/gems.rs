@@ -57,6 +57,8 @@ impl Format for Gems {
         ];
         format.upload_bytes_max = Some(1 << 30);
         format.proxy = true;
+        format.whole_indexes = vec![VERSIONS.into()];
+        format.streams_downloads = true; // Ruby cannot follow a redirect without a host
         format
     }
 

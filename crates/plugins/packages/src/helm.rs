@@ -40,6 +40,7 @@ impl Format for Helm {
         format.upload_bytes_max = Some(256 << 20);
         format.proxy = true;
         format.whole_indexes = vec![INDEX.into()];
+        format.authors_choose_times = true; // and `helm repo index` renews them all
         format.lists_dropped_versions = true;
         format
     }

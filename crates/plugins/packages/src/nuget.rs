@@ -45,6 +45,7 @@ impl Format for Nuget {
         format.token_header = Some("X-NuGet-ApiKey".into());
         format.ignores_case = true;
         format.proxy = true;
+        format.streams_downloads = true; // dotnet drops its login at a redirect
         format
     }
 

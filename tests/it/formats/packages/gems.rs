@@ -76,7 +76,8 @@ fn clients_work(world: &World) {
         for file in acme-text-1.1.0*.gem; do gem push $file --host {TEAM}; done"
     ));
     assert!(update().contains("-linux)"));
-    let said = world.sh("gem install acme-text; gem search --details acme; gem list --remote --all rss");
+    let said =
+        world.sh("gem install --remote acme-text; gem search --details acme; gem list --remote --all rss");
     for text in ["-linux\n", "installed rss-8.0", "Größe", "java", "8.0, 0."] {
         assert!(said.contains(text), "{text}: {said}");
     }

@@ -53,12 +53,12 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
     ));
     world.write(
         "www/charts/index.yaml",
-        "apiVersion: v1\nentries:\n gossamer:
+        "apiVersion: v1\nentries:\n database: [{name: database, version: 2.0.0, urls: [absent]}]\n gossamer:
         - {name: gossamer, version: 1.0.0, urls: [../gossamer-1.0.0.tgz]}
         - {name: gossamer, version: 2.0.0+b, urls: ['oci://registry.example.org/public/gossamer:2.0.0+b']}",
     );
     world.eventually("helm repo update team; helm search repo team | grep team/gossamer");
-    let pull = "rm -rf .cache/helm/content; helm repo update team; helm pull team/database
+    let pull = "rm -rf .cache/helm/content; helm repo update team; helm pull team/database --version 1.0.0
         for version in 1.0.0 2.0.0+b; do helm pull team/gossamer --version $version --verify --keyring pubring.gpg; done";
     assert_eq!(world.sh(pull).matches("Chart Hash Verified").count(), 2);
     world.sh(&format!("gossamer repo set helm/team --offline; gossamer setup helm/team; {pull}"));

@@ -94,7 +94,9 @@ async fn try_format(trial: &mut Trial<'_>, admin: &Person<'_>, format: &Format) 
     let file = |minor: usize| {
         format!("/artifacts/{name}/shop/{}", (format.file)(&format!("{}1.{minor}.0", format.version_prefix)))
     };
-    trial.get(&format!("/artifacts/{name}/shop/{}", format.index)).await;
+    // The list of all charts needs the upstream, which does not exist.
+    let index = if name == "helm" { "api/charts/demo" } else { format.index };
+    trial.get(&format!("/artifacts/{name}/shop/{index}")).await;
     trial.get(&file(1)).await;
     trial.get(&format!("/api/v1/content/repository?repository=artifacts/{name}/shop")).await;
     trial.expect(DEVELOPER, upload(&trial.person, format, "shop", minor)).await;

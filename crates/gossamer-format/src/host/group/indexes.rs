@@ -196,7 +196,7 @@ impl Group {
             sum.release_memory();
             let mut offer = remote.offer(supply, lookup, &own).boxed().await?;
             for (package, share) in shares(&mut offer, &lookup.package) {
-                packages.entry(package).or_default().push((member, share));
+                packages.entry(package).or_insert_with(|| Vec::with_capacity(1)).push((member, share));
             }
             if choice.may_read(member) {
                 sum.add_conditions(offer);
@@ -235,8 +235,10 @@ impl Group {
 fn shares(offer: &mut Offer, asked: &str) -> BTreeMap<String, Share> {
     let key = |package: &str| if asked.is_empty() { package } else { asked }.to_owned();
     let mut shares = BTreeMap::<_, Share>::new();
-    for file in offer.files.drain(..) {
-        shares.entry(key(&file.package)).or_default().listed.push(file);
+    // In an index of hundreds of thousands, most packages have one entry, and a list would begin with room for four.
+    let new = || Share { listed: Vec::with_capacity(1), ..Share::default() };
+    for file in std::mem::take(&mut offer.files) {
+        shares.entry(key(&file.package)).or_insert_with(new).listed.push(file);
     }
     for (package, name) in offer.withheld.drain(..) {
         shares.entry(key(&package)).or_default().withheld.push(name);

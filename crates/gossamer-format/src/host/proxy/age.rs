@@ -75,7 +75,12 @@ impl Remote {
         let may_ask = !exchange.is_closed;
         // Only an index can show that a version is younger than its author says.
         let entry = if self.host.description.authors_choose_times {
-            self.entry(download, &version_key(file), may_ask && self.has_minimum_age(file)).await?
+            let key = if matches!(download.source, Source::Index(_)) {
+                file.name.clone()
+            } else {
+                version_key(file)
+            };
+            self.entry(download, &key, may_ask && self.has_minimum_age(file)).await?
         } else {
             let entry = self.entry(download, &file.name, false).await?;
             let is_replaced = file.kind == Kind::Mutable && !matches!(download.source, Source::Index(_));

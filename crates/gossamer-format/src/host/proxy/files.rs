@@ -289,7 +289,8 @@ impl Pull<'_> {
             return Ok(None);
         }
         // The clients of pypi and static give up on silence, and do not all follow redirects.
-        let is_passed_on = remote.host.is_embedded() && self.stored.is_none() && !is_judged();
+        let streams = remote.host.is_embedded() || remote.host.description.streams_downloads;
+        let is_passed_on = streams && self.stored.is_none() && !is_judged();
         let pass_on = |arriving| {
             if is_passed_on {
                 self.reporter.report(Ok(Some(arriving)));

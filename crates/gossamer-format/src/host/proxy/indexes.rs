@@ -93,7 +93,9 @@ impl Remote {
         let mut exchange = Exchange::default();
         // It is parsed already, so it takes less than a document does.
         exchange.size_besides = last.map_or(0, |last| last.size / 2);
-        if let Some(last) = last.filter(|last| last.validators.reader == reader)
+        // It lists files for being stored, and a purge makes the instance forget its latest index.
+        let may_list_purged = description.lists_dropped_versions && self.latest(name).is_none();
+        if let Some(last) = last.filter(|last| last.validators.reader == reader && !may_list_purged)
             && self.is_current(last, &mut exchange).await?
             // After a passing 404, the same index takes back what was noted then.
             && !self.has_vanished(&name.package)
@@ -150,7 +152,10 @@ impl Remote {
         let mut fetched = self.fetched_files(&name.package).await?;
         self.note_withdrawn(name, &fetched, &last.files, &new.files).await;
         if self.host.description.lists_dropped_versions {
-            reconcile::add_dropped(&mut new.files, &last.files, &fetched);
+            let dropped = reconcile::dropped(&new.files, &last.files, &fetched);
+            let listed = std::mem::take(&mut new.files);
+            new.files =
+                self.host.call(move |format| reconcile::with_superseded(format, listed, dropped)).await?;
         }
         fetched.retain(|file| !self.settings.checksum_exceptions.contains(&file.name));
         if let Some(changed) = reconcile::with_stored(&mut new.files, &last, &fetched) {

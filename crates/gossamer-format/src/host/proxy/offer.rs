@@ -99,11 +99,7 @@ impl Remote {
         match self.index(&name, if fetched.is_empty() { Fallback::Nothing } else { Fallback::Guess }).await {
             Ok(digest) => Ok(Supply::Index(digest)),
             Err(error) if error.is_miss() && package.is_empty() => {
-                // It may lack one platform. If it has nothing else either, clients get a list that looks complete.
-                if self.last_served.lock().is_ok_and(|served| served.is_none()) {
-                    let reason = Error::new(502, "the upstream has no such index; check its URL");
-                    self.record(Topic::Indexes, &name.name, Some(&reason));
-                }
+                self.note_absence(&name.name, own)?;
                 Ok(Supply::Nothing(Some(error)))
             }
             Err(error) if error.is_miss() => {
@@ -112,6 +108,16 @@ impl Remote {
             Err(error) if fetched.is_empty() => Err(error),
             Err(_) => Ok(Supply::Fetched(fetched)),
         }
+    }
+
+    /// An upstream may lack the index of one platform. But if its URL is wrong, clients get a list that looks complete.
+    fn note_absence(&self, index: &str, own: &Rows) -> Result<()> {
+        let reason = Error::new(502, format!("the upstream has no {index}; check its URL"));
+        let is_required = self.host.description.whole_indexes.iter().any(|name| name == index);
+        if is_required || self.last_served.lock().is_ok_and(|served| served.is_none()) {
+            self.record(Topic::Indexes, index, Some(&reason));
+        }
+        if is_required && own.all.is_empty() && !self.settings.frozen { Err(reason) } else { Ok(()) }
     }
 
     pub(in crate::host) async fn offer(&self, supply: Supply, lookup: &Lookup, own: &Rows) -> Result<Offer> {

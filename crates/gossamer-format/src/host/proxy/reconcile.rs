@@ -3,20 +3,41 @@
 use std::collections::{HashMap, HashSet};
 
 use super::stored_index::UpstreamIndex;
-use crate::{File, Kind};
+use crate::host::functions;
+use crate::{File, Format, Kind, Result};
 
 pub(super) fn share_a_version(some: &[File], others: &[File]) -> bool {
     let versions: HashSet<_> = some.iter().map(|file| &file.version).collect();
     others.iter().any(|file| versions.contains(&file.version))
 }
 
-/// Adds the last entries of the stored files that are no longer listed.
-pub(super) fn add_dropped(files: &mut Vec<File>, last: &[File], stored: &[File]) {
-    let mut dropped: HashSet<_> = stored.iter().map(|file| file.name.clone()).collect();
-    for file in files.iter() {
-        dropped.remove(&file.name);
+/// The last entries of the stored files that are no longer listed.
+pub(super) fn dropped(listed: &[File], last: &[File], stored: &[File]) -> Vec<File> {
+    let mut names: HashSet<_> = stored.iter().map(|file| &file.name).collect();
+    for file in listed {
+        names.remove(&file.name);
     }
-    files.extend(last.iter().filter(|file| dropped.contains(&file.name)).cloned());
+    last.iter().filter(|file| names.contains(&file.name)).cloned().collect()
+}
+
+/// Adds those that have made room for a higher version. Any other was taken down, and must not stay the latest.
+pub(super) fn with_superseded(
+    format: &dyn Format,
+    mut listed: Vec<File>,
+    mut dropped: Vec<File>,
+) -> Result<Vec<File>> {
+    let packages: HashSet<_> = dropped.iter().map(|file| &file.package).collect();
+    let others: Vec<_> = listed.iter().filter(|file| packages.contains(&file.package)).collect();
+    let ranks = functions::ranks(
+        format,
+        others.iter().copied().chain(&dropped).map(|file| file.version.as_str()).collect(),
+    )?;
+    let is_higher = |one: &File, other: &File| {
+        one.package == other.package && ranks.get(&one.version) > ranks.get(&other.version)
+    };
+    dropped.retain(|file| others.iter().any(|other| is_higher(other, file)));
+    listed.append(&mut dropped);
+    Ok(listed)
 }
 
 /// Returns the name of a stored file that the upstream has changed. Clients get the stored bytes, so it keeps its entry.

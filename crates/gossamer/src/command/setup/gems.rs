@@ -29,12 +29,11 @@ impl Client<'_> {
         }
 
         let own = format!("{}{}/", self.url.authority(), self.url.path());
+        let login = if self.token.is_some() { "token:$TOKEN@" } else { "" };
+        let by_hand = format!("gem install --source {}://{login}{own}", self.url.scheme());
         let present = get(self.files.public(&gemrc)?, ":sources");
         let others = present.filter(|sources| sources.lines().any(|line| !line.ends_with(&own)));
-        if self
-            .may_be_default(("gem's :sources", others), &url, &format!("gem install --source {url}/"))
-            .await?
-        {
+        if self.may_be_default(("gem's :sources", others), &url, &by_hand).await? {
             set(self.files.open(&gemrc, self.token.is_some())?, ":sources", &format!("\n- {source}"));
         }
 

@@ -16,7 +16,7 @@ pub(super) fn all() -> Vec<Command> {
         Command::setup("Write the settings and the login", "gossamer setup gems/{repository} --address {core}"),
         Command::setup("The source for gem install", GEMRC).file("~/.gemrc"),
         Command::setup("The key for gem push", "{if user}{url}: {token}{end}").file("~/.gem/credentials")
-            .note("{if user}Only you may be able to read this file. Bundler takes token:YOUR_TOKEN as its setting {hostname}.{end}"),
+            .note("{if user}The file needs the mode 600. For Bundler, run: bundle config set --global {hostname} token:YOUR_TOKEN{end}"),
         Command::new("With Bundler", GEMFILE).file("Gemfile"),
         Command::new("Install", "gem install {package}{if version} --version {version}{end}"),
         Command::publish("Publish", PUBLISH),

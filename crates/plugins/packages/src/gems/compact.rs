@@ -37,6 +37,7 @@ pub(super) struct InfoLine<'a> {
     attributes: &'a str,
 }
 
+/// Of `info` or of `versions`.
 struct Line<'a> {
     place: Place<'a>,
     text: String,
@@ -144,7 +145,8 @@ pub(super) fn info_line(file: &File) -> Option<String> {
 
 /// None if the file is yanked.
 fn line(file: &File) -> Option<Line<'_>> {
-    if file.url.is_some() {
+    let is_of_upstream = file.url.is_some();
+    if is_of_upstream {
         let Copied { source, number, line } = file.facts.parse().ok()?;
         return Some(Line { place: Place::Copied { source, number }, text: line });
     }

@@ -26,7 +26,7 @@ pub(super) fn versions(upstream: &Upstream) -> Result<Vec<File>> {
             && is_name(name)
         {
             let mut file = File::new(format!("{:x}/{}", copied.source, copied.number), name, "");
-            file.url = Some(String::new());
+            file.url = Some(String::new()); // nothing is downloaded, but only own files have none
             file.facts = Facts::new(&copied)?;
             files.push(file);
         }

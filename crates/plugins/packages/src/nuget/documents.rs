@@ -4,6 +4,7 @@ use gossamer_format::{Document, Error, File, Index, Result, escape};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::metadata::Metadata;
 use super::names::is_package;
@@ -57,7 +58,7 @@ impl View {
             }
             Self::Registration => registration(url, &packages),
             Self::Leaf(version) => {
-                packages.iter().find(|file| file.version == *version).map(|file| leaf(url, file))
+                packages.iter().find(|file| file.version == *version).map(|file| leaf_document(url, file))
             }
             Self::Search(query) => Some(query.answer(url, &packages)),
         };
@@ -80,7 +81,7 @@ fn registration(url: &str, packages: &[&File]) -> Option<Value> {
 
 fn leaf(url: &str, file: &File) -> Value {
     let own = registration_url(url, file, &file.version);
-    let content = format!("{url}/v3/content/{}", escape::path(&file.name));
+    let content = content_url(url, file);
     let metadata = Metadata::of(file);
     let entry = CatalogEntry {
         url: &own,
@@ -89,13 +90,22 @@ fn leaf(url: &str, file: &File) -> Value {
         published: file.published,
         content: &content,
     };
+    json!({"@id": own, "catalogEntry": entry, "packageContent": content})
+}
+
+/// What the `@id` of a leaf leads to.
+fn leaf_document(url: &str, file: &File) -> Value {
     json!({
-        "@id": own,
-        "catalogEntry": entry,
-        "listed": entry.listed,
-        "packageContent": content,
+        "@id": registration_url(url, file, &file.version),
+        "listed": !Metadata::of(file).yanked,
+        "packageContent": content_url(url, file),
+        "published": file.published.and_then(|time| time.format(&Rfc3339).ok()),
         "registration": registration_url(url, file, "index"),
     })
+}
+
+fn content_url(url: &str, file: &File) -> String {
+    format!("{url}/v3/content/{}", escape::path(&file.name))
 }
 
 pub(super) fn registration_url(url: &str, file: &File, document: &str) -> String {

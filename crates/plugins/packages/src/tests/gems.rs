@@ -31,6 +31,7 @@ async fn versions_only_grow_and_name_the_checksum_of_each_info() {
     }
     for (headers, status) in [
         (&[("range", "bytes=9999-")][..], 416),
+        (&[("range", "bytes=9999-"), ("if-none-match", "\"longer\"")], 200),
         (&[("range", "bytes=-9999")], 206),
         (&[("range", "bytes=0-1,3-4")], 200),
         (&[("range", "bytes=1-"), ("if-range", "\"other\"")], 200),
@@ -80,4 +81,13 @@ async fn a_gem_cannot_write_into_the_index_and_a_yank_outlasts_a_reinspection() 
     let outcome = instance.call("POST", "reinspect", "team", json!({})).await.json();
     assert_eq!(outcome, json!({ "read": 1, "changed": [], "failed": [], "next": null }));
     assert_eq!(instance.get("team/info/a").await.text(), "---\n");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_upstream_causes_no_redirect() {
+    let instance = Instance::start::<Gems>().await;
+    let upstream = Upstream::start();
+    upstream.put_reply("info/a", Reply::ok("").hang());
+    instance.set("team", json!({ "upstream": upstream.url("") })).await;
+    as_time_passes(instance.get("team/gems/a-1.gem")).await.is_refused(503, "still being fetched");
 }

@@ -78,6 +78,8 @@ async fn own_charts_are_listed_if_the_upstream_has_no_index_and_doctor_says_so()
     let fields = ["version", "description", "appVersion", "keywords", "unknown"].map(|key| &listed[key]);
     assert_eq!(json!(fields), json!(["1.10", "true", "1.0", null, null]));
     instance.until_found("check its URL").await;
+    instance.set("mistyped", json!({ "upstream": upstream.url("") })).await;
+    instance.get("mistyped/index.yaml").await.is_refused(502, "check its URL");
 
     instance.send("DELETE", "team/api/charts/a/1.10", &[], "").await.ok();
     assert_eq!(instance.get("team/api/charts").await.json(), json!({}));
@@ -98,4 +100,34 @@ async fn a_file_whose_name_does_not_tell_its_chart_passes_a_group_also_in_an_out
     instance.get("all/charts/second-1.0.0-1.tgz").await.ok();
     instance.set("all", json!({ "reserved": ["second"] })).await;
     instance.get("all/charts/second-1.0.0-1.tgz").await.is_refused(404, "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_date_of_a_chart_counts_and_only_superseded_versions_outlast_their_entries() {
+    let instance = Instance::start::<Helm>().await;
+    let upstream = Upstream::start();
+    upstream.put("file", chart("a", "1", ""));
+    instance
+        .set(
+            "team",
+            json!({ "upstream": upstream.url(""), "minimum_age_seconds": 86_400, "refresh_seconds": 0 }),
+        )
+        .await;
+    let listed_of = async |versions: &[(&str, Duration)]| {
+        let dated = |(version, age): &(&str, Duration)| json!({ "name": "a", "version": version, "urls": ["file"], "created": ago(*age) });
+        let index =
+            json!({ "apiVersion": "v1", "entries": { "a": Vec::from_iter(versions.iter().map(dated)) } });
+        let etag = format!("\"{}\"", checksum("md5", format!("{versions:?}")));
+        upstream.put_reply("index.yaml", Reply::ok(index.to_string()).header("etag", &etag));
+        let listed = instance.get("team/api/charts/a").await.json();
+        listed.as_array().unwrap().iter().map(|entry| entry["version"].as_str().unwrap()).collect::<String>()
+    };
+    assert_eq!(listed_of(&[("1", 9 * DAY), ("2", 9 * DAY), ("4", 9 * DAY)]).await, "421");
+    for version in [1, 4] {
+        instance.get(&format!("team/charts/a-{version}.tgz")).await.ok();
+    }
+    let later = [("2", HOUR), ("3", 9 * DAY)];
+    assert_eq!(listed_of(&later).await, "21");
+    instance.purge("team", "a").await;
+    assert_eq!(listed_of(&later).await, "2");
 }

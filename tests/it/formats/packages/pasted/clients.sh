@@ -345,6 +345,7 @@ with_gems() {
   umask 077
   by_hand '~/.config/gem/* ~/.local/share/gem/credentials'
   paste publish {} FILE=text-1.0.gem
+  rm text-1.0.gem
   about '.readme.tokens[1].text == "Text"'
   paste use "$(version)"
   BUNDLE_GEMFILE=for-Gemfile BUNDLE_PATH=bundled bundle install
