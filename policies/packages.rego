@@ -43,6 +43,8 @@ general_version := split(release.version, "+")[0] if {
 
 spelled(name) := replace(replace(lower(name), "_", "-"), ".", "-") if {
 	release.format in {"cargo", "pypi"}
+} else := lower(name) if {
+	release.format == "nuget"
 } else := name
 
 is_excepted if is_among(data.age_exceptions)

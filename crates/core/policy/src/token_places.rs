@@ -39,7 +39,8 @@ impl TokenPlaces {
         let is_for_tokens =
             |name: &str| ["key", "token", "api"].iter().any(|word| name.to_lowercase().contains(word));
         if places.header.as_deref().is_some_and(|name| !is_word(name) || !is_for_tokens(name)) {
-            return Err("header must be a name with key, token or api in it, such as X-Api-Key".to_owned());
+            return Err("the token's header must be a name with key, token or api in it, such as X-Api-Key"
+                .to_owned());
         }
         if places.after_segment.as_deref().is_some_and(|segment| !is_word(segment)) {
             return Err("after_segment must be one word, such as t".to_owned());

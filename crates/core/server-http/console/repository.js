@@ -154,7 +154,11 @@ async function ofPackage({ session }, about, name, read) {
   /** @type {Json[]} */
   const all = (await read({ ...query, sort: "version" })).entries;
   const own = all.filter((one) => !one.is_fetched);
-  const rank = (/** @type {Json} */ { tags, mark }) => (tags?.includes("latest") ? 0 : ["deprecated", "retracted", "incomplete", "hidden"].includes(mark?.word) ? 2 : 1);
+  const rank = (/** @type {Json} */ { name: version, tags, mark }) => {
+    if (tags?.includes("latest")) return 0;
+    if (["deprecated", "retracted", "incomplete", "hidden"].includes(mark?.word)) return 3;
+    return /[-.\d](alpha|beta|pre|preview|rc)(\b|\d)/i.test(version) ? 2 : 1;
+  };
   for (const { name: version, mark, is_fetched: isFetched } of (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other)).slice(0, TRIED_MAX)) {
     const files = (await read({ ...query, version, sort: "largest" })).entries;
     const isUnusable = isFetched && ["yanked", "withheld"].includes(mark?.word);

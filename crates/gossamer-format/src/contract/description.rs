@@ -57,7 +57,7 @@ pub struct Description {
     /// Whether a group lists the versions that all its upstreams have of a package, and not only those of the first.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub merges_upstreams: bool,
-    /// Whether the format gives packages in lower case. The host does that to what users type.
+    /// Whether the format gives packages and versions in lower case. The host does that to what users type.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ignores_case: bool,
     /// A header in which clients send their token. Cores take it from there, and the format never sees it.

@@ -85,7 +85,7 @@ pub struct Document {
     pub content: Bytes,
     /// By default `application/octet-stream`.
     pub content_type: String,
-    /// Of a reply or a redirect. By default 200, and 302 with the header `location`.
+    /// By default 200, and 302 with the header `location`.
     pub status: Option<u16>,
     /// Such as `etag` or `location`. Not in a tree. The reference lists those that are allowed.
     pub headers: BTreeMap<String, String>,

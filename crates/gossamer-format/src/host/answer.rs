@@ -29,7 +29,7 @@ pub(super) struct Rendered {
     content_type: String,
     /// The format's own.
     headers: HeaderMap,
-    /// Of a redirect.
+    /// Unless it is 200.
     status: Option<StatusCode>,
     etag: String,
     size: usize,
@@ -59,7 +59,7 @@ impl Rendered {
         };
         Ok(Self {
             content_type: document.content_type,
-            status: headers.contains_key(header::LOCATION).then_some(status),
+            status: (status != StatusCode::OK).then_some(status),
             headers,
             etag,
             size: document.content.len(),
@@ -85,7 +85,7 @@ impl Rendered {
 
     pub(super) fn answer(&self, request: &HeaderMap) -> Result<Response> {
         if let Some(status) = self.status {
-            return Ok((status, self.headers.clone(), self.forms.body(0..self.size)?).into_response());
+            return Ok((status, self.headers.clone(), self.bytes(0..self.size)?).into_response());
         }
         let part = headers::range(request, &self.etag, self.size);
         let takes_gzip = text(request, &header::ACCEPT_ENCODING)

@@ -227,8 +227,9 @@ async fn delete_package(
     Parameters(call, _): Parameters<Deletion>,
 ) -> Result<Answer, Failure> {
     let (repository, package) = (host.repository(&call.repository)?, package(&host, &call.package)?);
+    let version = call.version.map(|version| host.in_case(&version));
     Ok(Answer(
-        json!({ "deleted": host.delete(&repository, &package, (call.version.as_deref(), call.exact), call.forget).await? }),
+        json!({ "deleted": host.delete(&repository, &package, (version.as_deref(), call.exact), call.forget).await? }),
     ))
 }
 

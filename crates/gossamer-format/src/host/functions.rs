@@ -43,18 +43,18 @@ impl Shared {
 
     /// A package as the format writes it, from what a user has typed.
     pub(super) fn spelled(&self, name: &str) -> String {
-        if self.description.folds_names {
-            name.to_lowercase().replace('_', "-")
-        } else if self.description.ignores_case {
-            name.to_lowercase()
-        } else {
-            name.to_owned()
-        }
+        if self.description.folds_names { name.to_lowercase().replace('_', "-") } else { self.in_case(name) }
+    }
+
+    /// A name or a version that a user has typed, in the format's case.
+    pub(super) fn in_case(&self, typed: &str) -> String {
+        if self.description.ignores_case { typed.to_lowercase() } else { typed.to_owned() }
     }
 
     /// Whether `PACKAGE` or `PACKAGE@VERSION`, as a user has typed it, names the file.
     pub(super) fn is_named(&self, pattern: &str, file: &File) -> bool {
-        let (packages, versions) = crate::rules::split_version(pattern);
+        let pattern = self.in_case(pattern);
+        let (packages, versions) = crate::rules::split_version(&pattern);
         crate::rules::matches(&self.spelled(packages), &file.package)
             && versions.is_none_or(|versions| {
                 crate::rules::matches(versions, &file.version)

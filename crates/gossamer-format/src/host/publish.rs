@@ -29,6 +29,7 @@ const STREAMED_BYTES: u64 = 4 << 20;
 const EDIT_FACTOR: u64 = 16;
 /// Changes to a package wait for each other, so only another instance, or a promotion, causes a second attempt.
 const ATTEMPTS_MAX: u32 = 30;
+const DISCARDING_MAX: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(10);
 
 impl Shared {
@@ -47,8 +48,7 @@ impl Shared {
         }
         let published = stated_time(request.header(PUBLISHED))?;
         let _upload = self.permits.acquire(format!("uploads {repository}"), UPLOADS_AT_ONCE).await;
-        let chunks = body.into_data_stream().map_err(|_| Error::invalid("the upload was cut off"));
-        let mut body = content::spool(&self.context.directory, chunks.boxed(), bytes_max).await?;
+        let mut body = self.receive_upload(body, bytes_max).await?;
 
         let size = body.metadata()?.len();
         let held = if self.format.streams_uploads() { size.min(STREAMED_BYTES) } else { size };
@@ -74,6 +74,16 @@ impl Shared {
             self.publish(repository, &upload, &body, is_retry).await?;
         }
         Ok(upload.reply.clone().unwrap_or(Document { status: Some(201), ..Document::default() }))
+    }
+
+    async fn receive_upload(&self, body: Body, bytes_max: u64) -> Result<fs::File> {
+        let mut chunks = body.into_data_stream().map_err(|_| Error::invalid("the upload was cut off")).fuse();
+        let spooled = content::spool(&self.context.directory, chunks.by_ref().boxed(), bytes_max).await;
+        // A client that is still sending would show a broken connection in place of the full disk.
+        if spooled.as_ref().is_err_and(|error| error.status() == 507) {
+            tokio::time::timeout(DISCARDING_MAX, chunks.try_for_each(async |_| Ok(()))).await.ok();
+        }
+        spooled
     }
 
     async fn publish(

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::files::calls::Expected;
+use gossamer_sdk::lifecycle::is_snapshot;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -44,6 +45,9 @@ impl Shared {
         package: &str,
         call: Reinspection,
     ) -> Result<Outcome> {
+        if is_snapshot(&self.context, repository).await? {
+            return Err(Error::conflict(format!("{repository} is a snapshot, and never changes")));
+        }
         let _turn = self.permits.acquire("reinspect".into(), 1).await;
         let mut rows = Vec::new();
         let mut visit =
@@ -51,6 +55,9 @@ impl Shared {
         self.each_row(repository.content(), query(package, "")?, &mut visit).await?;
         if rows.is_empty() && !package.is_empty() {
             return Err(Error::not_found(package));
+        }
+        if rows.is_empty() && !self.leased_settings(repository).await?.includes.is_empty() {
+            return Err(Error::conflict("this group has no files of its own: reinspect its members"));
         }
         rows.retain(|row| Some(&row.file.name) > call.after.as_ref());
         rows.sort_by(|one, other| one.file.name.cmp(&other.file.name));

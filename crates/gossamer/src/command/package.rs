@@ -1,6 +1,6 @@
 //! `gossamer package`: searches, reinspects and deletes the packages of any format, and purges what was fetched.
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use gossamer_format::rules::split_version;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -74,6 +74,9 @@ async fn reinspect(
     dry_run: bool,
     output: Output,
 ) -> anyhow::Result<()> {
+    if let Some((package, Some(_))) = package.map(parse).transpose()? {
+        bail!("a package is reinspected with all its versions: name only {package}");
+    }
     let mut all = Reinspected::default();
     loop {
         let fields = json!({ "package": package, "after": all.next, "dry_run": dry_run });
@@ -97,7 +100,7 @@ async fn reinspect(
         all.failed.iter().for_each(|reason| eprintln!("Failed: {}", print::visible(reason)));
         println!("{verb} {} of {} files.", all.changed.len(), all.read);
     }
-    ensure!(all.failed.is_empty(), "{} files have failed, and stay as they were", all.failed.len());
+    ensure!(all.failed.is_empty(), "what has failed stays as it was; failures: {}", all.failed.len());
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use axum::body::Bytes;
 use futures::future::try_join_all;
 use reqwest::header::HeaderMap;
@@ -21,7 +21,7 @@ use super::samples::{Sample, Samples, Upload};
 pub(super) const FILLED: &str = "samples";
 
 /// The checks that need samples, each with its name. They rely on `upload`.
-pub(super) const WITH_SAMPLES: [(&str, Check); 8] = [
+pub(super) const WITH_SAMPLES: [(&str, Check); 9] = [
     ("download", Check::Download),
     ("repeat", Check::Repeat),
     ("cut off", Check::CutOff),
@@ -29,6 +29,7 @@ pub(super) const WITH_SAMPLES: [(&str, Check); 8] = [
     ("order", Check::Order),
     ("concurrency", Check::Concurrency),
     ("lifecycle", Check::Lifecycle),
+    ("reinspect", Check::Reinspect),
     ("empty disk", Check::EmptyDisk),
 ];
 
@@ -41,6 +42,7 @@ pub(super) enum Check {
     Order,
     Concurrency,
     Lifecycle,
+    Reinspect,
     EmptyDisk,
 }
 
@@ -106,6 +108,7 @@ impl Check {
             Self::Order => order(rig, valid).await,
             Self::Concurrency => concurrency(rig, valid).await,
             Self::Lifecycle => lifecycle(rig, valid).await,
+            Self::Reinspect => reinspect(rig).await,
             Self::EmptyDisk => empty_disk(rig, valid).await,
         }
     }
@@ -204,6 +207,25 @@ async fn lifecycle(rig: &Rig, samples: &[Sample]) -> anyhow::Result<Verdict> {
     }
     snapshot.ensure_has(samples).await?;
     passed("indexes follow a promotion, a snapshot and a deletion")
+}
+
+async fn reinspect(rig: &Rig) -> anyhow::Result<Verdict> {
+    let answer =
+        match Repository::new(rig, FILLED).call(Method::POST, "reinspect", &[("dry_run", true.into())]).await
+        {
+            Err(error) if error.to_string().contains("lacks the function reinspect") => {
+                return passed("the format says that it lacks this optional function");
+            }
+            answer => answer?,
+        };
+    let outcome: Value = serde_json::from_slice(&answer.body)?;
+    for (key, fault) in [("failed", "has failed for"), ("changed", "finds something else than `inspect` in")]
+    {
+        if let Some(first) = outcome.pointer(&format!("/{key}/0")) {
+            bail!("`reinspect` {fault} {first}");
+        }
+    }
+    passed("it finds the same as `inspect`")
 }
 
 async fn empty_disk(rig: &mut Rig, samples: &[Sample]) -> anyhow::Result<Verdict> {

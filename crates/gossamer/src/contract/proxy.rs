@@ -66,8 +66,9 @@ impl<'a> Proxy<'a> {
     async fn hides_reserved_names(self) -> anyhow::Result<Verdict> {
         let packages: Vec<_> = self.samples.files.iter().map(|file| file.package.as_str()).collect();
         self.set(&[("reserved", json!(packages))]).await?;
-        let advice = "a reserved name has got through: name the `package` in each target of `route`";
-        self.ensure_refuses(StatusCode::NOT_FOUND).await.context(advice)?;
+        let advice =
+            format!("reserving {packages:?} has failed: the targets of `route` must name that `package`");
+        self.ensure_refuses(StatusCode::NOT_FOUND).await.context(advice.clone())?;
         for path in &self.upstream.content().requests {
             ensure!(
                 !packages.iter().any(|name| format!("/{path}/").contains(&format!("/{name}/"))),

@@ -82,7 +82,9 @@ impl Format for Gems {
             }
             ("GET", ["quick", "Marshal.4.8", file]) => {
                 let gem = file.strip_suffix(".gemspec.rz").and_then(FullName::parse).ok_or_else(unknown)?;
-                Target::Index(of_gem(gem.name, View::Specification(gem.file().name)))
+                let mut lookup = of_gem(gem.name, View::Specification(gem.file().name));
+                lookup.version = Some(gem.version.into());
+                Target::Index(lookup)
             }
             ("GET", ["gems", file]) => {
                 let gem = file.strip_suffix(".gem").and_then(FullName::parse).ok_or_else(unknown)?;

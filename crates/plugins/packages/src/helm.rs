@@ -75,6 +75,7 @@ impl Format for Helm {
     }
 
     fn check(&self, new: &[File], present: &[File]) -> Result<()> {
+        names::check_distinct(new, present)?;
         publish::check_provenance(new, present)
     }
 

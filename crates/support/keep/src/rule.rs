@@ -102,7 +102,13 @@ impl KeepRule {
 
     /// Whether a pattern names the package, or one of these names of a version: its number, a tag or a file.
     pub fn protects(&self, package: &str, names: &[&str]) -> bool {
-        let is_named = |pattern| names.iter().any(|name| Syntax::Package.matches(pattern, name));
+        // NuGet's versions are stored in lower case.
+        let is_named = |pattern: &str| {
+            let lower = pattern.to_lowercase();
+            names
+                .iter()
+                .any(|name| Syntax::Package.matches(pattern, name) || Syntax::Package.matches(&lower, name))
+        };
         self.protect.iter().any(|pattern| {
             let (packages, versions) = split_version(pattern);
             let is_of_package = Syntax::Package.matches(packages, package)

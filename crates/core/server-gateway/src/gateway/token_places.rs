@@ -39,8 +39,15 @@ fn move_from_path<B>(request: &mut Request<B>, found: TokenInPath<'_>) -> Option
     let concealed = request.extensions_mut().remove::<PathToken>().filter(|_| found.token == CONCEALED);
     let token = concealed.as_ref().map_or(found.token, |token| &token.0);
     *request.uri_mut() = rewrite::with_path(request.uri(), &found.rest).ok()?;
+    // Browsers and reverse proxies repeat the path, as in `Referer`.
+    let prefix = format!("/{}/{token}", found.segment);
+    for value in request.headers_mut().values_mut() {
+        if let Some(text) = value.to_str().ok().filter(|text| text.contains(&prefix)) {
+            *value = text.replace(&prefix, "").parse().ok()?;
+        }
+    }
     authorize(request.headers_mut(), &percent_decode_str(token).decode_utf8_lossy());
-    Some(format!("/{}/{token}", found.segment))
+    Some(prefix)
 }
 
 /// NuGet sends a key beside its login: either one that allows more, or any word because it must send one.

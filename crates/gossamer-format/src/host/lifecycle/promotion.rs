@@ -55,8 +55,9 @@ impl Shared {
             let matching: Vec<_> =
                 patterns.iter().filter(|pattern| self.is_named(pattern, &file)).cloned().collect();
             let package = packages.entry(file.package.clone()).or_default();
-            if matching.iter().any(|pattern| rules::split_version(pattern).1.is_some_and(|it| file.is_of(it)))
-            {
+            if matching.iter().any(|pattern| {
+                rules::split_version(pattern).1.is_some_and(|it| file.is_of(&self.in_case(it)))
+            }) {
                 package.named.insert(file.version.clone());
             }
             if versions.is_whole || !matching.is_empty() {
@@ -164,7 +165,7 @@ impl Package {
             let File { package, version, facts, .. } = file;
             match same(file) {
                 Some(row) if !row.is_deleted && row.file.facts.as_str() != facts.as_str() => {
-                    let advice = "yank or deprecate it there";
+                    let advice = "yank, deprecate or reinspect it there";
                     self.warnings
                         .insert(format!("{package}@{version} keeps its other state in the target: {advice}"));
                 }

@@ -205,6 +205,10 @@ impl Remote {
             }
             false
         });
+        // Its file for one platform may be younger than that for another.
+        if index.files.iter().any(|file| is_version(file) && lookup.version.as_ref() == Some(&file.version)) {
+            offer.of_version = None;
+        }
     }
 }
 

@@ -65,7 +65,11 @@ impl Chart {
             return Err(Error::invalid("Chart.yaml has more than 1 MiB"));
         }
         let json = yaml::to_json(text).map_err(|error| Error::invalid(format!("Chart.yaml: {error}")))?;
-        Ok(Self::new(&serde_json::from_slice(&json)?))
+        let written = serde_json::from_slice(&json)?;
+        match misshapen(&written, CHART) {
+            Some(key) => Err(Error::invalid(format!("Chart.yaml has a value of the wrong type in {key}"))),
+            None => Ok(Self::new(&written)),
+        }
     }
 
     /// Reads a whole archive. `visit` gets the other files of its directory.
@@ -139,7 +143,30 @@ fn known_fields(object: &Value, fields: Fields) -> Value {
     known.collect::<Map<_, _>>().into()
 }
 
+/// The first field for which helm would refuse the chart.
+fn misshapen(object: &Value, fields: Fields) -> Option<&'static str> {
+    fields
+        .iter()
+        .find(|(key, shape)| object.get(key).is_some_and(|value| !shape.takes(value)))
+        .map(|(key, _)| *key)
+}
+
 impl Shape {
+    fn takes(&self, value: &Value) -> bool {
+        match (self, value) {
+            // To helm, `yes` is a flag too.
+            (_, Value::Null) | (Self::Text | Self::Flag, Value::String(_) | Value::Bool(_)) => true,
+            (Self::Texts, Value::Array(items)) => items.iter().all(|item| Self::Text.takes(item)),
+            (Self::TextsByKey, Value::Object(entries)) => {
+                entries.values().all(|value| Self::Text.takes(value))
+            }
+            (Self::Objects(fields), Value::Array(items)) => {
+                items.iter().all(|item| item.is_object() && misshapen(item, fields).is_none())
+            }
+            _ => false,
+        }
+    }
+
     /// None if the value has another shape.
     fn fit(&self, value: &Value) -> Option<Value> {
         Some(match (self, value) {

@@ -1,6 +1,7 @@
 //! A chart is `NAME-VERSION.tgz`, and its provenance file has `.prov` after that. Pure.
 
 use gossamer_format::{Error, File, Result};
+use semver::Version;
 
 pub(super) const INDEX: &str = "index.yaml";
 pub(super) const PROVENANCE: &str = ".prov";
@@ -51,12 +52,35 @@ fn stem(file: &str) -> Option<&str> {
     file.strip_suffix(PROVENANCE).unwrap_or(file).strip_suffix(".tgz")
 }
 
-/// Only what follows its numbers. Helm also takes `v1.2` and `2024.01.5`.
-fn parse_version(text: &str) -> Option<semver::Version> {
+/// To helm, `v1.2` and `1.2.0+b` are `1.2.0`, so they could replace that even in a lock file. Only if each has build
+/// metadata has the author chosen to tell them apart by it.
+pub(super) fn check_distinct(new: &[File], present: &[File]) -> Result<()> {
+    let are_alike = |(one, other): (Version, Version)| {
+        one == other
+            || (one.cmp_precedence(&other).is_eq() && (one.build.is_empty() || other.build.is_empty()))
+    };
+    for File { package, version, .. } in new {
+        let mut others = present.iter().map(|old| &old.version).filter(|old| *old != version);
+        if let Some(old) =
+            others.find(|old| parse_version(old).zip(parse_version(version)).is_some_and(are_alike))
+        {
+            return Err(Error::conflict(format!("{package} {version} already exists as {old}")));
+        }
+    }
+    Ok(())
+}
+
+/// Helm also takes `v1.2` and `2024.01.5`.
+fn parse_version(text: &str) -> Option<Version> {
     let text = text.strip_prefix('v').unwrap_or(text);
     let (numbers, rest) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
-    let are_numbers = numbers.splitn(3, '.').all(|number| number.parse::<u64>().is_ok());
-    format!("0.0.0{rest}").parse().ok().filter(|_| are_numbers)
+    let mut version: Version = format!("0.0.0{rest}").parse().ok()?;
+    for (place, number) in
+        [&mut version.major, &mut version.minor, &mut version.patch].into_iter().zip(numbers.splitn(3, '.'))
+    {
+        *place = number.parse().ok()?;
+    }
+    Some(version)
 }
 
 #[cfg(test)]

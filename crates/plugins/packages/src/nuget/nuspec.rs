@@ -118,7 +118,7 @@ impl Nuspec {
         }
         let readme = self.text("readme").replace('\\', "/");
         archive::zip(package, &mut |member| {
-            if member.path.eq_ignore_ascii_case(&readme) {
+            if member.path.replace("%20", " ").eq_ignore_ascii_case(&readme) {
                 about.readme = Some(Readme::read(member.content, true)?);
             }
             Ok(())

@@ -62,7 +62,9 @@ async fn versions_fetch_no_info_and_hide_own_names_unless_they_are_merged() {
     instance.get("team/specs.4.8.gz").await.ok();
     assert_eq!(upstream.requests().len(), 1);
     assert_eq!(instance.get("team/info/z").await.text(), "---\n");
-    instance.get("team/gems/z-1.gem").await.is_refused(403, "minimum age");
+    for path in ["team/gems/z-1.gem", "team/quick/Marshal.4.8/z-1.gemspec.rz"] {
+        instance.get(path).await.is_refused(403, "minimum age");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -70,7 +70,7 @@ async fn own_charts_are_listed_if_the_upstream_has_no_index_and_doctor_says_so()
     let instance = Instance::start::<Helm>().await;
     let upstream = Upstream::start();
     instance
-        .put("team/a-1.10.tgz", chart("a", "1.10", "true\nappVersion: 1.0\nkeywords: x\nunknown: 1"))
+        .put("team/a-1.10.tgz", chart("a", "1.10", "true\nappVersion: 1.0\nkeywords:\nunknown: 1"))
         .await
         .ok();
     instance.set("team", json!({ "upstream": upstream.url("") })).await;
@@ -81,6 +81,11 @@ async fn own_charts_are_listed_if_the_upstream_has_no_index_and_doctor_says_so()
     instance.set("mistyped", json!({ "upstream": upstream.url("") })).await;
     instance.get("mistyped/index.yaml").await.is_refused(502, "check its URL");
 
+    for (version, more, status) in
+        [("v1.10", "", 409), ("1.10.0+b", "", 409), ("2", "\nmaintainers: [a]", 400)]
+    {
+        instance.send("POST", "team/api/charts", &[], chart("a", version, more)).await.is_refused(status, "");
+    }
     instance.send("DELETE", "team/api/charts/a/1.10", &[], "").await.ok();
     assert_eq!(instance.get("team/api/charts").await.json(), json!({}));
 }

@@ -36,10 +36,10 @@ async fn a_version_has_one_file_in_all_spellings_and_the_search_follows_its_quer
         assert_eq!(instance.call("POST", "reinspect", "team", json!({})).await.json()["changed"], json!([]));
         assert_eq!(found("").await, expected);
     }
-    instance.delete("team", json!({ "package": "A_B", "version": "1.1.0" })).await.ok();
+    instance.delete("team", json!({ "package": "A_B", "version": "2.0.0-RC" })).await.ok();
     assert_eq!(
         instance.get("team/v3/content/a_b/index.json").await.json()["versions"],
-        json!(["1.0.0", "2.0.0-rc"])
+        json!(["1.0.0", "1.1.0"])
     );
 }
 

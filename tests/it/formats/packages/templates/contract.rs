@@ -67,7 +67,7 @@ fn tokens_are_taken_from_their_places(world: &World) {
     let requests = |token: &str| {
         [
             format!("-H 'x-api-key: {token}' {URL}{TEAM}"),
-            format!("{URL}/t/{token}{TEAM}"),
+            format!("-e {URL}/t/{token}/ {URL}/t/{token}{TEAM}"),
             format!("{URL}{TEAM}/t/{token}"),
         ]
     };
@@ -80,6 +80,10 @@ fn tokens_are_taken_from_their_places(world: &World) {
         assert_eq!(world.curl(&format!("{request}/echo -X PUT")).0, 401);
     }
     assert_eq!(world.curl(&format!("-X PUT {URL}/t/$TOKEN/artifacts/mistyped/a")).0 / 100, 4);
+    let said = world.sh(&format!(
+        "GOSSAMER_TOKEN_FILE=admin.token gossamer explain GET /t/$TOKEN{TEAM}/echo --output json"
+    ));
+    assert!(said.contains("forward") && !said.contains("gsat_"), "{said}");
     let decisions = world.sh(&format!("curl -fsS -u admin:$(cat admin.token) {URL}/api/v1/decisions"));
     assert!(decisions.contains("/echo") && !decisions.contains("gsat_"), "{decisions}");
     world.sh("! grep gsat_ core*.log first.log");

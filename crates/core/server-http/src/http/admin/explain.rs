@@ -51,6 +51,8 @@ pub(super) async fn explain(
     let why_not: Option<PluginName> = field("why_not", &question.why_not)?;
     let admission = admission.map(|Extension(admission)| admission);
     let mut request = request(&question)?;
+    admin.gateway.move_token(&mut request);
+    request.headers_mut().remove(http::header::AUTHORIZATION); // the question names the user
     let (principal, is_known) = principal(&question, &admin.gateway.access, asker)?;
     request.extensions_mut().insert(principal.clone());
     if let Some(admission) = &admission {

@@ -167,7 +167,9 @@ impl Unpacked {
             return Err(Error::invalid(format!("{path} must be in the archive once, and as a regular file")));
         }
         if let Some(inner) = inner {
-            return self.read_inner(inner, path, found);
+            return self
+                .read_inner(inner, path.clone(), found)
+                .map_err(|error| Error::new(error.status(), format!("{path}: {error}")));
         }
         let content = found.bytes()?;
         let is_yaml = path.ends_with(".yaml") || path.ends_with(".yml");
@@ -190,7 +192,7 @@ impl Unpacked {
             Archive::Yaml => {
                 let content = found.decompressed()?;
                 if content.len() > YAML_BYTES_MAX {
-                    return Err(Error::invalid(format!("{path}: it has more than 1 MiB")));
+                    return Err(Error::invalid("it has more than 1 MiB"));
                 }
                 self.add(path, &content, serde_json::from_slice(&yaml::to_json(&content)?)?)
             }
