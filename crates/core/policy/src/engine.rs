@@ -16,6 +16,7 @@ use crate::output::Output;
 use crate::{EvalError, PolicySource, Refused, checks};
 
 pub(crate) mod builtins;
+mod data_errors;
 mod explain;
 pub(crate) mod functions;
 mod host;

@@ -39,6 +39,9 @@ const ROUTE_RULES_MAX: usize = 16;
 /// The rule that decides.
 const OUTPUT: &str = "output";
 
+/// The rule by which a policy checks its own data.
+pub(crate) const DATA_ERRORS: &str = "gossamer_data_errors";
+
 /// What a policy is compiled for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -65,6 +68,8 @@ pub(crate) struct Program {
     pub(crate) refusals: Option<Result<(String, u32), Refused>>,
     /// Likewise for the presentation.
     pub(crate) presentation: Option<Result<(String, u32), Refused>>,
+    /// What the interpreter evaluates to check the data, if the policy has such a rule, and its line.
+    pub(crate) data_errors: Option<(String, u32)>,
     /// The indexes of the rules that read the input themselves.
     pub(crate) readers: BTreeSet<usize>,
     pub(crate) tests: Vec<Test>,

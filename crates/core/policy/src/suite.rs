@@ -228,7 +228,9 @@ fn unknown_keys(text: &str, tests: &Tests) -> Vec<TestOutcome> {
     keys.into_iter().map(failure).collect()
 }
 
-fn with_stack<T: Send>(work: impl FnOnce() -> Result<T, SuiteError> + Send) -> Result<T, SuiteError> {
+pub(crate) fn with_stack<T: Send>(
+    work: impl FnOnce() -> Result<T, SuiteError> + Send,
+) -> Result<T, SuiteError> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, work);
         thread.map_err(SuiteError::Thread)?.join().unwrap_or(Err(SuiteError::Panicked))

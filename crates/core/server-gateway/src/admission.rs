@@ -6,8 +6,11 @@ mod attachment;
 mod blobs;
 mod classifier;
 mod cosign;
+mod data;
 mod keys;
 pub(crate) mod package;
+mod rpm_header;
+mod rpms;
 mod runtimes;
 mod signers;
 mod source;
@@ -40,6 +43,8 @@ pub use blobs::BlobQuestion;
 use blobs::Expected;
 use classifier::Classifier;
 use keys::Keys;
+use package::Package;
+use rpms::Rpms;
 #[doc(hidden)]
 pub use signers::Signers;
 #[doc(hidden)]
@@ -81,6 +86,7 @@ struct Shared {
     compiled: ArcSwap<Compiled>,
     expected: Expected,
     classifier: Classifier,
+    rpms: Rpms,
     registry: Registry,
     lookups: Arc<dyn Lookups>,
     decisions: Arc<Decisions>,
@@ -126,7 +132,23 @@ impl Config {
             .map_err(|error| unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(error)))?;
         let policy =
             policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
+        let checked =
+            source.data_errors().map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
+        if let Some(mut mistakes) = checked {
+            mistakes.extend(self.data.as_ref().and_then(|_| data::hidden_mistake(&data)));
+            if let Some(summary) = data::summary(mistakes) {
+                return Err(unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(summary)));
+            }
+        }
         Ok(Compiled { policy, verifier: Verifier::new(Keys::read(&self.keys)?) })
+    }
+
+    /// A mistake in the data. Releases have accepted it, so it is an error only for a policy that checks its data.
+    #[doc(hidden)]
+    pub fn warning(&self) -> Option<String> {
+        let path = self.data.as_ref()?;
+        let mistake = data::hidden_mistake(&gossamer_disk::text::read(path).ok()?)?;
+        Some(format!("admission.data, {}: {mistake}", path.display()))
     }
 }
 
@@ -144,6 +166,7 @@ impl Admission {
             compiled: ArcSwap::from_pointee(compiled),
             expected: Expected::default(),
             classifier: Classifier::new(registry.clone()),
+            rpms: Rpms::new(registry.clone()),
             registry: registry.clone(),
             lookups: Arc::new(RegistryLookups::new(registry.clone())),
             decisions: Arc::clone(decisions),
@@ -227,12 +250,14 @@ impl Admission {
         // This may take many small reads, during which it must not keep other artifacts from being judged.
         let kind = self.0.classifier.kind(source.of_blobs(repository), manifest).await;
         let kind = kind.map_err(artifact::unread)?;
+        let package = self.package(question, source).await?;
         let mut allowance = self.0.allowances.open().await?;
         let Compiled { policy, verifier } = &*self.0.compiled.load_full();
         let lookups = source.lookups(&self.0.lookups, question);
         let places = (source.of_manifests(repository), source.coming());
         let mut artifact =
-            artifact::describe(&self.0.registry, verifier, places, manifest, &mut allowance).await?;
+            artifact::describe(&self.0.registry, verifier, places, (manifest, package), &mut allowance)
+                .await?;
         artifact::set_kind(&mut artifact, &manifest.manifest, kind);
         if let Some(Value::Array(all)) = artifact.get_mut("tags") {
             let new: Vec<_> = tags.iter().map(|tag| json!(tag)).filter(|tag| !all.contains(tag)).collect();
@@ -259,6 +284,16 @@ impl Admission {
             self.decide(policy, input, &lookups).await.map_err(forget)?;
         }
         Ok(())
+    }
+
+    async fn package(&self, question: Question<'_>, source: Source<'_>) -> Result<Option<Package>, Problem> {
+        let Question { repository, manifest, .. } = question;
+        let place = source.of_manifests(repository);
+        let Some(layer) = package::rpm_layer(place, &manifest.manifest) else {
+            return Ok(Package::of(place, manifest));
+        };
+        let header = self.0.rpms.header(source.of_blobs(repository), layer).await?;
+        Ok(header.and_then(|header| Package::of_rpm(place, header)))
     }
 
     async fn decide(

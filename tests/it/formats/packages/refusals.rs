@@ -223,3 +223,34 @@ fn a_block_names_a_package_as_its_users_do() {
         world.refuses(&format!("{curl}/{path}"), "is blocked");
     }
 }
+
+#[test]
+fn an_rpm_is_blocked_under_any_file_name_and_a_mistake_lifts_no_block() {
+    let Some(world) = World::new(&["nginx", "dnf"]) else { return };
+    world.write("admission.rego", EXAMPLE);
+    world.write("admission.json", r#"{"blocked": {"yum": {"xz": ["5.6.0"]}}}"#);
+    let settings = "admission = { policy = 'admission.rego', data = 'admission.json' }";
+    let world = world.with_packages(settings, &["yum"]);
+    world.rpm("bad", "xz", "5.6.0");
+    world.rpm("good", "xz", "5.6.2");
+    let url = format!("{DIRECT}/yum/team/repo");
+    let curl = format!("curl -sS --fail-with-body -u x:$TOKEN {url}");
+    world.sh(&format!("{curl}/current.rpm -T bad/*.rpm; {curl}/ -T good/*.rpm"));
+    world.refuses(&format!("{curl}/current.rpm"), "xz 5.6.0-1 is blocked");
+    let login = "--setopt=r.username=x --setopt=r.password=$TOKEN";
+    let install = format!("dnf -y --nogpgcheck --repofrompath=r,{url} {login} install");
+    world.refuses(&format!("{install} xz-5.6.0"), "403");
+    world.sh(&format!("{install} xz-5.6.2"));
+
+    for (data, mistake) in
+        [(r#"{"blocked": {"yum": {"xz": "5.6.0"}}}"#, "needs a list"), ("", "the file is empty")]
+    {
+        world.write("admission.json", data);
+        world.refuses("gossamer config check core.toml", mistake);
+        world.processes[0].signal(rustix::process::Signal::HUP);
+        world.eventually(&format!("grep -q '{mistake}' core.log"));
+        world.refuses(&format!("{curl}/current.rpm"), "is blocked");
+    }
+    world.write("admission.rego", EXAMPLE.replace("gossamer_data_errors", "unused"));
+    shows(&world, "gossamer config check core.toml 2>&1", &["admission.json: the file is empty"]);
+}

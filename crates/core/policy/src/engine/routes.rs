@@ -9,23 +9,24 @@ use crate::language::files;
 use crate::routes::{REFUSALS_RULE, RULE, Routes, Written};
 use crate::{Answer, BlobReference, BlobText, EvalError, Lookup, Refused, presentation};
 
-struct NoRequest;
+/// Has what its errors call the rule.
+pub(super) struct NoRequest(pub(super) &'static str);
 
 impl Host for NoRequest {
     fn lookup(&mut self, _: &Lookup) -> Result<Answer, EvalError> {
-        Err(EvalError::Policy("routes cannot depend on the registry".to_owned()))
+        Err(EvalError::Policy(format!("{} cannot depend on the registry", self.0)))
     }
 
     fn blob(&mut self, _: BlobReference) -> BlobText {
-        Err(EvalError::Policy("routes cannot depend on a blob".to_owned()))
+        Err(EvalError::Policy(format!("{} cannot depend on a blob", self.0)))
     }
 
     fn now_ns(&mut self) -> Result<i64, EvalError> {
-        Err(EvalError::Policy("routes cannot depend on the time".to_owned()))
+        Err(EvalError::Policy(format!("{} cannot depend on the time", self.0)))
     }
 
     fn body(&mut self) -> Result<Option<String>, EvalError> {
-        Err(EvalError::Policy("routes cannot depend on a request's body".to_owned()))
+        Err(EvalError::Policy(format!("{} cannot depend on a request's body", self.0)))
     }
 }
 
@@ -72,7 +73,8 @@ fn routes(loaded: &Arc<Loaded>) -> Result<Routes, Refused> {
 
 /// The value of a rule that does not depend on a request.
 fn constant(loaded: &Arc<Loaded>, rule: &str, entry: &str, line: u32) -> Result<Value, Refused> {
-    let (value, _) = Machine::new(Arc::clone(loaded)).run(entry, Value::Undefined, Box::new(NoRequest));
+    let (value, _) =
+        Machine::new(Arc::clone(loaded)).run(entry, Value::Undefined, Box::new(NoRequest("routes")));
     let what = match value {
         Err(error) if error.is_strike() => return Err(Refused::Trial(error)),
         Err(error) => format!("{rule}: {error}"),
@@ -83,6 +85,6 @@ fn constant(loaded: &Arc<Loaded>, rule: &str, entry: &str, line: u32) -> Result<
 }
 
 /// `null` for what JSON cannot express.
-fn json(value: &Value) -> serde_json::Value {
+pub(super) fn json(value: &Value) -> serde_json::Value {
     value.to_json_str().ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
 }

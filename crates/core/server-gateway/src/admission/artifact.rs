@@ -66,7 +66,7 @@ pub(super) async fn describe(
     registry: &Registry,
     verifier: &Verifier,
     (name, coming): (&RepositoryName, Option<Coming<'_>>),
-    stored: &StoredManifest,
+    (stored, package): (&StoredManifest, Option<Package>),
     allowance: &mut Allowance,
 ) -> Result<Value, Problem> {
     let mut repository = Repository { registry, name, coming, verifier, allowance };
@@ -77,7 +77,7 @@ pub(super) async fn describe(
     let more = [
         ("size", Some(json!(repository.size(stored).await?))),
         ("config", config),
-        ("package", repository.package(stored).await?),
+        ("package", repository.package(stored, package).await?),
         ("layers", Some(repository.parts(manifest.layers()).await?.into())),
         ("manifests", Some(repository.parts(manifest.children()).await?.into())),
         ("subject", manifest.subject().map(|subject| json!(subject.digest))),
@@ -134,8 +134,12 @@ impl<'a> Repository<'a> {
     }
 
     /// A file without a time of its own dates from when it was stored, so that no rule about ages is undefined.
-    async fn package(&mut self, stored: &StoredManifest) -> Result<Option<Value>, Problem> {
-        let Some(mut package) = Package::of(self.name, stored) else { return Ok(None) };
+    async fn package(
+        &mut self,
+        stored: &StoredManifest,
+        package: Option<Package>,
+    ) -> Result<Option<Value>, Problem> {
+        let Some(mut package) = package else { return Ok(None) };
         if package.published.is_none() {
             let tags = self.registry.tags_of(self.name, &stored.digest).await.map_err(unread)?;
             if let Some(tag) = tags.first() {

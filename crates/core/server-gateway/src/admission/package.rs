@@ -1,15 +1,19 @@
 //! The package to which an artifact belongs, described alike for every format. Pure.
 
 use gossamer_oci::files::{Facts, Source};
-use gossamer_oci::{Manifest, PluginName, RepositoryName};
+use gossamer_oci::{Descriptor, Manifest, PluginName, RepositoryName};
+use gossamer_policy::routes::TITLE;
 use gossamer_registry::StoredManifest;
 use serde::{Deserialize, Serialize};
 use time::format_description::well_known::Rfc3339;
 use time::{OffsetDateTime, UtcOffset};
 
+use super::rpm_header::Header;
+
 const CREATED: &str = "org.opencontainers.image.created";
 const VERSION: &str = "org.opencontainers.image.version";
 
+const RPM_FILE: &str = "application/vnd.ciq.rpm.package.v1.rpm";
 const PYPI_FILE: &str = "application/vnd.gossamer.pypi.file.v1";
 const PYPI_SOURCES: [&str; 6] = [".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tar.xz", ".tar"];
 
@@ -49,6 +53,22 @@ impl Package {
             .starts_with(&format!("application/vnd.gossamer.{format}.upstream.v1"));
         Some(Self { format, name, version, published, upstream })
     }
+
+    /// A mirror stores an RPM just like an upload, so none is known to come from an upstream.
+    pub(super) fn of_rpm(repository: &RepositoryName, Header { name, version }: Header) -> Option<Self> {
+        Some(Self { format: repository.plugin()?, name, version, published: None, upstream: false })
+    }
+}
+
+/// The layer that yum serves as a package. A mirror keeps some among its other files, without the media type.
+pub(super) fn rpm_layer<'m>(repository: &RepositoryName, manifest: &'m Manifest) -> Option<&'m Descriptor> {
+    if !repository.as_str().starts_with("artifacts/yum/") {
+        return None;
+    }
+    let layers = manifest.layers();
+    let has_name =
+        |layer: &&Descriptor| layer.annotations.get(TITLE).is_some_and(|title| title.ends_with(".rpm"));
+    layers.iter().find(|layer| layer.media_type == RPM_FILE).or_else(|| layers.iter().find(has_name))
 }
 
 /// Rego counts nanoseconds in 64 bits. A time beyond those would make a rule undefined, and so admit the file.

@@ -169,7 +169,8 @@ impl Setup {
         ];
         let warnings = warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
         let of_rules = meant_for_formats(&settings.access, &settings.bundled_names());
-        warnings.chain(of_rules).chain(short_names::warnings(settings)).collect()
+        let of_admission = settings.admission.as_ref().and_then(crate::admission::Config::warning);
+        warnings.chain(of_rules).chain(of_admission).chain(short_names::warnings(settings)).collect()
     }
 }
 

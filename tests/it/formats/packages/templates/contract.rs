@@ -81,7 +81,9 @@ fn tokens_are_taken_from_their_places(world: &World) {
     }
     assert_eq!(world.curl(&format!("-X PUT {URL}/t/$TOKEN/artifacts/mistyped/a")).0 / 100, 4);
     let said = world.sh(&format!(
-        "GOSSAMER_TOKEN_FILE=admin.token gossamer explain GET /t/$TOKEN{TEAM}/echo --output json"
+        "export GOSSAMER_TOKEN_FILE=admin.token
+        gossamer explain GET /t/$TOKEN/artifacts/mistyped/a --output json
+        gossamer explain GET /t/$TOKEN{TEAM}/echo --output json"
     ));
     assert!(said.contains("forward") && !said.contains("gsat_"), "{said}");
     let decisions = world.sh(&format!("curl -fsS -u admin:$(cat admin.token) {URL}/api/v1/decisions"));

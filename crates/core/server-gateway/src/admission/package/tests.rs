@@ -1,7 +1,6 @@
 //! The packages of manifests as plugins store them.
 
 use gossamer_oci::{Digest, media_type};
-use gossamer_policy::routes::TITLE;
 use serde_json::{Value, json};
 
 use super::*;

@@ -13,6 +13,7 @@ use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::input::input;
+use gossamer_server_gateway::listeners::path_token::PathToken;
 use gossamer_server_routing::decisions::{DecisionId, Record};
 use gossamer_server_routing::directory::media_types;
 use http::{HeaderMap, StatusCode, Uri};
@@ -51,6 +52,7 @@ pub(super) async fn explain(
     let why_not: Option<PluginName> = field("why_not", &question.why_not)?;
     let admission = admission.map(|Extension(admission)| admission);
     let mut request = request(&question)?;
+    PathToken::conceal(&mut request);
     admin.gateway.move_token(&mut request);
     request.headers_mut().remove(http::header::AUTHORIZATION); // the question names the user
     let (principal, is_known) = principal(&question, &admin.gateway.access, asker)?;
