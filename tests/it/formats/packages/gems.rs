@@ -35,7 +35,8 @@ fn world(ruby: Ruby) -> Option<World> {
     let tools = std::env::var("GOSSAMER_RUBY_TOOLS").ok().or_else(|| tool::skip("Ruby is not installed"))?;
     let world = World::new(&["nginx", "gem", "bundle"])?.with_packages("", &["gems"]);
     world.write("env", world.read("env") + FUNCTIONS);
-    world.write(".gemrc", "gem: --no-document\n");
+    // conda-forge's own gemrc overrides GEM_HOME with a directory that all tests would share.
+    world.write(".gemrc", format!("gem: --no-document\ngemhome: {}\n", world.path("installed").display()));
     if ruby == Ruby::Newest {
         world.sh(&format!("ln -s {tools}/bin/ruby {tools}/bin/gem {tools}/bin/bundle bin"));
     }

@@ -184,7 +184,7 @@ fn plugin_test_passes_a_format_in_rust_and_finds_the_faults_of_a_broken_one() {
     let Some(world) = World::new(&[]) else { return };
     world.sh("gossamer plugin new charts --format --language python");
     let report = world.sh(&format!("gossamer plugin test {IN_RUST} --samples charts/samples/uploads.json"));
-    assert!(report.ends_with("21 checks, 0 failed"), "{report}");
+    assert!(report.ends_with("22 checks, 0 failed"), "{report}");
 
     // It trusts the path, sorts versions as text, and renders more than its arguments.
     let faults = r#"

@@ -58,5 +58,5 @@ impl Rpms {
 }
 
 async fn read(blob: &Blob, range: Range<u64>) -> Result<Vec<u8>, Error> {
-    Ok(blob.read(range).await?.map_ok(Vec::from).try_concat().await?)
+    blob.read(range).await?.map_ok(Vec::from).try_concat().await
 }
