@@ -126,35 +126,35 @@ pep_440(version) := concat("+", array.concat([development], local)) if {
 
 # The check of the data, which is the input of these rules. A core refuses the data unless the set is empty.
 
-gossamer_data_errors contains sprintf("%q is not among the keys %s", [key, concat(", ", sort(object.keys(kinds)))]) if {
+gossamer_mistakes contains sprintf("%q is not among the keys %s", [key, concat(", ", sort(object.keys(kinds)))]) if {
 	some key, _ in input
 	not kinds[key]
 }
 
-gossamer_data_errors contains sprintf("%s must be a JSON %s", [key, kinds[key]]) if {
+gossamer_mistakes contains sprintf("%s must be a JSON %s", [key, kinds[key]]) if {
 	some key, value in input
 	type_name(value) != kinds[key]
 }
 
-gossamer_data_errors contains sprintf("%s: %q is not among the formats %s; name others in more_formats", [key, format, known]) if {
+gossamer_mistakes contains sprintf("%s: %q is not among the formats %s; name others in more_formats", [key, format, known]) if {
 	some [key, format, _] in lists
 	not formats[format]
 	not format in object.get(input, "more_formats", [])
 	known := concat(", ", sort(object.keys(formats)))
 }
 
-gossamer_data_errors contains sprintf(`%s.%s must look like {"NAME": ["VERSION"]}`, [key, format]) if {
+gossamer_mistakes contains sprintf(`%s.%s must look like {"NAME": ["VERSION"]}`, [key, format]) if {
 	some [key, format, packages] in lists
 	not is_object(packages)
 }
 
-gossamer_data_errors contains sprintf("%s.%s: %s", [key, format, mistake(format, name, versions)]) if {
+gossamer_mistakes contains sprintf("%s.%s: %s", [key, format, mistake(format, name, versions)]) if {
 	some [key, format, packages] in lists
 	is_object(packages)
 	some name, versions in packages
 }
 
-gossamer_data_errors contains "minimum_age_days cannot be negative" if input.minimum_age_days < 0
+gossamer_mistakes contains "minimum_age_days cannot be negative" if input.minimum_age_days < 0
 
 kinds := {"age_exceptions": "object", "blocked": "object", "minimum_age_days": "number", "more_formats": "array"}
 

@@ -16,10 +16,10 @@ use crate::output::Output;
 use crate::{EvalError, PolicySource, Refused, checks};
 
 pub(crate) mod builtins;
-mod data_errors;
 mod explain;
 pub(crate) mod functions;
 mod host;
+mod mistakes;
 mod routes;
 mod runtime;
 pub(crate) mod suite;

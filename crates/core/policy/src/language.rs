@@ -40,7 +40,7 @@ const ROUTE_RULES_MAX: usize = 16;
 const OUTPUT: &str = "output";
 
 /// The rule by which a policy checks its own data.
-pub(crate) const DATA_ERRORS: &str = "gossamer_data_errors";
+pub(crate) const MISTAKES: &str = "gossamer_mistakes";
 
 /// What a policy is compiled for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ pub(crate) struct Program {
     /// Likewise for the presentation.
     pub(crate) presentation: Option<Result<(String, u32), Refused>>,
     /// What the interpreter evaluates to check the data, if the policy has such a rule, and its line.
-    pub(crate) data_errors: Option<(String, u32)>,
+    pub(crate) mistakes: Option<(String, u32)>,
     /// The indexes of the rules that read the input themselves.
     pub(crate) readers: BTreeSet<usize>,
     pub(crate) tests: Vec<Test>,

@@ -132,8 +132,7 @@ impl Config {
             .map_err(|error| unusable(self.data.as_ref().unwrap_or(&self.policy), io::Error::other(error)))?;
         let policy =
             policies.trust(&source).map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
-        let checked =
-            source.data_errors().map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
+        let checked = source.mistakes().map_err(|error| unusable(&self.policy, io::Error::other(error)))?;
         if let Some(mut mistakes) = checked {
             mistakes.extend(self.data.as_ref().and_then(|_| data::hidden_mistake(&data)));
             if let Some(summary) = data::summary(mistakes) {

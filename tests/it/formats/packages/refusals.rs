@@ -251,6 +251,6 @@ fn an_rpm_is_blocked_under_any_file_name_and_a_mistake_lifts_no_block() {
         world.eventually(&format!("grep -q '{mistake}' core.log"));
         world.refuses(&format!("{curl}/current.rpm"), "is blocked");
     }
-    world.write("admission.rego", EXAMPLE.replace("gossamer_data_errors", "unused"));
+    world.write("admission.rego", EXAMPLE.replace("gossamer_mistakes", "unused"));
     shows(&world, "gossamer config check core.toml 2>&1", &["admission.json: the file is empty"]);
 }

@@ -96,7 +96,7 @@ pub(super) fn emit(
     emitter.program.routes = emitter.optional_entry(output, crate::routes::RULE)?;
     emitter.program.refusals = emitter.optional_entry(output, crate::routes::REFUSALS_RULE).transpose();
     emitter.program.presentation = emitter.optional_entry(output, crate::presentation::RULE).transpose();
-    emitter.program.data_errors = emitter.optional_entry(output, super::DATA_ERRORS)?;
+    emitter.program.mistakes = emitter.optional_entry(output, super::MISTAKES)?;
     for (path, line, has_variables) in tests {
         let entry = if *has_variables { None } else { Some(emitter.entry(path)?) };
         emitter.program.tests.push(Test { name: ast::shown(path), line: *line, entry });

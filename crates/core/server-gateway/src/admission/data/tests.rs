@@ -14,7 +14,7 @@ fn source(module: &str, data: Value) -> PolicySource {
 }
 
 fn mistakes(data: Value) -> Option<String> {
-    summary(source(EXAMPLE, data).data_errors().unwrap().unwrap())
+    summary(source(EXAMPLE, data).mistakes().unwrap().unwrap())
 }
 
 fn blocks(format: &str, listed: Value, name: &str, version: &str) -> bool {
@@ -147,10 +147,9 @@ fn an_empty_file_and_a_repeated_key_are_mistakes() {
 
 #[test]
 fn a_check_that_gives_no_set_refuses_the_policy() {
-    let check =
-        |rule: &str| source(&format!("package admission\noutput := 1\n{rule}"), json!({})).data_errors();
+    let check = |rule: &str| source(&format!("package admission\noutput := 1\n{rule}"), json!({})).mistakes();
     assert_eq!(check("").unwrap(), None);
-    for rule in ["gossamer_data_errors := true", "gossamer_data_errors := input.missing"] {
+    for rule in ["gossamer_mistakes := true", "gossamer_mistakes := input.missing"] {
         assert!(format!("{:?}", check(rule)).contains("must be a set of strings"), "{rule}");
     }
 }

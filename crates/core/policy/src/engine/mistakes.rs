@@ -7,7 +7,7 @@ use regorus::Value;
 
 use super::routes::{NoRequest, json};
 use super::{Loaded, Machine};
-use crate::language::{DATA_ERRORS, Purpose, files};
+use crate::language::{MISTAKES, Purpose, files};
 use crate::suite::{SuiteError, with_stack};
 use crate::{PolicySource, Refused};
 
@@ -19,7 +19,7 @@ impl PolicySource {
     ///
     /// Only for trusted policies: the rule runs in this process.
     #[doc(hidden)]
-    pub fn data_errors(&self) -> Result<Option<Vec<String>>, SuiteError> {
+    pub fn mistakes(&self) -> Result<Option<Vec<String>>, SuiteError> {
         with_stack(|| evaluate(self).map_err(SuiteError::Refused))
     }
 }
@@ -28,10 +28,10 @@ impl PolicySource {
 fn evaluate(source: &PolicySource) -> Result<Option<Vec<String>>, Refused> {
     let data = Value::from(source.data().clone());
     let loaded = Loaded::new(source.module(), data.clone(), Purpose::Decide, TIME_MAX)?;
-    let Some((entry, line)) = loaded.program.data_errors.clone() else { return Ok(None) };
+    let Some((entry, line)) = loaded.program.mistakes.clone() else { return Ok(None) };
     let refuse = |what| files::relocate(source.module(), Refused::Construct { what, line });
     let (value, _) = Machine::new(Arc::new(loaded)).run(&entry, data, Box::new(NoRequest("the check")));
-    let value = value.map_err(|error| refuse(format!("{DATA_ERRORS}: {error}")))?;
+    let value = value.map_err(|error| refuse(format!("{MISTAKES}: {error}")))?;
     let errors = serde_json::from_value(json(&value));
-    errors.map(Some).map_err(|_| refuse(format!("{DATA_ERRORS} must be a set of strings")))
+    errors.map(Some).map_err(|_| refuse(format!("{MISTAKES} must be a set of strings")))
 }
