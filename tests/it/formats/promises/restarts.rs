@@ -58,14 +58,29 @@ async fn no_request_fails_while_each_process_is_restarted_in_turn() {
     assert!(mesh.core().wait().success());
     mesh.start_core();
     mesh.eventually("/readyz", StatusCode::OK).await;
+    let count = instances.clone().count();
+    until_listed(&mesh, &mesh.base(), count).await;
     assert!(mesh.further_core("second").process.stop().success());
     mesh.start_further_core("second").await;
+    until_listed(&mesh, &second, count).await;
     for (plugin, instance) in instances {
         assert!(mesh.process(&instance).stop().success());
         mesh.restart_plugin(plugin, &instance).await;
+        until_listed(&mesh, &second, count).await;
     }
     is_over.store(true, Ordering::Relaxed);
     assert!(clients.join_all().await.into_iter().all(|versions| versions > 1));
+}
+
+/// The manual's condition for the next restart: until a core lists an instance, it cannot send requests there.
+async fn until_listed(mesh: &TestMesh, core: &str, count: usize) {
+    let is_listed = async || {
+        let listed = Answer::to(mesh.client().get(format!("{core}/api/v1/plugins"))).await.json();
+        let plugins = listed["plugins"].as_array().unwrap();
+        let instances = plugins.iter().flat_map(|plugin| plugin["instances"].as_array().unwrap());
+        wait::equal(instances.filter(|instance| instance["state"] == "admitted").count(), count)
+    };
+    mesh.until(&format!("{core} lists all instances"), is_listed).await;
 }
 
 /// The manual's nginx without TLS, and its URL.
@@ -93,14 +108,23 @@ async fn publish_and_download(client: Client, url: String, format: &Format, is_o
         let version = format!("{}1.{versions}.0", format.version_prefix);
         let content = (format.content)(&version, "");
         let Upload { method, path, content_type, body } = (format.upload)(&version, content.clone());
-        Answer::to(client.request(method, at(&path)).header("content-type", content_type).body(body))
-            .await
-            .ok();
+        let upload = client.request(method, at(&path)).header("content-type", content_type).body(body);
+        let answer = upload.send().await.unwrap();
+        assert!(answer.status().is_success(), "{}", explained(&client, &url, answer).await);
+        answer.bytes().await.unwrap();
         Answer::to(client.get(at(format.index))).await.ok();
         assert!(Answer::to(client.get(at(&(format.file)(&version)))).await.ok() == content);
         tokio::time::sleep(PAUSE).await;
     }
     versions
+}
+
+/// A failure with the record of its decision, which says why each instance did not take the request.
+async fn explained(client: &Client, url: &str, answer: reqwest::Response) -> String {
+    let id = answer.headers().get("gossamer-decision").map_or("", |id| id.to_str().unwrap());
+    let record = Answer::to(client.get(format!("{url}/api/v1/decisions/{id}"))).await.body;
+    let head = format!("{answer:?}");
+    format!("{head}\n{}\n{}", answer.text().await.unwrap(), String::from_utf8_lossy(&record))
 }
 
 /// Images, plain files, and the calls that only an owner can answer. Returns the number of rounds.
