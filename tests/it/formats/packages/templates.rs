@@ -60,7 +60,8 @@ fn helm_uses_the_template_of_each_language_on_a_private_core_with_two_replicas()
     world.sh(&format!("gossamer manifest check go/plugin.json; GOCACHE={cache:?} GOTOOLCHAIN=local GOTELEMETRY=off go -C go build -buildvcs=false; cp -r python replica"));
     make_charts(&world);
 
-    let (mut running, mut replica) = (world.sidecar("charts", "python"), world.sidecar("charts", "replica"));
+    let mut running = world.sidecar("charts", "python");
+    let mut replica = world.sidecar("charts", "replica");
     world.until_admitted("charts", 2);
     let index = publish(&world, "team");
     helm_finds_and_fetches(&world);
