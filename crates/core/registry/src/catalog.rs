@@ -38,6 +38,7 @@ pub(crate) mod sql;
 pub(crate) mod sql_catalog;
 mod sqlite;
 pub(crate) mod unnamed;
+mod verdicts;
 
 use activity::{Activity, Counted, Pusher};
 pub(crate) use binding::Binding;
@@ -281,6 +282,10 @@ pub(crate) enum Change {
     Credential(CredentialChange),
     Resources(resources::ResourceChange),
     RecordEvents(history::RecordedEvents),
+    PutVerdicts {
+        key: String,
+        record: String,
+    },
     AddDownloads(Vec<Counted>),
 }
 
@@ -416,6 +421,7 @@ impl Change {
             | Self::Credential(_)
             | Self::Resources(_)
             | Self::RecordEvents(_)
+            | Self::PutVerdicts { .. }
             | Self::AddDownloads(_)
             | Self::Events(_) => None,
         }
@@ -428,7 +434,11 @@ impl Change {
         !puts_files
             && !matches!(
                 self,
-                Self::PutManifest(_) | Self::ListFiles { .. } | Self::AddDownloads(_) | Self::RecordEvents(_)
+                Self::PutManifest(_)
+                    | Self::ListFiles { .. }
+                    | Self::AddDownloads(_)
+                    | Self::RecordEvents(_)
+                    | Self::PutVerdicts { .. }
             )
     }
 
@@ -446,6 +456,7 @@ impl Change {
                 | Self::ListFiles { .. }
                 | Self::AddDownloads(_)
                 | Self::RecordEvents(_)
+                | Self::PutVerdicts { .. }
                 | Self::Events(
                     EventChange::TakeTurns { .. }
                         | EventChange::KeepReceipt { .. }

@@ -29,6 +29,16 @@ impl Registry {
         Ok(self.inner.catalog.apply(Change::Resources(change)).await?.count > 0)
     }
 
+    /// What a format has said of one version, for guards.
+    pub async fn verdicts(&self, key: String) -> Result<Option<String>, Error> {
+        self.query(move |catalog| catalog.verdicts(&key)).await
+    }
+
+    pub async fn put_verdicts(&self, key: String, record: String) -> Result<(), Error> {
+        self.admit(0)?;
+        self.inner.catalog.apply(Change::PutVerdicts { key, record }).await.map(drop)
+    }
+
     /// The last event that was considered for the history; `None` before the first time.
     pub async fn history_cursor(&self) -> Result<Option<Sequence>, Error> {
         self.query(|catalog| catalog.history_cursor()).await

@@ -12,6 +12,8 @@ pub(crate) trait ManagementCatalog {
 
     fn resources(&self) -> Result<Vec<ResourceRow>, Error>;
 
+    fn verdicts(&self, key: &str) -> Result<Option<String>, Error>;
+
     fn history_cursor(&self) -> Result<Option<Sequence>, Error>;
 
     fn history_rows(&self, of: &HistoryOf, before: u64, limit: usize) -> Result<Vec<HistoryRow>, Error>;

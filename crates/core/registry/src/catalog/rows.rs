@@ -22,7 +22,7 @@ struct Table {
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans`, `collected` and `confirmations`; and `totals`, which are summed again.
-const TABLES: [Table; 27] = [
+const TABLES: [Table; 28] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -124,6 +124,7 @@ const TABLES: [Table; 27] = [
     Table { name: "resources", columns: &["kind", "name", "revision", "record"], key: "kind, name" },
     Table { name: "history", columns: &["id", "team", "repository", "item", "record"], key: "id" },
     Table { name: "history_cursor", columns: &["sequence"], key: "sequence" },
+    Table { name: "verdicts", columns: &["key", "record"], key: "key" },
 ];
 
 /// The single row of the log, without the columns specific to this catalog.

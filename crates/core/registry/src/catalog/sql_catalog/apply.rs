@@ -9,7 +9,7 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change, activity, credentials, history, resources};
+use crate::catalog::{Applied, Change, activity, credentials, history, resources, verdicts};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -99,6 +99,7 @@ pub(super) fn apply(
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
         Change::Resources(change) => Ok(resources::apply(connection, change)?),
+        Change::PutVerdicts { key, record } => Ok(verdicts::put(connection, key, record)?),
         Change::RecordEvents(recorded) => Ok(history::record(connection, recorded)?),
         Change::AddDownloads(batch) => {
             activity::add_downloads(connection, batch)?;

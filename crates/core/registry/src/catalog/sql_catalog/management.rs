@@ -12,6 +12,7 @@ use crate::catalog::history::{self, HistoryOf, HistoryRow};
 use crate::catalog::management::ManagementCatalog;
 use crate::catalog::resources::{self, ResourceRow, ResourcesVersion};
 use crate::catalog::sql::{self, Connection, Optional, ValueRef};
+use crate::catalog::verdicts;
 use crate::model::browse::SLICE;
 use crate::quota::teams::TeamLimit;
 use crate::quota::{Limit, Usage, UsageRow};
@@ -26,6 +27,10 @@ impl ManagementCatalog for SqlCatalog {
 
     fn resources(&self) -> Result<Vec<ResourceRow>, Error> {
         self.readers.with(resources::read)
+    }
+
+    fn verdicts(&self, key: &str) -> Result<Option<String>, Error> {
+        self.readers.with(|connection| verdicts::read(connection, key))
     }
 
     fn history_cursor(&self) -> Result<Option<Sequence>, Error> {

@@ -1,0 +1,18 @@
+//! Reads and writes the table `verdicts`.
+
+use super::Applied;
+use super::sql::{self, Batch, Connection, Optional as _, params};
+
+pub(super) fn read(connection: &Connection, key: &str) -> sql::Result<Option<String>> {
+    connection
+        .query_row("SELECT record FROM verdicts WHERE key = ?1", [key], |row| row.get("record"))
+        .optional()
+}
+
+pub(super) fn put(connection: &Connection, key: &str, record: &str) -> sql::Result<Applied> {
+    let sql = "INSERT INTO verdicts (key, record) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET record = excluded.record";
+    let mut writes = Batch::<()>::default();
+    writes.execute(sql, params![key, record]);
+    writes.run(connection)?;
+    Ok(Applied::default())
+}
