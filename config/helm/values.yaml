@@ -85,6 +85,7 @@ plugins:
   # mirror: { replicas: 2 }
   # ostree: { replicas: 2 }
   # jobs: { replicas: 2 }
+  # advisories: { replicas: 1 }
 
 # Programs in any language, each with a sidecar.
 sidecars: {}

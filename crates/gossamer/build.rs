@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// The folders below `crates` of the SDK, of the libraries for drivers and formats, and of what they need.
-const LIBRARIES: [&str; 17] = [
+const LIBRARIES: [&str; 18] = [
     "gossamer-cluster",
     "gossamer-disk",
     "gossamer-drivers",
@@ -23,6 +23,7 @@ const LIBRARIES: [&str; 17] = [
     "gossamer-tls",
     "gossamer-wire",
     "support/egress",
+    "support/guards",
     "support/keep",
     "support/openpgp",
     "support/wildcard",

@@ -25,8 +25,12 @@ pub use error::{Error, Need, Result};
 pub use file::{Content, Facts, File, Kind};
 pub use messages::{Changes, Document, Index, Request, Upload};
 pub use target::{Download, Lookup, Search, Source, Target, Tree};
+#[doc(hidden)]
+pub use upstream::Audited;
 pub use upstream::{Fetch, Fetched, Listing, Upstream};
 pub use versions::sort_semver;
+#[doc(hidden)]
+pub use versions::{Order, compare_semver, order_of_sort};
 
 /// A package format. It has no state: each result depends only on the arguments. The host calls it on threads that may
 /// block, and may repeat a call or reuse its result.
@@ -114,6 +118,19 @@ pub trait Format: Send + Sync + 'static {
     /// The same versions, the lowest first.
     fn sort(&self, versions: Vec<String>) -> Result<Vec<String>> {
         Ok(sort_semver(versions))
+    }
+
+    /// How these versions compare, for guards. Unlike [`sort`](Self::sort), it tells which are equal, and which are none.
+    #[doc(hidden)]
+    fn order(&self, versions: Vec<String>) -> Result<Box<Order>> {
+        let sort = |versions| self.sort(versions);
+        if versions::is_usual(&sort) { Ok(Box::new(compare_semver)) } else { order_of_sort(versions, &sort) }
+    }
+
+    /// The packages whose advisories can answer a [`Target::Relay`] in the upstream's place.
+    #[doc(hidden)]
+    fn audited(&self, _request: &Request, _body: &[u8]) -> Result<Audited> {
+        Ok(Audited::Nothing)
     }
 
     /// Refuses files that must not join those of their package, in an upload or a promotion. The host itself refuses to

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use gossamer_format::Format;
 use gossamer_identity::GrantPattern;
+use gossamer_plugin_advisories::Advisories;
 use gossamer_plugin_jobs::Jobs;
 use gossamer_plugin_mirror::Mirror;
 use gossamer_plugin_ostree::Ostree;
@@ -48,6 +49,8 @@ const PLUGINS: &[Bundled] = &[
     ),
     // Deployed jobs.
     Bundled::new::<Jobs>(crate::command::serve_jobs, &["application/vnd.gossamer.jobs.*"]),
+    // The advisories for guards. It needs no events, so it claims no type.
+    Bundled::new::<Advisories>(gossamer_plugin_advisories::main_with, &[]),
 ];
 
 /// A plugin that this program can run.
@@ -73,7 +76,7 @@ pub(crate) fn find(name: &str) -> Result<&'static Bundled, Failure> {
 
 /// Whether `NAME/…` means a format's repository at every core. Many registries have OCI charts below `helm/`.
 pub(crate) fn reserves(name: &str) -> bool {
-    name != "helm" && find(name).is_ok()
+    !["advisories", "helm"].contains(&name) && find(name).is_ok()
 }
 
 /// Tells a core what it may assume of the bundled plugins. Their policies, and that of sidecars, ship with this program,

@@ -6,6 +6,7 @@ mod backup;
 mod bridge;
 mod driver;
 mod events;
+mod guard;
 mod headings;
 mod import;
 mod install;
@@ -37,6 +38,7 @@ pub(crate) use backup::{Adopt, Backup, Repair, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters};
+pub(crate) use guard::{Advisories, Block, BlockTarget, GuardFlags, GuardScope, Waiver, WaiverTarget};
 pub(crate) use import::{Import, SourceKind};
 pub(crate) use install::{
     DEFAULT_REFERENCE, Mode, Place, PluginClean, PluginInstall, PluginShare, PluginVerify,
@@ -242,6 +244,17 @@ pub(crate) enum Command {
     /// Manage webhooks, which tell other systems of every push, tag and delete.
     #[command(subcommand)]
     Webhook(Webhook),
+    /// List the guards, which `repo set` and `team set` change.
+    Guards,
+    /// Manage the sources of advisories, and find what they affect.
+    #[command(subcommand)]
+    Advisories(Advisories),
+    /// Refuse versions of a package by hand.
+    #[command(subcommand)]
+    Block(Block),
+    /// Let a package pass in spite of an advisory.
+    #[command(subcommand)]
+    Waiver(Waiver),
     /// Show what teams and repositories store, their downloads, and the free space.
     Usage {
         /// Only this team.
@@ -249,9 +262,9 @@ pub(crate) enum Command {
     },
     /// Show who has published, deleted or changed what.
     Activity(Activity),
-    /// Print the users, teams, rules, repository settings and webhooks, without secrets, as a file for `apply`.
+    /// Print the users, teams, rules, repository settings, webhooks and guards, without secrets, as a file for `apply`.
     Export,
-    /// Make users, teams, rules, repositories and webhooks match a file. If a part is invalid, nothing changes.
+    /// Make users, teams, rules, repositories, webhooks and guards match a file. If a part is invalid, nothing changes.
     Apply(Apply),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
     Completions {

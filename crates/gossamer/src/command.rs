@@ -3,10 +3,12 @@
 mod access_token;
 mod admin;
 mod adopt;
+mod advisories;
 mod agent;
 mod answer;
 mod apply;
 mod backup;
+mod block;
 mod ca;
 mod config;
 mod conflicts;
@@ -17,6 +19,7 @@ mod events;
 mod explain;
 mod format;
 mod gc;
+mod guard;
 mod import;
 mod init;
 mod job;
@@ -49,6 +52,7 @@ mod token;
 mod transfer;
 mod usage;
 mod user;
+mod waiver;
 mod webhook;
 mod yum;
 
@@ -84,6 +88,10 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Plugin(command) => plugin::run(command, &address, output),
         Command::User(options) => block_on(user::run(options, &address, output)),
         Command::Team(command) => block_on(team::run(command, &Api::new(&address)?, output)),
+        Command::Guards => block_on(guard::list(&Api::new(&address)?, output)),
+        Command::Advisories(command) => block_on(advisories::run(command, &Api::new(&address)?, output)),
+        Command::Block(command) => block_on(block::run(command, &Api::new(&address)?, output)),
+        Command::Waiver(command) => block_on(waiver::run(command, &Api::new(&address)?, output)),
         Command::Webhook(command) => block_on(webhook::run(command, &Api::new(&address)?, output)),
         Command::Rule(command) => block_on(rule::run(command, &Api::new(&address)?, output)),
         Command::Usage { team } => block_on(usage::usage(team, &Api::new(&address)?, output)),

@@ -35,6 +35,7 @@ mod console;
 mod content;
 mod decisions;
 mod events;
+mod guards;
 mod images;
 mod keep;
 mod last_sync;
@@ -56,6 +57,8 @@ pub use console::*;
 pub use content::*;
 pub use decisions::*;
 pub use events::*;
+#[doc(hidden)]
+pub use guards::*;
 #[doc(hidden)]
 pub use images::*;
 #[doc(hidden)]

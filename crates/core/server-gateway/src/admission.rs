@@ -1,27 +1,28 @@
-//! An operator's policy that admits or refuses pushes and pulls by what the registry knows of the artifact.
+//! Admits or refuses pushes and pulls by what the registry knows of the artifact: by guards, and by an operator's policy.
 
 mod allowance;
-mod artifact;
+pub(crate) mod artifact;
 mod attachment;
 mod blobs;
 mod classifier;
 mod cosign;
 mod data;
-mod keys;
+mod inspector;
+pub(crate) mod keys;
 pub(crate) mod package;
 mod rpm_header;
 mod rpms;
 mod runtimes;
 mod signers;
 mod source;
-mod verifier;
+pub(crate) mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
+use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
 use gossamer_node::Chain;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag};
@@ -36,15 +37,15 @@ use http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::gateway::Gateway;
+use crate::guards::Guards;
 use crate::lookups::RegistryLookups;
 use crate::responses::problem::Problem;
-use allowance::Allowances;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
-use classifier::Classifier;
+pub(crate) use blobs::UNNAMED_TYPE;
+pub(crate) use inspector::Inspector;
 use keys::Keys;
-use package::Package;
-use rpms::Rpms;
 #[doc(hidden)]
 pub use signers::Signers;
 #[doc(hidden)]
@@ -77,21 +78,24 @@ pub struct Compiled {
     verifier: Verifier,
 }
 
-/// The admission policy. If a core has one, it is in the extensions of every request. Cheap to clone.
+/// The guards and the admission policy. It is in the extensions of every request. Cheap to clone.
 #[derive(Clone)]
 pub struct Admission(Arc<Shared>);
 
 struct Shared {
     policies: Policies,
-    compiled: ArcSwap<Compiled>,
+    compiled: ArcSwapOption<Compiled>,
     expected: Expected,
-    classifier: Classifier,
-    rpms: Rpms,
     registry: Registry,
     lookups: Arc<dyn Lookups>,
     decisions: Arc<Decisions>,
-    allowances: Allowances,
+    guards: Arc<Guards>,
 }
+
+/// In the extensions of a request that fills a snapshot. Guards refuse it nothing, since it keeps those of its source.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct FillsSnapshot;
 
 /// What a client with the rights for it wants to do.
 #[derive(Clone, Copy)]
@@ -154,42 +158,59 @@ impl Config {
 // === impl Admission ===
 
 impl Admission {
-    pub fn new(
-        compiled: Compiled,
-        policies: &Policies,
-        registry: &Registry,
-        decisions: &Arc<Decisions>,
-    ) -> Self {
+    pub fn new(policy: Option<Compiled>, guards: Arc<Guards>, gateway: &Gateway) -> Self {
         Self(Arc::new(Shared {
-            policies: policies.clone(),
-            compiled: ArcSwap::from_pointee(compiled),
+            policies: gateway.policies.clone(),
+            compiled: ArcSwapOption::from_pointee(policy),
             expected: Expected::default(),
-            classifier: Classifier::new(registry.clone()),
-            rpms: Rpms::new(registry.clone()),
-            registry: registry.clone(),
-            lookups: Arc::new(RegistryLookups::new(registry.clone())),
-            decisions: Arc::clone(decisions),
-            allowances: Allowances::new(),
+            registry: gateway.registry.clone(),
+            lookups: Arc::new(RegistryLookups::new(gateway.registry.clone())),
+            decisions: Arc::clone(&gateway.decisions),
+            guards,
         }))
     }
 
+    /// A core that has started without a policy gets none.
     pub fn replace(&self, compiled: Compiled) {
-        self.0.compiled.store(Arc::new(compiled));
+        if self.has_policy() {
+            self.0.compiled.store(Some(Arc::new(compiled)));
+        }
     }
 
-    /// The policy that applies to the pulls of a principal. Nodes of the mesh may read everything: a plugin lists what
+    /// None if there is neither a policy nor any guard.
+    #[doc(hidden)]
+    pub fn of(head: &Parts) -> Option<&Self> {
+        head.extensions.get().filter(|this: &&Self| this.has_policy() || !this.0.guards.in_force().is_empty())
+    }
+
+    /// What applies to the pulls of a principal. Nodes of the mesh may read everything: a plugin lists what
     /// it could not serve, and its events would otherwise become dead letters.
     pub fn for_pulls<'a>(head: &'a Parts, principal: &Principal) -> Option<&'a Self> {
-        head.extensions.get().filter(|_| !matches!(principal, Principal::Plugin(_) | Principal::Core))
+        Self::of(head).filter(|_| !matches!(principal, Principal::Plugin(_) | Principal::Core))
     }
 
-    pub fn policy(&self) -> Arc<Policy> {
-        Arc::clone(&self.0.compiled.load().policy)
+    /// Whether anything in this OCI repository may be refused.
+    #[doc(hidden)]
+    pub async fn applies_to(&self, head: &Parts, repository: &RepositoryName) -> bool {
+        self.has_policy() || self.0.guards.apply_to(head, repository).await
     }
 
-    /// Whether this layer of a referrer is read as a signature or an attestation.
+    #[doc(hidden)]
+    pub fn guards(&self) -> &Arc<Guards> {
+        &self.0.guards
+    }
+
+    pub(crate) fn has_policy(&self) -> bool {
+        self.0.compiled.load().is_some()
+    }
+
+    pub fn policy(&self) -> Option<Arc<Policy>> {
+        self.0.compiled.load().as_ref().map(|compiled| Arc::clone(&compiled.policy))
+    }
+
+    /// Whether this layer of a referrer may be read as a signature or an attestation.
     pub fn verifies(&self, layer: &Descriptor) -> bool {
-        self.0.compiled.load().verifier.reads(layer)
+        self.has_keys() && verifier::is_verifiable(layer)
     }
 
     /// The blobs whose content decides whether a manifest is an attachment.
@@ -219,6 +240,11 @@ impl Admission {
         source: Source<'a>,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
+            // Guards refuse no push, and only images can embed manifests that a client would use.
+            let is_for_runtime = question.action == Action::Pull && question.repository.plugin().is_none();
+            if !(self.has_policy() || (is_for_runtime && self.applies_to(head, question.repository).await)) {
+                return self.judge(head, question, source).await;
+            }
             let mut embedded = embedded_manifests(question.manifest)?;
             self.judge(head, question, source).await?;
             if question.action != Action::Pull {
@@ -243,15 +269,30 @@ impl Admission {
         })
     }
 
-    /// Asks the policy about one manifest.
+    /// Asks the guards about one manifest, and then the policy.
     async fn judge(&self, head: &Parts, question: Question<'_>, source: Source<'_>) -> Result<(), Refusal> {
+        let guards = &self.0.guards;
+        let is_guarded = head.extensions.get::<FillsSnapshot>().is_none() && !guards.in_force().is_empty();
+        let passed = if is_guarded { guards.check(head, question, source).await? } else { None };
+        let Some(compiled) = self.0.compiled.load_full() else { return Ok(()) };
+        Box::pin(self.ask_policy(&compiled, head, (question, source), passed.map(|passed| passed.input())))
+            .await
+    }
+
+    async fn ask_policy(
+        &self,
+        Compiled { policy, verifier }: &Compiled,
+        head: &Parts,
+        (question, source): (Question<'_>, Source<'_>),
+        guards: Option<Value>,
+    ) -> Result<(), Refusal> {
         let Question { principal, action, repository, tags, manifest } = question;
+        let inspector = &self.0.guards.inspector;
         // This may take many small reads, during which it must not keep other artifacts from being judged.
-        let kind = self.0.classifier.kind(source.of_blobs(repository), manifest).await;
+        let kind = inspector.classifier.kind(source.of_blobs(repository), manifest).await;
         let kind = kind.map_err(artifact::unread)?;
-        let package = self.package(question, source).await?;
-        let mut allowance = self.0.allowances.open().await?;
-        let Compiled { policy, verifier } = &*self.0.compiled.load_full();
+        let package = inspector.package(question, source).await?;
+        let mut allowance = inspector.allowances.open().await?;
         let lookups = source.lookups(&self.0.lookups, question);
         let places = (source.of_manifests(repository), source.coming());
         let mut artifact =
@@ -271,8 +312,9 @@ impl Admission {
                 "repository": repository,
                 "artifact": artifact,
             });
-            if let (Some(access), Some(tag)) = (access.as_object_mut(), tag) {
-                access.insert("tag".to_owned(), json!(tag));
+            if let Some(access) = access.as_object_mut() {
+                access.extend(tag.map(|tag| ("tag".to_owned(), json!(tag))));
+                access.extend(guards.clone().map(|guards| ("guards".to_owned(), guards)));
             }
             let mut input = Input::new(head.method.as_str(), head.uri.path());
             input.principal = principal.name();
@@ -283,16 +325,6 @@ impl Admission {
             self.decide(policy, input, &lookups).await.map_err(forget)?;
         }
         Ok(())
-    }
-
-    async fn package(&self, question: Question<'_>, source: Source<'_>) -> Result<Option<Package>, Problem> {
-        let Question { repository, manifest, .. } = question;
-        let place = source.of_manifests(repository);
-        let Some(layer) = package::rpm_layer(place, &manifest.manifest) else {
-            return Ok(Package::of(place, manifest));
-        };
-        let header = self.0.rpms.header(source.of_blobs(repository), layer).await?;
-        Ok(header.and_then(|header| Package::of_rpm(place, header)))
     }
 
     async fn decide(

@@ -19,6 +19,7 @@ mod meter;
 mod modified;
 mod mounted;
 mod offer;
+mod query;
 mod record_builder;
 mod replicas;
 mod rewrite;
@@ -308,16 +309,16 @@ impl Gateway {
         }
         let Ruling { route, mut decision, mut trail, forwarding } = settled;
         let mut published = None;
-        if matches!(decision, Decision::Forward { .. })
+        if let Decision::Forward { key } = &decision
             && let Some(stored) =
                 Box::pin(self.without_plugin(record, &snapshot, &route, (&head, &trail))).await
         {
+            admitted::note_group(&mut head, key.as_deref(), &stored.trail);
             decision = stored.trail.decision.clone();
             trail = Arc::new(stored.trail);
             published = stored.published;
         }
-        admitted::check_age(self, &head, &plugin, &trail).await?;
-        admitted::check_blob(self, record, &head, &trail).await?;
+        admitted::check(self, record, &head, &plugin, &trail).await?;
         let upload = forwarding.and_then(|forwarding| forwarding.upload);
         let is_committed_here = upload.as_ref().is_some_and(|upload| upload.commit.is_some());
         let needs_instance = matches!(decision, Decision::Forward { .. }) && !is_committed_here;

@@ -5,6 +5,7 @@ import { get, send } from "./api.js";
 import { commands } from "./commands.js";
 import { card, code, empty, failure, h, later, link, path, save, short, shownName, size, table, when } from "./dom.js";
 import { definitions, facts, folded } from "./facts.js";
+import { scanOf } from "./guards.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
@@ -85,10 +86,10 @@ export const refusalOf = (query) => load(query).then(
 
 /** @param {Json} found */
 function admitted({ admission: { verdict }, content }) {
-  if (verdict === "no_policy") return "You may pull it. This core has no admission policy.";
+  if (verdict === "no_policy") return "You may pull it. No guard covers it, and this core has no admission policy.";
   if (verdict !== "admitted") return null;
   const isPartly = content.manifests.some((/** @type {Json} */ one) => one.admission?.reason);
-  return isPartly ? [mark("warn", "in part"), " The policy admits the index, but not all that it lists."] : [mark("good", "admitted"), " The policy lets you pull it."];
+  return isPartly ? [mark("warn", "in part"), " You may pull the index, but not all that it lists."] : [mark("good", "admitted"), " Admission lets you pull it."];
 }
 
 /** @param {Json} found @param {string | null} tag */
@@ -262,6 +263,7 @@ export async function artifact({ query, session }) {
     h("p", { class: "lines" }, mark("", repository.label), " in ", link(home, path(name)), release && [" · ", link(`${home}?${new URLSearchParams(release)}`, Object.values(release).join(" "))]),
     isUsable && !isPlatform && actions(repository, subject),
     refusal(found, rules(found, query, session)) ?? yank(found),
+    !repository.plugin && later(scanOf(session, stored, digest)),
     describe(found, query, isUsable && !yank(found) && (found.content || found.is_cached) && commands(session, isNamed ? repository : { ...repository, presentation: null }, subject)),
   ];
 }

@@ -1,6 +1,7 @@
 // The tables of tags, packages, versions and files.
 
-import { badge, day, h, link, path, short, size, table, when } from "./dom.js";
+import { badge, day, h, later, link, path, short, size, table, when } from "./dom.js";
+import { marksOf } from "./guards.js";
 import { placeOf } from "./listing.js";
 
 /** @import { Content, Json } from "./dom.js" */
@@ -41,7 +42,10 @@ export function entries(repository, query, all, boxes) {
       "Highest version": (one) => link(placeOf(repository, { package: one.name, version: one.version }), one.version),
       Versions: (one) => one.count,
     },
-    version: { Version: (one) => [open(one, { package: query.package, version: one.name }), marks(one)], From: (one) => one.is_fetched && "upstream" },
+    version: {
+      Version: (one) => [open(one, { package: query.package, version: one.name }), marks(one), one.affected && later(one.affected.then((/** @type {Json} */ found) => found && marksOf(found)))],
+      From: (one) => one.is_fetched && "upstream",
+    },
     directory: { Name: file, Files: (one) => one.count && atLeast(one, one.count.toLocaleString()) },
     file: { File: file, Directory: (one) => query.version && one.name.includes("/") && h("span", { class: "name faint" }, path(one.name.replace(/[^/]*$/, ""))) },
   };

@@ -6,6 +6,7 @@ import { artifact } from "./artifact.js";
 import { decisions, trial } from "./decisions.js";
 import { empty, failure, h, link, nodes, update } from "./dom.js";
 import { events } from "./events.js";
+import { affected } from "./guards.js";
 import { certificates, doctor } from "./health.js";
 import { hasProjects, jobs } from "./jobs.js";
 import { login, proceed, signedIn } from "./login.js";
@@ -93,7 +94,7 @@ async function show() {
   shown.abort();
   const { signal } = (shown = new AbortController());
   const [, name, rest, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/) ?? [];
-  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (["", "artifact", "settings"].includes(name) ? "repositories" : name)) ?? [];
+  const [current, title, render, isForOperators] = PAGES.find(([known]) => known === (["", "affected", "artifact", "settings"].includes(name) ? "repositories" : name)) ?? [];
   main.setAttribute("aria-busy", "true");
   /** @type {Content} */
   let content;
@@ -108,6 +109,7 @@ async function show() {
     update(header, navigation(session, current ?? "", usable));
     const view = { rest: decodeURIComponent(rest), query: new URLSearchParams(query), signal, session };
     if (name === "login") content = login(issuers);
+    else if (name === "affected") content = await affected(view);
     else if (name === "artifact") content = await artifact(view);
     else if (name === "settings") content = await settings(view);
     else if (name === "sso") content = await signedIn(view);

@@ -1,4 +1,4 @@
-// Says what a repository is: its URL, upstream, members, minimum age and clean-up.
+// Says what a repository is: its URL, upstream, members, minimum age, guards and clean-up.
 
 import { Refusal, get } from "./api.js";
 import { manageIfOffered } from "./calls.js";
@@ -9,6 +9,7 @@ import { definitions } from "./facts.js";
 import { clientUrl } from "./formats.js";
 import { fileBadge, isOfFile, resourcePath } from "./forms.js";
 import { members } from "./group.js";
+import { guardsOf } from "./guards.js";
 import { counted } from "./listing.js";
 import { MIRRORING, mirroredUrl, startSync } from "./mirroring.js";
 import { tryUpstream } from "./settings.js";
@@ -63,6 +64,7 @@ function describe(about, known) {
     ["Uploads go to", known.upload_to],
     ["Reserved names", known.reserved?.join(", ")],
     ["Minimum age", known.minimum_age_seconds > 0 && duration(known.minimum_age_seconds)],
+    ["Guards", known.guards],
     ["Clean-up", keep && [kept(keep), " ", mayChange && about.rights.includes("delete") && cleanUp(about, keep)]],
     ["Settings", mayChange && link(`settings/${about.repository}`, "Change the settings")],
   ]);
@@ -71,8 +73,8 @@ function describe(about, known) {
 /** The rest of the page does not wait for a plugin. @param {Json} session @param {Json} about */
 export function overview(session, about) {
   const box = card("overview", describe(about, {}));
-  read(session, about).then(
-    (known) => box.replaceChildren(...nodes(describe(about, known))),
+  Promise.all([read(session, about), guardsOf(session, about.repository)]).then(
+    ([known, guards]) => box.replaceChildren(...nodes(describe(about, { ...known, guards }))),
     (error) => box.append(h("p", { class: "faint" }, `Cannot read the settings: ${error.message}`)),
   );
   return box;

@@ -6,6 +6,7 @@ import { details, isInstallable, refusalOf } from "./artifact.js";
 import { commands } from "./commands.js";
 import { card, empty, failure, h, later, link, nodes, path, shownName } from "./dom.js";
 import { artifactQuery, entries } from "./entries.js";
+import { affectedVersions, flawsOf } from "./guards.js";
 import { counted, listing, pager, placeOf } from "./listing.js";
 import { overview, resourceOf } from "./overview.js";
 import { describe, versionsOf, withFormat } from "./package.js";
@@ -48,10 +49,14 @@ async function present(view, about) {
   const listsVersions = query.package && !query.version;
   if (listsVersions) query.sort ??= "version";
   const versions = listsVersions ? versionsOf(about, query.package) : null;
+  const affected = query.package ? affectedVersions(view.session, about.repository, query.package) : null;
   /** @param {Record<string, string>} chosen */
   const read = async (chosen) => {
     const found = await get(`content/entries?${new URLSearchParams({ ...chosen, repository: about.repository })}`);
-    return versions && !chosen.version ? withFormat(found, (await versions) ?? [], chosen) : found;
+    if (!versions || chosen.version) return found;
+    const page = withFormat(found, (await versions) ?? [], chosen);
+    for (const one of page.entries) one.affected = affected?.then((all) => all.get(one.name), () => null);
+    return page;
   };
   /** @param {Record<string, string>} chosen @param {Json} page */
   const shown = (chosen, page) => {
@@ -87,13 +92,14 @@ async function present(view, about) {
     h("div", { class: "about" }, traits.map((text) => text && h("span", { class: "badge" }, text)), isTop && actions(about, {})),
     about.is_unfinished && card("warn", "This snapshot is not finished, and may lack files. If it was interrupted, take it again under the same name."),
   ];
-  if (query.version) return [top, await version(view, about, page, shown(query, page))];
+  const flaws = affected && later(affected.then((all) => flawsOf(all.get(query.version))));
+  if (query.version) return [top, flaws, await version(view, about, page, shown(query, page))];
   /** @param {("newest" | "oldest" | "name" | "version" | "largest")[]} orders */
   const list = (orders) => listing(view, { label: "Filter by name", key: "filter", orders, first: shown(query, page) }, render);
   if (versions) {
     const isUnmarked = (await versions) === null && card("warn", "The plugin does not answer, so yanked and deprecated versions are not marked.");
     const best = ofPackage(view, about, query.package, read);
-    const all = [h("h2", {}, "Versions"), isUnmarked, list(["version", "newest", "oldest", "largest"])];
+    const all = [h("h2", {}, "Versions"), isUnmarked, flaws, list(["version", "newest", "oldest", "largest"])];
     return [top, packagePage(about, best.then(({ subject }) => subject), later(best.then(({ content }) => content)), all)];
   }
   const isOfTags = ["tags", "attachments", "untagged"].includes(query.view);

@@ -6,6 +6,7 @@ import { action, card, code, command, empty, h, later, link, path, shownName, si
 import { definitions } from "./facts.js";
 import { longNames } from "./formats.js";
 import { change, choice, create, formButton, input, resourcePath, titled, typed, words } from "./forms.js";
+import { teamFlaws } from "./guards.js";
 import { ROLES, mayManage, principalOf, roleIn, teamsOf } from "./roles.js";
 import { newRepository } from "./settings.js";
 import { DAY_SECONDS, allTokens, tokenTable } from "./tokens.js";
@@ -68,6 +69,7 @@ function team(session, shown) {
     members(shown, manages),
     titled("h2", "Repositories", (manages || roleIn(session, shown) === "maintainer") && newRepository(name)),
     later(get(`usage?${query}`).then(repositoryUsage)),
+    teamFlaws(session, name),
     manages && [titled("h2", "Tokens of its robots", !session.access_token && newToken(name)), later(robotTokens(shown))],
   ];
 }

@@ -58,28 +58,23 @@ pub struct AppState {
 /// What the admin API uses besides the [`AppState`], which was released and cannot gain a field.
 #[doc(hidden)]
 pub struct Subsystems {
+    pub admission: Admission,
     pub search: Arc<Search>,
     pub resources: Arc<Resources>,
     pub activity: Arc<Activity>,
     pub caches: caches::LiveCaches,
 }
 
-/// The routers for clients, for nodes, and for what other cores pass on; all under the admission policy if there is one.
-pub fn routers(
-    state: AppState,
-    subsystems: &Subsystems,
-    admission: Option<&Admission>,
-    are_metrics_public: bool,
-) -> [Router; 3] {
+/// The routers for clients, for nodes, and for what other cores pass on; all under admission.
+pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: bool) -> [Router; 3] {
     let caching = |router: Router| subsystems.caches.provide(router);
-    let admitting = |router: Router| match admission {
-        Some(admission) => router.layer(Extension(admission.clone())),
-        None => router,
-    };
+    let admitting = |router: Router| router.layer(Extension(subsystems.admission.clone()));
     let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
     let routers = [
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
-        for_nodes(state.clone()).merge(upstreams::router(&subsystems.resources, &state.v2.registry)),
+        for_nodes(state.clone())
+            .merge(upstreams::router(&subsystems.resources, &state.v2.registry))
+            .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),
     ];
     routers.map(admitting).map(caching)
@@ -104,7 +99,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
     let entrance = entrance(&v2, &gateway);
     let images = v2::repositories::images::router(v2.clone(), &gateway);
     let mut api = admin::router(Arc::clone(&admin), search).route_layer(Extension(Arc::new(health)));
-    if let Some(Subsystems { resources, caches, activity, .. }) = subsystems {
+    if let Some(Subsystems { resources, caches, activity, admission, .. }) = subsystems {
         let reports = admin::usage::Reports {
             gateway: Arc::clone(&gateway),
             resources: Arc::clone(resources),
@@ -112,7 +107,8 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
         };
         api = api
             .route_layer(Extension(Arc::clone(resources)))
-            .merge(admin::resources::router(resources, &gateway))
+            .merge(admin::resources::router(resources, &gateway, admission.guards()))
+            .merge(admin::guards::for_users(&gateway, admission.guards()))
             .merge(admin::events::webhooks::for_users(&admin, resources))
             .merge(admin::try_upstream::router(&gateway, resources, caches))
             .merge(admin::usage::router(&reports));

@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod activity;
+mod affected;
 mod artifact;
 mod content;
 mod deployers;

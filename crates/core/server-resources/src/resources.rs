@@ -4,6 +4,7 @@ mod calls;
 mod checks;
 mod draft;
 mod formats;
+mod guards;
 mod in_force;
 mod keep;
 mod keys;
@@ -26,6 +27,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_guards::Scope;
 use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
@@ -248,6 +250,9 @@ impl Resources {
         let mut state = adopted.await.map_err(|_| Error::Stopping)??;
         state.keys = state.wrapped.open(&self.wrapping(), &[&present.keys, learned]);
         state.defined = Arc::clone(&present.defined);
+        // Whoever works by the guards notices a change by their address.
+        let guards = state.guard_set();
+        state.guards = if guards == *present.guards { Arc::clone(&present.guards) } else { Arc::new(guards) };
         let state = Arc::new(state);
         self.in_force.send_replace(InForce(Arc::clone(&state)));
         Ok(state)
@@ -277,7 +282,10 @@ impl Resources {
             let principal = self.as_now(principal)?;
             let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
             let mut rights = BTreeMap::new();
-            for repository in wanted.iter().filter(|it| it.kind() == Kind::Repository && !is_administrator) {
+            for repository in wanted
+                .iter()
+                .filter(|it| it.kind().owner(it.name()).0 == Kind::Repository && !is_administrator)
+            {
                 let has = self.rights_in(&principal, repository.name()).await;
                 // The draft will refuse it, and all other changes wait for this one.
                 if !has.may_configure {
@@ -364,12 +372,7 @@ fn seconds(at: OffsetDateTime) -> u64 {
 }
 
 fn team_of(change: &api::ResourceChange, shares: &TeamShares) -> Option<String> {
-    match Kind::ALL.into_iter().find(|kind| kind.word() == change.kind) {
-        Some(Kind::Team) => Some(change.name.clone()),
-        Some(Kind::Repository) => shares.owner(&change.name).map(|share| share.team.to_string()),
-        Some(Kind::Webhook) => change.name.split_once('/').map(|(team, _)| team.to_owned()),
-        Some(Kind::User | Kind::Rule) | None => None,
-    }
+    Kind::ALL.into_iter().find(|kind| kind.word() == change.kind)?.team(&change.name, shares)
 }
 
 fn history_entry(
@@ -379,7 +382,9 @@ fn history_entry(
     at: OffsetDateTime,
 ) -> HistoryEntry {
     let item = format!("{}/{}", change.kind, change.name);
-    let repository = (change.kind == Kind::Repository.word()).then(|| change.name.clone());
+    let is_its_guard =
+        change.kind == Kind::Guard.word() && matches!(Scope::of(&change.name), Scope::Repository(_));
+    let repository = (change.kind == Kind::Repository.word() || is_its_guard).then(|| change.name.clone());
     let mut entry = api::ActivityEntry::default();
     entry.time = seconds(at);
     entry.user = principal.name().into_owned();

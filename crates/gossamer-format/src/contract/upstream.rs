@@ -19,6 +19,18 @@ pub struct Upstream {
     /// By [`Fetch::url`]. None after 404 or 410.
     pub fetched: BTreeMap<String, Option<Fetched>>,
     pub public: Option<BTreeSet<String>>,
+    /// For the public ones among the [`Audited`] packages. None if the registry has no source for the format.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub advisories: Option<Vec<gossamer_guards::Advisory>>,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub enum Audited {
+    Nothing,
+    Packages(Vec<String>),
+    All,
 }
 
 /// A request to the upstream.

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::State;
+use axum::extract::{DefaultBodyLimit, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post};
+use axum::{Json, Router};
+use gossamer_guards::calls::{BYTES_MAX, VERDICTS_PATH, VerdictQuery, Verdicts};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
@@ -114,10 +115,17 @@ pub(super) fn upstream_router(format: &str) -> Router<Arc<Shared>> {
     Router::new().route(&path("last-sync"), get(last_sync)).route(&path("try-upstream"), post(try_upstream))
 }
 
-/// The calls for the page of a package.
+/// The calls for the page of a package, and that of cores for guards.
 pub(super) fn package_router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
-    Router::new().route(&path("versions"), get(versions)).route(&path("about"), get(about))
+    Router::new()
+        .route(&path("versions"), get(versions))
+        .route(&path("about"), get(about))
+        .route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
+}
+
+async fn verdicts(State(host): Host, Json(query): Json<VerdictQuery>) -> Result<Json<Verdicts>, Failure> {
+    Ok(Json(host.verdicts(query).await?))
 }
 
 async fn versions(State(host): Host, Parameters(call, _): Parameters<OfPackage>) -> Result<Answer, Failure> {

@@ -1,12 +1,12 @@
 //! Passes a request of the registry protocol on to a core, for programs that speak it themselves.
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use gossamer_oci::Manifest;
 use http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderName};
 use http::header::{IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE};
 use http::{Method, Request, Response, StatusCode};
 
-use super::{ClientError, RegistryClient, built, with_fence};
+use super::{ClientError, RegistryClient, built, found, read, with_fence};
 
 /// The headers of the protocol. Those that say for whom a plugin acts are the client's own.
 const PASSED: [HeaderName; 9] = [
@@ -22,6 +22,20 @@ const PASSED: [HeaderName; 9] = [
 ];
 
 impl RegistryClient {
+    /// Posts JSON that changes nothing. None from a core that lacks the call.
+    #[doc(hidden)]
+    pub async fn query_core(
+        &self,
+        path: &str,
+        json: Bytes,
+        bytes_max: usize,
+    ) -> Result<Option<Bytes>, ClientError> {
+        let request =
+            || Request::post(path).header(CONTENT_TYPE, "application/json").body(json.clone().into());
+        let Some(answer) = found(self.ask(&request).await?).await? else { return Ok(None) };
+        read(answer, bytes_max).await.map(Some)
+    }
+
     /// Sends a request below `/v2/` with this client's rights, and returns the answer whatever its status. Reads and
     /// requests for manifests go to the next core if one fails; other bodies are streamed to one core.
     pub async fn relay(&self, request: Request<Body>) -> Result<Response<Body>, ClientError> {

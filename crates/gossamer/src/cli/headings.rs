@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-const HEADINGS: [(&str, &[(&str, &str)]); 7] = [
+const HEADINGS: [(&str, &[(&str, &str)]); 8] = [
     (
         "Everyday work",
         &[
@@ -19,6 +19,15 @@ const HEADINGS: [(&str, &[(&str, &str)]); 7] = [
             ("activity", "Show who did what"),
             ("whoami", "Show as whom you are logged in"),
             ("logout", "Forget your login"),
+        ],
+    ),
+    (
+        "Refusing what is unsafe",
+        &[
+            ("guards", "List what repositories, teams and the registry refuse"),
+            ("advisories", "Sync advisories, and find what they affect"),
+            ("block", "Refuse versions of a package by hand"),
+            ("waiver", "Let a package pass in spite of an advisory"),
         ],
     ),
     (

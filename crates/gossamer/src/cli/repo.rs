@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args, Subcommand};
 use gossamer_server::api::Period;
 
+use super::GuardFlags;
+
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Repo {
     /// List the repositories that you may pull.
@@ -20,7 +22,7 @@ pub(crate) enum Repo {
         #[arg(long, short)]
         yes: bool,
     },
-    /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age or options.
+    /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age, options or guard.
     Set(Box<RepoSet>),
     /// Show what `repo set` changes.
     #[command(name = "show", alias = "settings")]
@@ -99,7 +101,8 @@ pub(crate) struct RepoKeep {
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("lists").multiple(true)))]
 pub(crate) struct RepoSet {
-    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
+    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`. For a
+    /// guard also a pattern: `prod/**`, or `**` for the whole registry.
     pub repository: String,
     /// Where the packages or images come from that the repository does not have.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
@@ -160,6 +163,8 @@ pub(crate) struct RepoSet {
     pub remove: bool,
     #[command(flatten)]
     pub access: Box<RepoAccess>,
+    #[command(flatten)]
+    pub guard: Box<GuardFlags>,
 }
 
 // The settings that the core keeps, also for a format's repository.
@@ -214,6 +219,7 @@ impl RepoSet {
         has_flag || values.iter().any(|value| value.is_some()) || lists.iter().any(|list| !list.is_empty())
     }
 
+    /// Apart from its guard.
     pub(crate) fn is_empty(&self) -> bool {
         let has_upstream = self.no_upstream || self.upstream.is_some() || self.refresh.is_some();
         !has_upstream && !self.is_about_packages() && self.option.is_empty() && self.access.is_empty()

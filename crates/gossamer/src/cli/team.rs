@@ -2,14 +2,25 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
+
+use super::GuardFlags;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Team {
     /// Create a team. It owns the images below its name, and the repository of its name in every format.
     Create(TeamSet),
-    /// Change the repositories or the quota of a team.
-    Set(TeamSet),
+    /// Change the repositories, the quota or the guard of a team.
+    #[command(group(ArgGroup::new("lists").multiple(true)))]
+    Set {
+        #[command(flatten)]
+        options: TeamSet,
+        #[command(flatten)]
+        guard: GuardFlags,
+        /// Remove the given severities and keys from the guard instead of adding them.
+        #[arg(long, requires = "lists", conflicts_with_all = ["own", "disown", "quota"])]
+        remove: bool,
+    },
     /// List the teams that you may see.
     List,
     /// Show a team's repositories, quota, members and bindings.

@@ -51,7 +51,7 @@ pub(super) async fn apply(
     // A failed `export` leaves an empty file.
     ensure!(
         resources != Resources::default(),
-        "{} has no users, teams, rules, repositories or webhooks",
+        "{} has no users, teams, rules, repositories, webhooks or guards",
         file.display()
     );
     expand(api, &mut resources).await?;
@@ -132,6 +132,9 @@ async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
         if !repository.name.starts_with("artifacts/") && !names::is_image(api, &repository.name).await? {
             repository.name.insert_str(0, "artifacts/");
         }
+    }
+    for guard in resources.guards.iter_mut().filter(|guard| !guard.name.starts_with("team:")) {
+        guard.name = super::guard::name_of(api, &guard.name).await?;
     }
     Ok(())
 }

@@ -38,7 +38,7 @@ pub(super) async fn call<T: DeserializeOwned>(
 }
 
 impl<'a> Resource<'a> {
-    /// `kind` is `user`, `team`, `rule`, `repository` or `webhook`.
+    /// `kind` is `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
     pub(super) fn new(api: &'a Api, kind: &str, name: &str) -> Self {
         let kind = if kind == "repository" { "repository-setting" } else { kind };
         Self { api, path: format!("/api/v1/{kind}s/{}", escape::component(name)) }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_guards::Scope;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ use super::access_token;
 use super::answer::{items, text};
 use super::resource::{self, Fields, Resource};
 use crate::api::{Answer, Api};
-use crate::cli::{Output, Team, TeamSet};
+use crate::cli::{GuardFlags, Output, Team, TeamSet};
 use crate::exit::{Class, Failure};
 use crate::{names, print, size};
 
@@ -21,8 +22,9 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
         Team::Delete { team, yes } => {
             let members = of(&team).read::<gossamer_server::api::TeamResource>().await?.typed.members.len();
             if !yes && members > 0 {
-                let question =
-                    format!("Delete {team} with its {members} members, its webhooks and its robots' tokens?");
+                let question = format!(
+                    "Delete {team} with its {members} members, its webhooks, its guard and its robots' tokens?"
+                );
                 super::repo::catalog::confirm(&format!("the team {team}"), &question)?;
             }
             return resource::print_changes(&of(&team).delete().await?, false, output);
@@ -38,12 +40,7 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
             Change::read(api, &options).await?.apply(&mut fields)?;
             of(team).create(fields).await?
         }
-        Team::Set(options) => {
-            let is_empty = options.quota.is_none() && options.own.is_empty() && options.disown.is_empty();
-            ensure!(!is_empty, "name what to change: --quota, --own or --disown");
-            let change = Change::read(api, &options).await?;
-            of(&options.team).change(|fields| change.apply(fields)).await?
-        }
+        Team::Set { options, guard, remove } => return set(api, &options, &guard, remove, output).await,
         Team::Add { team, member, role } => {
             let add = |fields: &mut Fields| {
                 members(fields).map(|all| drop(all.insert(member.clone(), role.as_str().into())))
@@ -76,6 +73,29 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
             of(&team).change(unbind).await?
         }
     };
+    team.print(output, |_| show(&team.json))
+}
+
+async fn set(
+    api: &Api,
+    options: &TeamSet,
+    guard: &GuardFlags,
+    remove: bool,
+    output: Output,
+) -> anyhow::Result<()> {
+    let is_empty = options.quota.is_none() && options.own.is_empty() && options.disown.is_empty();
+    ensure!(
+        !is_empty || !guard.is_empty(),
+        "name what to change: --quota, --own or --disown, or a guard such as --refuse"
+    );
+    if !guard.is_empty() {
+        let guard = super::guard::set(api, &Scope::Team(&options.team).name(), guard, remove).await?;
+        if is_empty {
+            return super::guard::print(&guard, output);
+        }
+    }
+    let change = Change::read(api, options).await?;
+    let team = Resource::new(api, "team", &options.team).change(|fields| change.apply(fields)).await?;
     team.print(output, |_| show(&team.json))
 }
 

@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use gossamer_format::{
-    About, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Request,
-    Result, Route, Source, Target, Tree, Upload, Upstream, escape,
+    About, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing, Order,
+    Request, Result, Route, Source, Target, Tree, Upload, Upstream, escape,
 };
 use serde_json::json;
 use time::OffsetDateTime;
@@ -103,6 +103,10 @@ impl Format for Apt {
     fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
         versions.sort_by(|left, right| version::compare(left, right).then_with(|| left.cmp(right)));
         Ok(versions)
+    }
+
+    fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
+        Ok(Box::new(version::compare_with_bound))
     }
 
     /// apt takes a name, version and architecture for one package, whichever suite it is from.

@@ -16,7 +16,7 @@ use std::fs;
 use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
     About, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Mark,
-    Request, Result, Route, Source, Target, Upload, Upstream,
+    Order, Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -147,6 +147,10 @@ impl Format for Gems {
     fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
         versions.sort_by(|one, other| version::rank(one).cmp(&version::rank(other)));
         Ok(versions)
+    }
+
+    fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
+        Ok(Box::new(version::compare_with_bound))
     }
 
     fn upstream_index(&self, index: &str, upstream: &Upstream) -> Result<Vec<File>> {

@@ -15,7 +15,7 @@ use std::fs;
 
 use gossamer_format::{
     About, Changes, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing,
-    Lookup, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
+    Lookup, Order, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -96,6 +96,10 @@ impl Format for Maven {
     fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
         versions.sort_by_cached_key(|text| version::key(text));
         Ok(versions)
+    }
+
+    fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
+        Ok(Box::new(version::compare_with_bound))
     }
 
     /// Failed deployments. Of a snapshot, pointers keep the last file of each kind.

@@ -1,6 +1,7 @@
 //! npm repositories. A version is a tarball with its version object as facts, and a dist-tag is a pointer.
 
 mod about;
+mod advisories;
 mod audit;
 mod commands;
 mod edit;
@@ -106,6 +107,10 @@ impl Format for Npm {
 
     fn verify(&self, file: &File, content: &mut fs::File) -> Result<Option<Listing>> {
         upstream::verify(file, content).map(|()| None)
+    }
+
+    fn audited(&self, request: &Request, body: &[u8]) -> Result<Audited> {
+        audit::packages(&request.path, body).map(Audited::Packages)
     }
 
     fn relay(&self, request: &Request, body: &[u8], upstream: &Upstream) -> Result<Document> {

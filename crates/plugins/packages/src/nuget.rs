@@ -1,5 +1,6 @@
 //! NuGet packages: the server API of version 3.
 
+mod audit;
 mod commands;
 mod documents;
 mod metadata;
@@ -14,8 +15,8 @@ use std::fs;
 
 use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
-    About, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup, Mark,
-    Request, Result, Route, Source, Target, Upload, Upstream,
+    About, Audited, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup,
+    Mark, Order, Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -59,6 +60,7 @@ impl Format for Nuget {
             ("PUT", ["v3", "package"] | []) | ("DELETE" | "POST", ["v3", "package", _, _]) => {
                 Ok(Target::Write)
             }
+            ("GET", ["v3", "vulnerabilities", "index.json" | "base.json"]) => Ok(Target::Relay),
             ("GET", ["v3", "search"]) => {
                 Ok(Target::Index(Lookup::new("", json!(View::Search(Query::of(request)?)), None)))
             }
@@ -116,6 +118,10 @@ impl Format for Nuget {
         Ok(versions)
     }
 
+    fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
+        Ok(Box::new(version::compare_with_bound))
+    }
+
     fn upstream_index(&self, id: &str, upstream: &Upstream) -> Result<Vec<File>> {
         upstream::files(id, upstream)
     }
@@ -136,6 +142,20 @@ impl Format for Nuget {
             return Err(Error::invalid(format!("{} contains {package} {version}", file.name)));
         }
         Ok(None)
+    }
+
+    fn audited(&self, _: &Request, _: &[u8]) -> Result<Audited> {
+        Ok(Audited::All)
+    }
+
+    fn relay(&self, request: &Request, _: &[u8], upstream: &Upstream) -> Result<Document> {
+        let advisories = upstream.advisories.as_deref();
+        if request.path.contains("index.json") {
+            return Ok(Document::json(&audit::index(&request.url, advisories)));
+        }
+        Ok(Document::json(&audit::page(
+            advisories.ok_or_else(|| Error::not_found("a source of advisories"))?,
+        )))
     }
 
     // === for clean-ups and the console ===

@@ -11,6 +11,7 @@ mod helm;
 mod maven;
 mod npm;
 mod nuget;
+mod orders;
 mod outages;
 mod publishing;
 mod withholding;

@@ -32,6 +32,7 @@ mod signing;
 mod state;
 mod table;
 mod variables;
+mod verdicts;
 
 pub use state::Yum;
 

@@ -65,7 +65,10 @@ impl Plugin for Yum {
     }
 
     fn router(self: Arc<Self>) -> Router {
-        api::router(Arc::clone(&self)).merge(self.lifecycle.router()).merge(content::router(self))
+        api::router(Arc::clone(&self))
+            .merge(self.lifecycle.router())
+            .merge(crate::verdicts::router())
+            .merge(content::router(self))
     }
 
     fn findings(&self) -> Vec<Finding> {

@@ -122,7 +122,7 @@ fn in_the_browser(browser: &Browser<'_>) {
     browser.click("a", "build-1011");
     let page = browser.shows("index", "span", "not verified");
     assert!(
-        ["linux/amd64", "linux/arm64", "The policy lets you pull it"].iter().all(|text| page.contains(text)),
+        ["linux/amd64", "linux/arm64", "Admission lets you pull it"].iter().all(|text| page.contains(text)),
         "{page}"
     );
     browser.script("history.back()");

@@ -129,6 +129,11 @@ impl Delegation {
         self.purpose
     }
 
+    #[doc(hidden)]
+    pub fn repository(&self) -> &RepositoryName {
+        &self.repository
+    }
+
     pub fn user(&self) -> &Principal {
         &self.user
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{RepositoryResource, WebhookResource};
+use super::{GuardResource, RepositoryResource, WebhookResource};
 
 requests! {
     #[serde(default)]
@@ -94,6 +94,8 @@ requests! {
         repositories: Vec<RepositoryResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         webhooks: Vec<WebhookResource>,
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        guards: Vec<GuardResource>,
     }
 
     #[serde(default)]
@@ -166,7 +168,7 @@ answers! {
     struct ResourceChange {
         /// `create`, `change` or `delete`.
         action: String,
-        /// `user`, `team`, `rule`, `repository` or `webhook`.
+        /// `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
         kind: String,
         name: String,
         before: Option<Value>,

@@ -28,7 +28,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// What all requests of a core share.
 #[derive(Debug)]
-pub(super) struct Allowances {
+pub(crate) struct Allowances {
     judged: Arc<Semaphore>,
     large_waiting: Arc<Semaphore>,
     large: Arc<Semaphore>,
@@ -36,7 +36,7 @@ pub(super) struct Allowances {
 
 /// The memory that one request has taken. Dropping it gives that back.
 #[derive(Debug)]
-pub(super) struct Allowance {
+pub(crate) struct Allowance {
     bytes: usize,
     large_waiting: Arc<Semaphore>,
     large: Arc<Semaphore>,
@@ -53,7 +53,7 @@ impl Allowances {
         }
     }
 
-    pub(super) async fn open(&self) -> Result<Allowance, Problem> {
+    pub(crate) async fn open(&self) -> Result<Allowance, Problem> {
         Ok(Allowance {
             bytes: 0,
             permits: vec![acquire(&self.judged).await?],

@@ -11,15 +11,18 @@ use time::OffsetDateTime;
 
 use super::allowance::Allowance;
 use super::attachment::{self, Kind};
-use super::cosign::Verified;
+use super::cosign::{self, Verified};
 use super::package::Package;
 use super::source::Coming;
-use super::verifier::{self, Verifier};
+use super::verifier::Verifier;
 use crate::responses::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
 /// them, so an artifact with more is refused.
 const RELATED_MAX: usize = 1000;
+
+/// In base64, several times that of the longest key.
+const SIGNATURE_BYTES_MAX: usize = 4096;
 
 const IMAGE_LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
 
@@ -45,7 +48,7 @@ struct Sum {
     unread: Vec<Digest>,
 }
 
-struct Repository<'a> {
+pub(crate) struct Repository<'a> {
     registry: &'a Registry,
     name: &'a RepositoryName,
     coming: Option<Coming<'a>>,
@@ -110,6 +113,38 @@ pub(super) fn set_kind(artifact: &mut Value, manifest: &Manifest, kind: Kind) {
 }
 
 impl<'a> Repository<'a> {
+    pub(crate) fn stored(
+        registry: &'a Registry,
+        name: &'a RepositoryName,
+        verifier: &'a Verifier,
+        allowance: &'a mut Allowance,
+    ) -> Self {
+        Self { registry, name, coming: None, verifier, allowance }
+    }
+
+    /// The names of the keys that have signed a manifest, or an index above it.
+    pub(crate) async fn signers(&mut self, stored: &StoredManifest) -> Result<BTreeSet<String>, Problem> {
+        if !self.verifier.has_keys() {
+            return Ok(BTreeSet::new());
+        }
+        let mut described = self.indexes(stored.digest).await?;
+        described.push(self.with_attachments(stored).await?);
+        let signatures = described.iter().filter_map(|one| one.get("signatures")?.as_array()).flatten();
+        Ok(signatures.filter_map(|signature| Some(signature.get("key")?.as_str()?.to_owned())).collect())
+    }
+
+    /// The layers of a manifest's attachments that `verifier` reads.
+    pub(crate) async fn signed_layers(
+        &mut self,
+        subject: Digest,
+        verifier: &Verifier,
+    ) -> Result<Vec<Descriptor>, Problem> {
+        let mut referrers = Referrers::default();
+        self.add_referrers(self.name, subject, &mut referrers).await?;
+        let layers = self.layers(subject, referrers.places, verifier).await?;
+        Ok(layers.into_iter().map(|(_, layer)| layer).collect())
+    }
+
     /// `artifact_type` is empty if there is none: a condition such as `!=` on a missing key would never hold.
     async fn part(&mut self, descriptor: &Descriptor) -> Result<Value, Problem> {
         let annotations = descriptor.annotations.iter().map(|(key, value)| key.len() + value.len());
@@ -173,7 +208,8 @@ impl<'a> Repository<'a> {
         if let Some(coming) = self.coming {
             self.add_referrers(coming.from, stored.digest, &mut referrers).await?;
         }
-        let Verified { signatures, attestations } = self.verified(stored.digest, referrers.places).await?;
+        let Verified { signatures, attestations, .. } =
+            self.verified(stored.digest, referrers.places).await?;
         let more = [
             ("tags", json!(tags)),
             ("referrers", referrers.described.into()),
@@ -196,30 +232,46 @@ impl<'a> Repository<'a> {
         if !self.verifier.has_keys() {
             return Ok(all);
         }
-        let mut layers = BTreeSet::new();
-        let mut bytes = 0;
         let mut proven = BTreeSet::new();
+        for (place, layer) in self.layers(subject, referrers, self.verifier).await? {
+            let proof = self.verifier.verify(self.registry, place, subject, &layer).await.map_err(unread)?;
+            self.allowance.take(proof.bytes).await?;
+            let Verified { signatures, attestations, .. } = &proof.verified;
+            all.signatures.extend(signatures.iter().filter(|one| proven.insert(one.to_string())).cloned());
+            all.attestations.extend(attestations.iter().cloned());
+        }
+        Ok(all)
+    }
+
+    /// Each once, with the repository that has it.
+    async fn layers(
+        &mut self,
+        subject: Digest,
+        referrers: BTreeMap<Digest, &'a RepositoryName>,
+        verifier: &Verifier,
+    ) -> Result<Vec<(&'a RepositoryName, Descriptor)>, Problem> {
+        let mut seen = BTreeSet::new();
+        let mut layers = Vec::new();
+        let mut bytes = 0;
         for (referrer, place) in referrers {
             let Some(found) = find(self.registry, place, Reference::Digest(referrer)).await? else {
                 continue;
             };
             for layer in found.manifest.layers() {
-                if !self.verifier.reads(layer) || !layers.insert(verifier::key(subject, layer)) {
+                if !verifier.reads(layer) || !seen.insert(verifier.key(subject, layer)) {
                     continue;
                 }
                 bytes += layer.size as usize;
-                within_limit(layers.len(), "signatures and attestations")?;
+                within_limit(seen.len(), "signatures and attestations")?;
                 within_limit(bytes >> 20, "MiB of signatures and attestations")?;
-                let proof =
-                    self.verifier.verify(self.registry, place, subject, layer).await.map_err(unread)?;
-                self.allowance.take(proof.bytes).await?;
-                let Verified { signatures, attestations } = &proof.verified;
-                all.signatures
-                    .extend(signatures.iter().filter(|one| proven.insert(one.to_string())).cloned());
-                all.attestations.extend(attestations.iter().cloned());
+                let mut layer = layer.clone();
+                layer
+                    .annotations
+                    .retain(|key, text| key == cosign::SIGNATURE && text.len() <= SIGNATURE_BYTES_MAX);
+                layers.push((place, layer));
             }
         }
-        Ok(all)
+        Ok(layers)
     }
 
     /// Adds the referrers that `place` has.
@@ -311,7 +363,7 @@ impl<'a> Referrers<'a> {
     }
 }
 
-pub(super) async fn find(
+pub(crate) async fn find(
     registry: &Registry,
     repository: &RepositoryName,
     reference: Reference,

@@ -19,7 +19,7 @@ use super::{Admission, Question, Refusal};
 use crate::responses::problem::Problem;
 
 /// The artifact type under which the policy sees a blob that no manifest names.
-const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";
+pub(crate) const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";
 
 /// Bounds on the search for a manifest that admits a blob.
 const MANIFESTS_MAX: usize = 10_000;
@@ -70,7 +70,9 @@ impl Admission {
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
             // Every file has one of these as its config, and everybody knows their content.
-            if [&b""[..], b"{}"].map(Digest::sha256).contains(question.digest) {
+            if [&b""[..], b"{}"].map(Digest::sha256).contains(question.digest)
+                || !self.applies_to(head, question.repository).await
+            {
                 return Ok(());
             }
             // A client asks for all layers at once, and must not fail because they wait for each other.

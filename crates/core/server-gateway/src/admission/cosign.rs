@@ -3,9 +3,11 @@
 //! Only signed bytes say what a layer is about. Its tag, its subject and its annotations are anybody's to write.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE};
+use gossamer_guards::Scan;
 use gossamer_oci::{Descriptor, Digest};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -36,9 +38,11 @@ pub(super) enum Format {
 
 /// What trusted keys say of an artifact, as the policy sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Verified {
+pub(crate) struct Verified {
     pub(super) signatures: Vec<Value>,
     pub(super) attestations: Vec<Value>,
+    /// For guards, each with the name of its key.
+    pub(crate) scans: Vec<(String, Arc<Scan>)>,
 }
 
 #[derive(Deserialize)]
@@ -123,6 +127,9 @@ fn envelope(keys: &Keys, subject: &Digest, layer: &Descriptor, envelope: Envelop
     if predicate_type == SIGNED && Format::of(layer) == Some(Format::Bundle) {
         return Some(signed(&signers, meant.annotations.as_ref()));
     }
+    let report = predicate.filter(|_| predicate_type == Scan::PREDICATE_TYPE);
+    let scan = report.and_then(|report| Scan::parse(report.get())).map(Arc::new);
+    let scans = signers.iter().filter_map(|key| Some(((*key).to_owned(), scan.clone()?))).collect();
     let predicate = predicate.map(RawValue::get).filter(|text| text.len() <= PREDICATE_BYTES_MAX);
     let predicate: Option<Value> = predicate.and_then(|text| serde_json::from_str(text).ok());
     let attestation = |key| {
@@ -134,12 +141,16 @@ fn envelope(keys: &Keys, subject: &Digest, layer: &Descriptor, envelope: Envelop
             "media_type": layer.media_type,
         })
     };
-    Some(Verified { signatures: Vec::new(), attestations: signers.into_iter().map(attestation).collect() })
+    Some(Verified {
+        signatures: Vec::new(),
+        attestations: signers.into_iter().map(attestation).collect(),
+        scans,
+    })
 }
 
 fn signed(signers: &[&str], annotations: Option<&Map<String, Value>>) -> Verified {
     let signature = |key| json!({ "key": key, "annotations": annotations.cloned().unwrap_or_default() });
-    Verified { signatures: signers.iter().map(signature).collect(), attestations: Vec::new() }
+    Verified { signatures: signers.iter().map(signature).collect(), ..Verified::default() }
 }
 
 /// What the signatures of an envelope are over (DSSE, "Signature Definition").

@@ -21,7 +21,7 @@ const ALGORITHMS: [&dyn VerificationAlgorithm; 7] = [
 
 /// Keys by their name. A name has several while one replaces another.
 #[derive(Default)]
-pub(super) struct Keys(BTreeMap<String, Vec<Key>>);
+pub(crate) struct Keys(BTreeMap<String, Vec<Key>>);
 
 /// A key with one of its algorithms.
 enum Key {
@@ -62,7 +62,7 @@ impl Keys {
         Ok(keys)
     }
 
-    pub(super) fn add(&mut self, name: &str, text: &str) -> Result<(), String> {
+    pub(crate) fn add(&mut self, name: &str, text: &str) -> Result<(), String> {
         let advice = "`cosign public-key --key KEY` prints what is needed";
         let blocks = pem::parse_many(text).map_err(|error| format!("it is not PEM ({error}); {advice}"))?;
         // The parser passes over a block without a beginning or an end.
@@ -86,6 +86,10 @@ impl Keys {
             self.0.entry(name.to_owned()).or_default().extend(parsed);
         }
         Ok(())
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
     }
 
     pub(super) fn is_empty(&self) -> bool {

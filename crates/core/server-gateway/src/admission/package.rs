@@ -1,6 +1,6 @@
 //! The package to which an artifact belongs, described alike for every format. Pure.
 
-use gossamer_oci::files::{Facts, Source};
+use gossamer_oci::files::{Facts, File, Source};
 use gossamer_oci::{Descriptor, Manifest, PluginName, RepositoryName};
 use gossamer_policy::routes::TITLE;
 use gossamer_registry::StoredManifest;
@@ -20,13 +20,18 @@ const PYPI_SOURCES: [&str; 6] = [".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tar.xz
 /// The value of `input.access.artifact.package`.
 #[derive(Serialize)]
 pub(crate) struct Package {
-    format: PluginName,
+    pub(crate) format: PluginName,
     pub(crate) name: String,
     pub(crate) version: String,
     /// None if the manifest does not say.
     #[serde(with = "time::serde::rfc3339::option")]
     pub(crate) published: Option<OffsetDateTime>,
     upstream: bool,
+    #[serde(skip)]
+    pub(crate) file: String,
+    /// The name and the version of Debian's source package, by which advisories go.
+    #[serde(skip)]
+    pub(crate) source: Option<(String, String)>,
 }
 
 #[derive(Deserialize)]
@@ -34,29 +39,61 @@ struct Dated {
     published: String,
 }
 
+#[derive(Deserialize)]
+struct Described {
+    description: String,
+}
+
 impl Package {
     pub(crate) fn of(repository: &RepositoryName, stored: &StoredManifest) -> Option<Self> {
-        let format = repository.plugin()?;
         let manifest = &stored.manifest;
         let tag = &"untagged".parse().ok()?;
         let file =
             Source { tag, digest: stored.digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)?;
-        let (name, version) = match file.package.zip(file.version) {
-            Some((name, version)) => (name.as_str().to_owned(), version.as_str().to_owned()),
-            None if file.media_type == PYPI_FILE => of_pypi(repository, manifest, file.name.as_str())?,
+        let package = match Self::of_row(repository, &file) {
+            Some(package) => package,
+            None if file.media_type == PYPI_FILE => {
+                Self::named(repository, &file, of_pypi(repository, manifest, file.name.as_str())?)?
+            }
             None => return None,
         };
-        let published = published(file.facts.as_ref(), manifest);
-        let upstream = file
-            .artifact_type
-            .as_str()
-            .starts_with(&format!("application/vnd.gossamer.{format}.upstream.v1"));
-        Some(Self { format, name, version, published, upstream })
+        Some(Self { published: published(file.facts.as_ref(), manifest), ..package })
+    }
+
+    /// Without its time. None if only its manifest or its content can tell.
+    pub(crate) fn of_row(repository: &RepositoryName, file: &File) -> Option<Self> {
+        let (name, version) = file.package.as_ref().zip(file.version.as_ref())?;
+        Self::named(repository, file, (name.as_str().to_owned(), version.as_str().to_owned()))
+    }
+
+    fn named(repository: &RepositoryName, file: &File, (name, version): (String, String)) -> Option<Self> {
+        let format = repository.plugin()?;
+        let own_type = file.artifact_type.as_str().strip_prefix("application/vnd.gossamer.");
+        let kind = own_type.and_then(|rest| rest.strip_prefix(format.as_str()));
+        let upstream = kind.is_some_and(|kind| kind.starts_with(".upstream.v1"));
+        let source = (upstream && format.as_str() == "apt").then(|| debian_source(file, &version)).flatten();
+        Some(Self {
+            format,
+            name,
+            version,
+            published: None,
+            upstream,
+            file: file.name.as_str().to_owned(),
+            source,
+        })
     }
 
     /// A mirror stores an RPM just like an upload, so none is known to come from an upstream.
     pub(super) fn of_rpm(repository: &RepositoryName, Header { name, version }: Header) -> Option<Self> {
-        Some(Self { format: repository.plugin()?, name, version, published: None, upstream: false })
+        Some(Self {
+            format: repository.plugin()?,
+            name,
+            version,
+            published: None,
+            upstream: false,
+            file: String::new(),
+            source: None,
+        })
     }
 }
 
@@ -69,6 +106,19 @@ pub(super) fn rpm_layer<'m>(repository: &RepositoryName, manifest: &'m Manifest)
     let has_name =
         |layer: &&Descriptor| layer.annotations.get(TITLE).is_some_and(|title| title.ends_with(".rpm"));
     layers.iter().find(|layer| layer.media_type == RPM_FILE).or_else(|| layers.iter().find(has_name))
+}
+
+/// From the index's field `Source`. 0.2.0 has not kept that, but a distribution has `pool/main/o/openssl/FILE`.
+fn debian_source(file: &File, version: &str) -> Option<(String, String)> {
+    let described =
+        file.facts.as_ref().and_then(|facts| serde_json::from_str::<Described>(facts.as_str()).ok());
+    if let Some(field) = described.as_ref().and_then(|it| it.description.strip_prefix("Source: ")) {
+        let (name, own) = field.split_once('(').unwrap_or((field, version));
+        return Some((name.trim().to_owned(), own.trim_matches([')', ' ']).to_owned()));
+    }
+    let mut directories = file.name.as_str().split_once("/pool/")?.1.rsplit('/').skip(1);
+    let (name, initial) = directories.next().zip(directories.next())?;
+    (initial.len() <= 4 && name.starts_with(initial)).then(|| (name.to_owned(), version.to_owned()))
 }
 
 /// Rego counts nanoseconds in 64 bits. A time beyond those would make a rule undefined, and so admit the file.

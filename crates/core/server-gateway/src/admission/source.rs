@@ -56,7 +56,7 @@ impl<'a> Source<'a> {
     }
 
     /// The repository that has its tags, its referrers and the manifests above and below it.
-    pub(super) fn of_manifests(self, target: &'a RepositoryName) -> &'a RepositoryName {
+    pub(crate) fn of_manifests(self, target: &'a RepositoryName) -> &'a RepositoryName {
         match self {
             Self::Nothing | Self::Blobs(_) | Self::Coming(_) => target,
             Self::Everything(source) => source,

@@ -1,5 +1,6 @@
-//! Asks the admission policy and the minimum age, if there are any, about the blob that a router has chosen.
+//! Asks admission and the minimum age, if there are any, about the blob that a router has chosen.
 
+use gossamer_events::owner_key;
 use gossamer_oci::{Digest, PluginName, Reference, RepositoryName, Tag};
 use gossamer_policy::{Answer, Decision, Lookup, Trail};
 use gossamer_registry::Error;
@@ -10,11 +11,23 @@ use http::{Method, StatusCode};
 use super::Gateway;
 use super::record_builder::RecordBuilder;
 use crate::admission::{Admission, BlobQuestion, Question};
+use crate::guards::Through;
 use crate::responses::problem::Problem;
 use crate::withholding::Withholding;
 
+pub(super) async fn check(
+    gateway: &Gateway,
+    record: &mut RecordBuilder,
+    head: &Parts,
+    plugin: &PluginName,
+    trail: &Trail,
+) -> Result<(), Problem> {
+    check_age(gateway, head, plugin, trail).await?;
+    check_blob(gateway, record, head, trail).await
+}
+
 /// A format's own router knows what its repositories withhold. That of another plugin does not.
-pub(super) async fn check_age(
+async fn check_age(
     Gateway { registry, access, .. }: &Gateway,
     head: &Parts,
     plugin: &PluginName,
@@ -28,8 +41,17 @@ pub(super) async fn check_age(
     Box::pin(Withholding::require_blob(access, registry, principal, repository, digest)).await
 }
 
+/// For a file that the core serves in the plugin's place. If a member has it, the guards of the group `key` apply too.
+pub(super) fn note_group(head: &mut Parts, key: Option<&str>, trail: &Trail) {
+    if let Decision::Blob { repository, .. } = &trail.decision
+        && let Some(Ok(group)) = key.filter(|key| *key != owner_key(repository)).map(str::parse)
+    {
+        head.extensions.insert(Through(group));
+    }
+}
+
 /// Downloading a file is a pull of the manifest in which the router found it.
-pub(super) async fn check_blob(
+async fn check_blob(
     Gateway { registry, access, .. }: &Gateway,
     record: &mut RecordBuilder,
     head: &Parts,
@@ -38,6 +60,9 @@ pub(super) async fn check_blob(
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return Ok(()) };
     let principal = super::access::principal(head)?;
     let Some(admission) = Admission::for_pulls(head, principal) else { return Ok(()) };
+    if !admission.applies_to(head, repository).await {
+        return Ok(());
+    }
     // Clients ask whether a file is there before they upload or delete it.
     let holder = principal.holder();
     let may = |action| access.may(&holder, action, repository);

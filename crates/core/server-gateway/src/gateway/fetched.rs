@@ -85,7 +85,8 @@ impl Gateway {
         let tag = Naming::Sha256.tag(&title);
         let (layer, facts) = self.file::<IgnoredAny>(&fetched, tag.clone()).await?;
         let package = layer.annotations.get(PACKAGE)?;
-        let needs_date = facts.undated && Admission::for_pulls(head, access::principal(head).ok()?).is_some();
+        let needs_date = facts.undated
+            && Admission::for_pulls(head, access::principal(head).ok()?).is_some_and(Admission::has_policy);
         let is_free = settings.release(name.as_str(), package, &facts, OffsetDateTime::now_utc());
         if needs_date || !is_free || self.may_be_local(&own, package).await? {
             return None;

@@ -71,8 +71,13 @@ impl Gateway {
         let deferred = head.extensions.remove::<DeferredRefusal>();
         let stored = head.extensions.remove::<Stored>();
         let purpose = Purpose::of(&head.method, head.uri.path());
-        let is_judged = purpose == Purpose::Download && Admission::for_pulls(&head, &principal).is_some();
-        let delegation = Delegation::new(&principal, access::authorised(plugin, key)?)
+        let repository = access::authorised(plugin, key)?;
+        let judge = match Admission::for_pulls(&head, &principal).filter(|_| purpose == Purpose::Download) {
+            Some(admission) if admission.has_policy() => Some("1"),
+            Some(admission) => admission.guards().apply_below(&repository).await.then_some("guards"),
+            None => None,
+        };
+        let delegation = Delegation::new(&principal, repository)
             .for_request(&head.method, head.uri.path())
             .with_client(record.client())
             .encode(&self.access);
@@ -83,7 +88,7 @@ impl Gateway {
         request.headers_mut().insert(DELEGATION, delegation);
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
-        request.headers_mut().extend(is_judged.then_some((ADMISSION, HeaderValue::from_static("1"))));
+        request.headers_mut().extend(judge.map(|judge| (ADMISSION, HeaderValue::from_static(judge))));
         let first = destination.instances.first().filter(|_| record.is_counted());
         let mut waiting =
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
@@ -153,7 +158,8 @@ impl Gateway {
 
     /// What the registry has refused the plugin's user. After a 401, npm would blame the password for an admission policy.
     fn reported(&self, record: &RecordBuilder, principal: &Principal, reason: String) -> Problem {
-        if reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some() {
+        let is_by_policy = reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some();
+        if is_by_policy || reason.contains(crate::guards::REFUSED) {
             return Problem::new(StatusCode::FORBIDDEN, reason);
         }
         Problem::lacking(principal, reason)

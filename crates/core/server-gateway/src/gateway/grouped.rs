@@ -131,6 +131,21 @@ impl Gateway {
         Err(Problem::lacking(principal, "this group passes uploads to a member to which you may not push"))
     }
 
+    /// All that a repository includes, also through other groups.
+    pub(crate) async fn members_of(
+        &self,
+        repository: &RepositoryName,
+    ) -> Result<Vec<RepositoryName>, Problem> {
+        let part = part_of(&self.directory.snapshot(), Some(repository.as_str()));
+        let Some(part) = part else { return Ok(Vec::new()) };
+        if !self.leased(&part).await?.grouping.is_group() {
+            return Ok(Vec::new());
+        }
+        let unknown = || Problem::new(StatusCode::SERVICE_UNAVAILABLE, "cannot read the members of a group");
+        let members = self.members(&part).await.ok_or_else(unknown)?;
+        Ok(members.names.iter().filter(|member| *member != repository).cloned().collect())
+    }
+
     pub(super) async fn members(&self, group: &Part) -> Option<Arc<Members>> {
         let leased = self.leased(group).await.ok()?;
         let read = || Box::pin(async { Members::stored(&self.registry, group).await.map(Arc::new) });

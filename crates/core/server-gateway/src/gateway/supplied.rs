@@ -79,7 +79,8 @@ impl Gateway {
             core: Arc::as_ptr(&self.access).addr(),
             version: route.version.to_string(),
             path: head.uri.path().to_owned(),
-            is_judged: Admission::for_pulls(head, access::principal(head).ok()?).is_some(),
+            is_judged: Admission::for_pulls(head, access::principal(head).ok()?)
+                .is_some_and(Admission::has_policy),
         })
     }
 

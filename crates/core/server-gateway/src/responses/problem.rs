@@ -168,6 +168,12 @@ impl IntoResponse for Problem {
         if self.status == StatusCode::SERVICE_UNAVAILABLE {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
+        // pip shows only the status line, and its plugin declares no form of refusals.
+        if let Some(phrase) =
+            self.detail.contains(crate::guards::REFUSED).then(|| phrase(&self.detail)).flatten()
+        {
+            response.extensions_mut().insert(phrase);
+        }
         response
     }
 }

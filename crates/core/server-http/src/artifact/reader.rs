@@ -96,6 +96,9 @@ impl<'a> Reader<'a> {
             Err(_) => return Verdict::Failed("cannot read the repository's minimum age".to_owned()),
         }
         let Some(admission) = self.admission() else { return Verdict::NoPolicy };
+        if !admission.applies_to(self.head, self.name()).await {
+            return Verdict::NoPolicy;
+        }
         let head =
             self.as_pull("manifests", &tag.map_or_else(|| manifest.digest.to_string(), Tag::to_string));
         let tags = tag.map(std::slice::from_ref).unwrap_or_default();

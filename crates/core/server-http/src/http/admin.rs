@@ -13,6 +13,7 @@ pub mod events;
 mod explain;
 pub(super) mod formats;
 pub mod gc;
+pub(super) mod guards;
 mod inboxes;
 mod input;
 mod last_sync;

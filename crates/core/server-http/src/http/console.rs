@@ -29,6 +29,7 @@ const FILES: &[(&str, &str)] = &files![
     "repository.js",
     "entries.js",
     "group.js",
+    "guards.js",
     "listing.js",
     "actions.js",
     "sync.js",

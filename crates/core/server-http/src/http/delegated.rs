@@ -11,6 +11,8 @@ use gossamer_registry::clean_up;
 use gossamer_registry::clean_up::calls::CLEAN_UP_HEADER;
 use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
+use gossamer_server_gateway::admission::FillsSnapshot;
+use gossamer_server_gateway::guards::Through;
 use http::StatusCode;
 
 use super::problem::Problem;
@@ -29,6 +31,10 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
             let detail = "this core does not know the user for whom the plugin acts";
             return Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into_response();
         };
+        request.extensions_mut().insert(Through(delegation.repository().clone()));
+        if delegation.purpose() == Some(Purpose::Snapshot) {
+            request.extensions_mut().insert(FillsSnapshot);
+        }
         request.extensions_mut().insert(Delegated::new(access, delegation));
     }
     let delegation = request.extensions().get::<Delegated>().map(|delegated| &*delegated.delegation);

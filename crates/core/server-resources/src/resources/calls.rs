@@ -37,6 +37,8 @@ impl Resources {
         let name = wanted.name();
         if kind == Kind::Repository {
             return self.whole_repository(client, name).await.map(Document::Repository);
+        } else if kind == Kind::Guard {
+            return self.whole_guard(client, name).await;
         }
         self.read(|view| view.document(kind, name)).await?.ok_or_else(|| Error::unknown(kind, name))
     }
@@ -49,6 +51,10 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         if kind == Kind::Repository {
             return self.write(client, &[Repository::unset(name)], Writing::Put).await;
+        } else if kind == Kind::Guard {
+            return self
+                .write(client, &[Document::Guard(Box::new(api::GuardResource::empty(name)))], Writing::Put)
+                .await;
         }
         self.change(Request::of(client.principal()), &|draft, caller| draft.delete(caller, kind, name)).await
     }
@@ -69,7 +75,7 @@ impl Resources {
             let advice = match document.kind() {
                 Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",
                 Kind::Webhook => "keep secrets out of files: set it with `gossamer webhook set` afterwards",
-                Kind::User | Kind::Team | Kind::Rule => {
+                Kind::User | Kind::Team | Kind::Rule | Kind::Guard => {
                     "keep passwords out of files: give password_hash, or use `gossamer user passwd` afterwards"
                 }
             };

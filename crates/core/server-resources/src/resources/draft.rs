@@ -14,7 +14,7 @@ use super::users::{self, Passwords};
 use super::view::{Document, View, defined_by_file};
 use super::{Error, checks};
 
-/// The revision of a repository of which the catalog stores nothing.
+/// The revision of a repository or a guard of which the catalog stores nothing.
 pub(super) const UNSET: &str = "0";
 
 /// The moment of a change.
@@ -66,7 +66,11 @@ impl Caller<'_> {
 
     /// Comes before anything tells whether the resource exists.
     fn require_writer(&self, kind: Kind, name: &str) -> Result<(), Error> {
+        let (kind, name) = kind.owner(name);
         match (kind, name.split_once('/')) {
+            (Kind::Guard, _) => {
+                self.require_administrator("change the registry's guards; name your team or a repository")
+            }
             (Kind::Team, _) => self.require_owner(name),
             (Kind::User | Kind::Rule, _) => self.require_administrator("change users and rules"),
             (Kind::Repository, _) if self.is_administrator || self.rights_in(name).may_configure => Ok(()),
@@ -157,6 +161,7 @@ impl<'a> Draft<'a> {
             Document::Rule(rule) => self.put_rule(rule),
             Document::Repository(repository) => self.put_repository(caller, repository),
             Document::Webhook(webhook) => self.put_webhook(caller, webhook),
+            Document::Guard(guard) => self.put_guard(caller, guard),
         };
         put.map_err(|error| error.about(kind, name))
     }
@@ -168,12 +173,16 @@ impl<'a> Draft<'a> {
                 Err(Error::Conflict(format!("the {} {name} exists already", kind.word())))
             }
             Some(present) if present.revision() == Some(expected) => Ok(()),
-            None if expected.is_empty() || (kind == Kind::Repository && expected == UNSET) => Ok(()),
+            None if expected.is_empty()
+                || (matches!(kind, Kind::Repository | Kind::Guard) && expected == UNSET) =>
+            {
+                Ok(())
+            }
             Some(_) | None => Err(Error::outdated(kind, name)),
         }
     }
 
-    /// A user stops being a member or a reader. A team's webhooks go with it, and its repositories stay.
+    /// A user stops being a member or a reader. A team's webhooks and its guard go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
         if kind == Kind::Webhook {
             caller.require_writer(kind, name)?;
@@ -190,6 +199,7 @@ impl<'a> Draft<'a> {
             self.remove_from_readers(&users::principal(name));
         } else if kind == Kind::Team {
             self.remove_webhooks_of(name);
+            self.set(Kind::Guard, &gossamer_guards::Scope::Team(name).name(), None);
         }
         Ok(())
     }
@@ -295,6 +305,8 @@ impl<'a> Draft<'a> {
         };
         if kind == Kind::Webhook {
             super::webhooks::hide_paths(&mut before, &mut after);
+        } else if let (Kind::Guard, Some(before), Some(after)) = (kind, &mut before, &mut after) {
+            super::guards::hide_unchanged(before, after);
         }
         let change = Fields::<api::ResourceChange> {
             action: action.to_owned(),

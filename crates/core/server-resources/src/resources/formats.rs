@@ -25,6 +25,11 @@ pub trait Client: Sync {
 
     /// An answer that is not JSON is null.
     fn call<'a>(&'a self, call: FormatCall<'a>) -> BoxFuture<'a, Result<Value, Error>>;
+
+    /// Has what is new in a guard checked by the code that will use it: its keys, and the versions of its blocks.
+    fn check_guard<'a>(&'a self, guard: &'a api::GuardResource) -> BoxFuture<'a, Result<(), Error>>;
+
+    fn guard_warnings<'a>(&'a self, guard: &'a api::GuardResource) -> BoxFuture<'a, Vec<String>>;
 }
 
 /// A call below `/artifacts/FORMAT/api/v1/repository`.

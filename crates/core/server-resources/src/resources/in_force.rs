@@ -18,6 +18,10 @@ impl InForce {
         Some(self.0.repository(repository)?.upstream.as_ref()?.opened(repository, &self.0.keys))
     }
 
+    pub fn guards(&self) -> Arc<gossamer_guards::GuardSet> {
+        Arc::clone(&self.0.guards)
+    }
+
     /// The catalog's caches of images.
     pub fn caches(&self) -> Vec<api::RepositoryResource> {
         self.0.caches()

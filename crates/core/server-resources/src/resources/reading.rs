@@ -40,7 +40,17 @@ impl Resources {
     /// Like [`get`](Self::get), with what a format keeps. Every name has the settings of a repository.
     pub async fn get_whole(&self, client: &dyn Client, kind: Kind, name: &str) -> Result<Document, Error> {
         let principal = client.principal();
-        if kind != Kind::Repository {
+        if kind == Kind::Guard {
+            if !self.may_see(principal, kind, name).await {
+                return Err(Error::Forbidden(format!(
+                    "{} may neither see nor change the guard of {}: name a team that you own, or a repository that you may \
+                     `configure`",
+                    principal.name(),
+                    gossamer_guards::Scope::of(name)
+                )));
+            }
+            return self.whole_guard(client, name).await;
+        } else if kind != Kind::Repository {
             return self.get(principal, kind, name).await;
         }
         self.check_repository_name(name)?;
@@ -57,6 +67,27 @@ impl Resources {
             return Err(Error::lacks_configure(&principal.name(), name));
         }
         Ok(Document::Repository(self.whole_repository(client, name).await?))
+    }
+
+    /// Every name has a guard, which may be empty.
+    pub(super) async fn whole_guard(&self, client: &dyn Client, name: &str) -> Result<Document, Error> {
+        let read = |view: View<'_>| {
+            (view.document(Kind::Guard, name), view.state.entry(Kind::Guard, name).is_some())
+        };
+        let mut guard = match self.read(read).await? {
+            (Some(Document::Guard(stored)), _) => stored,
+            (_, true) => {
+                return Err(Error::Conflict(
+                    "a later release has stored this guard: upgrade the core".to_owned(),
+                ));
+            }
+            (_, false) => Box::new(api::GuardResource {
+                revision: Some(UNSET.to_owned()),
+                ..api::GuardResource::empty(name)
+            }),
+        };
+        guard.warnings = client.guard_warnings(&guard).await;
+        Ok(Document::Guard(guard))
     }
 
     /// What no file defines and the caller may see, in the form that [`apply`](Self::apply) takes.
@@ -130,6 +161,7 @@ impl Resources {
     /// Observers see everything but webhooks, whose URLs may be all that their receivers ask for.
     async fn may_see(&self, principal: &Principal, kind: Kind, name: &str) -> bool {
         let role_in = |team| self.access.role_in(principal, team);
+        let (kind, name) = kind.owner(name);
         match kind {
             Kind::Webhook => {
                 name.split_once('/').is_some_and(|(team, _)| role_in(team) == Some(Role::Owner))
@@ -137,7 +169,7 @@ impl Resources {
             }
             Kind::Team if role_in(name).is_some() => true,
             Kind::Repository if self.rights_in(principal, name).await.may_configure => true,
-            Kind::User | Kind::Rule | Kind::Team | Kind::Repository => {
+            Kind::User | Kind::Rule | Kind::Team | Kind::Repository | Kind::Guard => {
                 self.access.may_observe(principal).await
             }
         }

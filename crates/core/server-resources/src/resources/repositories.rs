@@ -164,9 +164,11 @@ impl Draft<'_> {
         }
         let state = self.view().state;
         let shares = state.shares();
-        let team_of = |name: &str| shares.owner(name).map(|share| share.team.to_string());
+        let team_of = |name: &str| Kind::Guard.team(name, &shares);
         for team in self.grown.iter().map(|name| team_of(name)).collect::<BTreeSet<_>>() {
-            let records = state.of_kind(Kind::Repository).filter(|(name, _)| team_of(name) == team);
+            let guards = state.of_kind(Kind::Guard).filter(|(name, _)| !name.contains('*'));
+            let records =
+                state.of_kind(Kind::Repository).chain(guards).filter(|(name, _)| team_of(name) == team);
             let sizes: Vec<_> = records.map(|(_, record)| record.text().len()).collect();
             if sizes.len() > TEAM_COUNT_MAX || sizes.iter().sum::<usize>() > TEAM_BYTES_MAX {
                 return Err(Error::Conflict(format!(

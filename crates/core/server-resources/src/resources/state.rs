@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use gossamer_guards::{Guard, GuardSet, Scope};
 use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::teams::Teams;
@@ -22,6 +23,7 @@ pub enum Kind {
     Rule,
     Repository,
     Webhook,
+    Guard,
 }
 
 pub(super) type Key = (Kind, String);
@@ -34,6 +36,7 @@ pub(super) enum Record {
     Rule(Rule),
     Repository(Box<Repository>),
     Webhook(Box<Webhook>),
+    Guard(Box<Guard>),
     Unreadable,
 }
 
@@ -51,6 +54,7 @@ pub(super) struct State {
     /// Those of `wrapped` that this core has.
     pub(super) keys: Keyring,
     pub(super) defined: Arc<Defined>,
+    pub(super) guards: Arc<GuardSet>,
 }
 
 /// What the core's configuration defines for as long as it runs, without secrets.
@@ -67,7 +71,8 @@ pub struct Defined {
 // === impl Kind ===
 
 impl Kind {
-    pub const ALL: [Self; 5] = [Self::User, Self::Team, Self::Rule, Self::Repository, Self::Webhook];
+    pub const ALL: [Self; 6] =
+        [Self::User, Self::Team, Self::Rule, Self::Repository, Self::Webhook, Self::Guard];
 
     pub fn word(self) -> &'static str {
         match self {
@@ -76,6 +81,7 @@ impl Kind {
             Self::Rule => "rule",
             Self::Repository => "repository",
             Self::Webhook => "webhook",
+            Self::Guard => "guard",
         }
     }
 
@@ -83,11 +89,30 @@ impl Kind {
         if self == Self::Repository { "repositories".to_owned() } else { format!("{}s", self.word()) }
     }
 
+    /// The resource whose rights apply: a guard has those of its team or its repository.
+    pub(super) fn owner(self, name: &str) -> (Self, &str) {
+        match (self, Scope::of(name)) {
+            (Self::Guard, Scope::Team(team)) => (Self::Team, team),
+            (Self::Guard, Scope::Repository(repository)) => (Self::Repository, repository),
+            (kind, _) => (kind, name),
+        }
+    }
+
+    /// The team to which a resource of this kind belongs.
+    pub(super) fn team(self, name: &str, shares: &TeamShares) -> Option<String> {
+        match self.owner(name) {
+            (Self::Team, team) => Some(team.to_owned()),
+            (Self::Repository, name) => shares.owner(name).map(|share| share.team.to_string()),
+            (Self::Webhook, name) => name.split_once('/').map(|(team, _)| team.to_owned()),
+            (Self::User | Self::Rule | Self::Guard, _) => None,
+        }
+    }
+
     /// How many there may be. Every core reads them all after each change.
     pub(super) fn count_max(self) -> usize {
         match self {
             Self::User => 100_000,
-            Self::Team | Self::Rule | Self::Repository => 10_000,
+            Self::Team | Self::Rule | Self::Repository | Self::Guard => 10_000,
             Self::Webhook => 1_000,
         }
     }
@@ -103,6 +128,7 @@ impl Record {
             Kind::Rule => serde_json::from_str(text).map(Self::Rule),
             Kind::Repository => serde_json::from_str(text).map(Self::Repository),
             Kind::Webhook => serde_json::from_str(text).map(Self::Webhook),
+            Kind::Guard => serde_json::from_str(text).map(Self::Guard),
         };
         read.unwrap_or(Self::Unreadable)
     }
@@ -114,6 +140,7 @@ impl Record {
             Self::Rule(rule) => serde_json::to_string(rule),
             Self::Repository(repository) => serde_json::to_string(repository),
             Self::Webhook(webhook) => serde_json::to_string(webhook),
+            Self::Guard(guard) => serde_json::to_string(guard),
             Self::Unreadable => return String::new(),
         };
         text.unwrap_or_default() // texts and numbers always serialise
@@ -123,7 +150,7 @@ impl Record {
         match self {
             Self::Repository(repository) => repository.upstream.iter().flat_map(|it| it.secrets()).collect(),
             Self::Webhook(webhook) => webhook.secrets(),
-            Self::User(_) | Self::Team(_) | Self::Rule(_) | Self::Unreadable => Vec::new(),
+            Self::User(_) | Self::Team(_) | Self::Rule(_) | Self::Guard(_) | Self::Unreadable => Vec::new(),
         }
     }
 }
@@ -191,7 +218,7 @@ impl State {
                 Record::User(user) => user.add_to(name, &mut managed),
                 Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
                 Record::Repository(repository) => managed.rules.extend(repository.for_access(name)),
-                Record::Team(_) | Record::Webhook(_) => {}
+                Record::Team(_) | Record::Webhook(_) | Record::Guard(_) => {}
                 Record::Unreadable => {
                     managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
                     managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));

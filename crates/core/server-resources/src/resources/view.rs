@@ -10,7 +10,7 @@ use super::state::{Kind, Record, State};
 use super::{Error, rules, webhooks};
 
 /// The fields that say how a resource stands, and not what it should be.
-const ONLY_READ: [&str; 4] = ["revision", "source", "has_password", "password_is_temporary"];
+const ONLY_READ: [&str; 5] = ["revision", "warnings", "source", "has_password", "password_is_temporary"];
 
 /// A resource of any kind, as the API has it.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,6 +20,7 @@ pub enum Document {
     Rule(api::RuleResource),
     Repository(Box<api::RepositoryResource>),
     Webhook(Box<api::WebhookResource>),
+    Guard(Box<api::GuardResource>),
 }
 
 #[derive(Clone, Copy)]
@@ -49,18 +50,22 @@ impl Document {
             Kind::Rule => serde_json::from_value(body).map(Self::Rule),
             Kind::Repository => serde_json::from_value(body).map(Self::Repository),
             Kind::Webhook => serde_json::from_value(body).map(Self::Webhook),
+            Kind::Guard => serde_json::from_value(body).map(Self::Guard),
         };
         parsed.map_err(Error::invalid)
     }
 
     /// Users come first, since teams name them.
-    pub(super) fn all(resources: api::Resources) -> Vec<Self> {
+    pub(super) fn all(mut resources: api::Resources) -> Vec<Self> {
         let users = resources.users.into_iter().map(Self::User);
         let teams = resources.teams.into_iter().map(Self::Team);
         let rules = resources.rules.into_iter().map(Self::Rule);
         let repositories = resources.repositories.into_iter().map(Box::new).map(Self::Repository);
         let webhooks = resources.webhooks.into_iter().map(Box::new).map(Self::Webhook);
-        users.chain(teams).chain(rules).chain(repositories).chain(webhooks).collect()
+        // The others take their scanners from the registry's.
+        resources.guards.sort_by_key(|guard| guard.name != "**");
+        let guards = resources.guards.into_iter().map(Box::new).map(Self::Guard);
+        users.chain(teams).chain(rules).chain(repositories).chain(webhooks).chain(guards).collect()
     }
 
     pub(super) fn kind(&self) -> Kind {
@@ -70,6 +75,7 @@ impl Document {
             Self::Rule(_) => Kind::Rule,
             Self::Repository(_) => Kind::Repository,
             Self::Webhook(_) => Kind::Webhook,
+            Self::Guard(_) => Kind::Guard,
         }
     }
 
@@ -80,6 +86,7 @@ impl Document {
             Self::Rule(rule) => &rule.name,
             Self::Repository(repository) => &repository.name,
             Self::Webhook(webhook) => &webhook.name,
+            Self::Guard(guard) => &guard.name,
         }
     }
 
@@ -91,11 +98,16 @@ impl Document {
             Self::Rule(rule) => rule.revision.as_deref(),
             Self::Repository(repository) => repository.revision.as_deref()?.split('.').next(),
             Self::Webhook(webhook) => webhook.revision.as_deref(),
+            Self::Guard(guard) => guard.revision.as_deref(),
         }
     }
 
     pub(super) fn as_repository(&self) -> Option<&api::RepositoryResource> {
         if let Self::Repository(repository) = self { Some(repository) } else { None }
+    }
+
+    pub(super) fn as_guard(&self) -> Option<&api::GuardResource> {
+        if let Self::Guard(guard) = self { Some(guard) } else { None }
     }
 
     pub(super) fn is_only_name(&self) -> bool {
@@ -109,7 +121,7 @@ impl Document {
                 repository.upstream.as_ref().is_some_and(|it| it.secret.is_some() || it.client_key.is_some())
             }
             Self::Webhook(webhook) => webhooks::has_secret(webhook),
-            Self::Team(_) | Self::Rule(_) => false,
+            Self::Team(_) | Self::Rule(_) | Self::Guard(_) => false,
         }
     }
 
@@ -120,6 +132,7 @@ impl Document {
             Self::Rule(rule) => json!(rule),
             Self::Repository(repository) => json!(repository),
             Self::Webhook(webhook) => json!(webhook),
+            Self::Guard(guard) => json!(guard),
         }
     }
 
@@ -143,11 +156,15 @@ impl View<'_> {
         let entry = self.state.entry(kind, name);
         let revision = Some(entry.map_or("file".to_owned(), |entry| entry.revision.to_string()));
         match (kind, entry.map(|entry| &*entry.record)) {
-            (_, Some(Record::Unreadable)) | (Kind::Team | Kind::Repository | Kind::Webhook, None) => None,
+            (_, Some(Record::Unreadable))
+            | (Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard, None) => None,
             (_, Some(Record::Repository(it))) => {
                 Some(Document::Repository(Box::new(it.document(name, revision))))
             }
             (_, Some(Record::Webhook(it))) => Some(Document::Webhook(Box::new(it.document(name, revision)))),
+            (_, Some(Record::Guard(it))) => {
+                Some(Document::Guard(Box::new(api::GuardResource { revision, ..*it.clone() })))
+            }
             (_, Some(Record::User(_))) | (Kind::User, None) => {
                 let mut user = self.user_document(name)?;
                 user.revision = revision;
@@ -175,7 +192,7 @@ impl View<'_> {
                 names = all.into_iter().collect();
             }
             Kind::Rule => names = rules::names_in_file(&self.files.settings.rules).chain(names).collect(),
-            Kind::Team | Kind::Repository | Kind::Webhook => {
+            Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard => {
                 names.extend(self.defined().filter(|it| it.kind() == kind).map(|it| it.name().to_owned()));
                 names.sort();
                 names.dedup();
@@ -190,7 +207,11 @@ impl View<'_> {
         let is_external = |name: &str| self.is_of_file(name) || name.contains('/');
         let says_nothing = |document: &Document| match document {
             Document::User(user) => is_external(&user.name) && !user.disabled,
-            Document::Team(_) | Document::Rule(_) | Document::Repository(_) | Document::Webhook(_) => false,
+            Document::Team(_)
+            | Document::Rule(_)
+            | Document::Repository(_)
+            | Document::Webhook(_)
+            | Document::Guard(_) => false,
         };
         let defined: Vec<_> = self.defined().collect();
         stored.filter(|document| !says_nothing(document) && !defined.contains(document)).collect()

@@ -28,10 +28,14 @@ impl Resources {
         let is_dry_run = matches!(writing, Writing::Apply { is_dry_run: true, .. });
         let request = Request { principal: client.principal(), is_dry_run, wanted };
         let repositories: Vec<_> = wanted.iter().filter_map(Document::as_repository).collect();
-        if !repositories.is_empty() {
+        let guards: Vec<_> = wanted.iter().filter_map(Document::as_guard).collect();
+        if !repositories.is_empty() || !guards.is_empty() {
             repositories.iter().try_for_each(|it| self.check_repository_name(&it.name))?;
             // No format is asked for a caller who lacks a right.
             self.change(Request { is_dry_run: true, ..request }, &edit).await?;
+        }
+        for guard in &guards {
+            client.check_guard(guard).await.map_err(|error| error.about(Kind::Guard, &guard.name))?;
         }
         let mut planned = Vec::new();
         let mut notes = Vec::new();
@@ -42,6 +46,9 @@ impl Resources {
         // The catalog comes first, because a format needs the leave to reach its upstream.
         let mut report = self.change(request, &edit).await?;
         report.notes.extend(notes);
+        for guard in guards {
+            report.notes.extend(client.guard_warnings(guard).await);
+        }
         let mut has_changed = !report.changes.is_empty();
         for (change, described) in planned {
             if !is_dry_run && let Err(error) = change.make(client, &mut has_changed).await {

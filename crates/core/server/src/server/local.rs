@@ -18,7 +18,7 @@ use super::in_force::InForce;
 use super::reload::Reloadable;
 use super::{Setup, StartError};
 use crate::access::{Access, AccessError, AdminToken, Administrators};
-use crate::admission::Admission;
+use crate::admission::Compiled;
 use crate::cache::Upstream;
 use crate::decisions::Decisions;
 use crate::directory::Directory;
@@ -44,7 +44,8 @@ pub(super) struct LocalState {
     pub(super) sinks: Sinks,
     pub(super) access: Arc<Access>,
     pub(super) resources: Arc<Resources>,
-    pub(super) admission: Option<Admission>,
+    /// The admission policy, until the core serves.
+    pub(super) admission: Option<Compiled>,
     pub(super) upstreams: Vec<Upstream>,
     pub(super) decisions: Arc<Decisions>,
     /// Set once the core has joined the cluster.
@@ -99,7 +100,6 @@ impl LocalState {
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
         })?);
-        let admission = admission.map(|policy| Admission::new(policy, &policies, &registry, &decisions));
         Ok(Self {
             settings,
             in_force: Arc::new(in_force),
@@ -138,7 +138,8 @@ async fn open_resources(
     let formats = move || {
         let snapshot = directory.get().map(Directory::snapshot);
         let known = snapshot.iter().flat_map(|snapshot| snapshot.plugins().keys()).map(ToString::to_string);
-        known.chain(bundled.iter().cloned()).collect()
+        // That plugin has no repositories, and images may have its name.
+        known.chain(bundled.iter().cloned()).filter(|name| name != "advisories").collect()
     };
     let defined = Defined {
         caches: settings.defined_caches(),

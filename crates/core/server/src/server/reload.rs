@@ -29,7 +29,7 @@ pub(super) struct Reloader {
     listen: SocketAddr,
     policies: Policies,
     access: Arc<Access>,
-    admission: Option<Admission>,
+    admission: Admission,
     decisions: Arc<Decisions>,
     issuer: Issuer,
 }
@@ -50,8 +50,8 @@ impl Reloadable {
 
 impl Reloader {
     /// `listen` is the address for clients, which decides whether `access.mode` may become `open`.
-    pub(super) fn new(local: LocalState, listen: SocketAddr) -> Self {
-        let LocalState { settings, policies, access, admission, decisions, issuer, in_force, .. } = local;
+    pub(super) fn new(local: LocalState, admission: Admission, listen: SocketAddr) -> Self {
+        let LocalState { settings, policies, access, decisions, issuer, in_force, .. } = local;
         Self { file: settings.program.file, in_force, listen, policies, access, admission, decisions, issuer }
     }
 
@@ -70,8 +70,8 @@ impl Reloader {
         let workloads = settings.join.workloads().open()?;
         self.access.replace(rules).map_err(|error| StartError::from(AccessError::from(error)))?;
         self.issuer.admit_workloads(workloads);
-        if let Some((running, policy)) = self.admission.as_ref().zip(admission) {
-            running.replace(policy);
+        if let Some(policy) = admission {
+            self.admission.replace(policy);
         }
         Ok(self.in_force.reloaded(&sections))
     }

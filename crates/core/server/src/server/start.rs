@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
+use gossamer_server_gateway::guards::Guards;
 use gossamer_server_http::activity::Activity;
 use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_http::search::Search;
@@ -19,6 +20,7 @@ use super::pace::Pace;
 use super::reload::Reloader;
 use super::services::Services;
 use super::{Addresses, Background, Server, Setup, StartError, keep, membership, secret_keys};
+use crate::admission::Admission;
 use crate::binding::OwnRegistry;
 use crate::cache::RunningCaches;
 use crate::health::ServedCertificate;
@@ -99,8 +101,7 @@ async fn serve(
     background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
     let subsystems = start_subsystems(&mut local, &state, &background);
 
-    let [for_clients, for_nodes, for_cores] =
-        http::routers(state.clone(), &subsystems, local.admission.as_ref(), metrics.is_none());
+    let [for_clients, for_nodes, for_cores] = http::routers(state.clone(), &subsystems, metrics.is_none());
     serve_metrics(metrics, &state, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
@@ -138,7 +139,7 @@ async fn serve(
         connections,
         background,
         pace: Pace::of(&local.settings),
-        reloader: Reloader::new(local, listen.http),
+        reloader: Reloader::new(local, subsystems.admission, listen.http),
         _admin: admin,
         _health: health,
     })
@@ -164,7 +165,11 @@ fn start_subsystems(
     );
     let caches = local.caches.get_or_init(|| LiveCaches::new(running, &local.resources)).clone();
     background.run(caches.clone().follow());
-    http::Subsystems { search, caches, resources: Arc::clone(&local.resources), activity }
+    let resources = Arc::clone(&local.resources);
+    let guards = Arc::new(Guards::new(&state.gateway, move || resources.in_force().guards()));
+    background.run(Arc::clone(&guards).follow());
+    let admission = Admission::new(local.admission.take(), guards, &state.gateway);
+    http::Subsystems { admission, search, caches, resources: Arc::clone(&local.resources), activity }
 }
 
 /// Returns the kind of listener that serves it.

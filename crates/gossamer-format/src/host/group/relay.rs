@@ -47,6 +47,22 @@ impl Group {
         .await
     }
 
+    /// Those that an upstream may supply, or that no member has published.
+    pub(in crate::host) async fn public_among(&self, packages: BTreeSet<String>) -> Result<BTreeSet<String>> {
+        as_plugin(async {
+            let names = self.names().await?;
+            let mut public = BTreeSet::new();
+            for package in packages {
+                let choice = self.choose_among(&package, &names).await?;
+                if !choice.upstreams.is_empty() || choice.publications.is_empty() {
+                    public.insert(package);
+                }
+            }
+            Ok(public)
+        })
+        .await
+    }
+
     async fn share_out(&self, packages: Vec<String>, shares: &mut [Share<'_>]) -> Result<()> {
         let names = self.names().await?;
         for package in packages {

@@ -31,7 +31,7 @@ impl Remote {
     }
 
     pub(super) fn needs_date(&self, file: &File) -> bool {
-        self.has_minimum_age(file) || (!file.version.is_empty() && is_judged())
+        self.has_minimum_age(file) || (!file.version.is_empty() && has_policy())
     }
 
     /// The same upstream for a request through these groups, whose minimum ages hold too.
@@ -164,7 +164,7 @@ impl Remote {
         // An index may state a time only later.
         let may_be_older = matches!(download.source, Source::Index(_)) && self.require_age(file).is_err();
         let is_old = self.require_age(&File { published: Some(recorded), ..file.clone() }).is_ok();
-        let is_due = file.published.is_none() && self.needs_date(file) && (!is_old || is_judged());
+        let is_due = file.published.is_none() && self.needs_date(file) && (!is_old || has_policy());
         if !may_be_older && !is_due {
             row.file.published = Some(recorded);
             return;
@@ -183,9 +183,19 @@ impl Remote {
     }
 }
 
-/// Whether the core of the current request has an admission policy.
+/// Whether a guard or an admission policy must see a file before the client of the current request does.
 pub(super) fn is_judged() -> bool {
-    matches!(CallOrigin::current(), Some(CallOrigin::Request(head)) if head.headers.contains_key("gossamer-admission"))
+    admission().is_some()
+}
+
+/// Guards need no dates.
+fn has_policy() -> bool {
+    admission().is_some_and(|judge| judge != "guards")
+}
+
+fn admission() -> Option<axum::http::HeaderValue> {
+    let Some(CallOrigin::Request(head)) = CallOrigin::current() else { return None };
+    head.headers.get("gossamer-admission").cloned()
 }
 
 pub(super) fn withheld(file: &File, until: OffsetDateTime) -> Error {

@@ -35,7 +35,7 @@ impl Remote {
     }
 
     /// For a caller that knows all local names.
-    pub(super) fn is_public_among(&self, package: &str, is_local: impl Fn(&str) -> bool) -> bool {
+    pub(in crate::host) fn is_public_among(&self, package: &str, is_local: impl Fn(&str) -> bool) -> bool {
         self.hiding(package).is_some_and(|names| !names.into_iter().any(is_local))
     }
 

@@ -66,6 +66,11 @@ impl Shared {
     ) -> Result<Document> {
         let _permit = self.permits.acquire(format!("relays {repository}"), super::FETCHES_AT_ONCE).await;
         let relayed = Relayed { body: Arc::new(self.receive(&request, body).await?), request };
+        let Relayed { request, body } = relayed.clone();
+        let audited = self.call(move |format| format.audited(&request, &body.content)).await?;
+        if let advisories @ Some(_) = self.advisories(repository, audited).await? {
+            return relayed.call(self, Upstream { advisories, ..Upstream::default() }).await;
+        }
         if let Some(group) = self.group(repository).await? {
             return group.relay(&relayed).await;
         }

@@ -4,6 +4,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use gossamer_guards::Guard;
 use reqwest::{Method, StatusCode};
 use serde_json::{Map, Value, json};
 
@@ -11,6 +12,7 @@ use super::{members, resource};
 use crate::api::Api;
 use crate::cli::{Output, RepoSet};
 use crate::command::answer::{items, text};
+use crate::command::guard;
 use crate::command::managed::Managed;
 use crate::command::resource::Resource;
 use crate::exit::{Class, Failure};
@@ -24,22 +26,64 @@ const PAUSE_MILLIS_MAX: u64 = 100;
 type Settings = Map<String, Value>;
 
 pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Result<()> {
-    if names::is_image(api, given).await? {
+    if given.contains('*') {
+        return guard::print(&guard::read(api, &guard::name_of(api, given).await?).await?, output);
+    } else if names::is_image(api, given).await? {
         let resource: Settings =
             Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
         if !resource::is_stored(&resource) && !resource.contains_key("upstream") {
             names::warn_if_absent(api, given.trim_matches('/')).await;
         }
-        return print_answer(json!({}), Some(resource), output);
+        return print_answer(
+            json!({}),
+            Some(resource),
+            &guard::covering(api, given.trim_matches('/')).await?,
+            output,
+        );
     }
     let repository = Managed::parse(api, given)?;
     let resource = find_resource(api, &repository.name).await?;
-    let answer = settings_beside(&repository, resource.as_ref()).await?;
+    let guards = guard::covering(api, &repository.name).await?;
+    let answer = settings_beside(&repository, resource.as_ref(), &guards).await?;
     names::warn_if_absent(api, &repository.name).await;
-    print_answer(answer, resource, output)
+    print_answer(answer, resource, &guards, output)
 }
 
+/// The guard comes first, so that a new upstream is never without it.
 pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
+    let is_pattern = change.repository.contains('*');
+    ensure!(!is_pattern || change.is_empty(), "a pattern can have only a guard, such as --refuse");
+    if change.guard.is_empty() {
+        return set_others(api, change, &[], output).await;
+    }
+    let name = guard::name_of(api, &change.repository).await?;
+    let guard = guard::set(api, &name, &change.guard, change.remove).await?;
+    if !change.is_empty() {
+        return set_others(api, change, &[guard], output).await.context("only the guard was saved");
+    }
+    if !is_pattern && !guard::is_cache(api, &name).await {
+        names::warn_if_absent(api, &name).await;
+        warn_if_only_own(api, &guard).await;
+    }
+    guard::print(&guard, output)
+}
+
+async fn warn_if_only_own(api: &Api, guard: &Guard) {
+    let is_due = !guard.refuse.is_empty() && guard.name.starts_with("artifacts/");
+    let Some(Ok(repository)) = is_due.then(|| Managed::parse(api, &guard.name)) else { return };
+    let Ok(answer) = repository.settings().await else { return };
+    if ["/settings/upstream", "/settings/includes/0"]
+        .iter()
+        .all(|key| answer.pointer(key).is_none_or(Value::is_null))
+    {
+        eprintln!(
+            "Warning: {} has no upstream, and advisories do not apply to what is published here.",
+            guard.scope()
+        );
+    }
+}
+
+async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Output) -> anyhow::Result<()> {
     ensure!(
         !change.is_empty(),
         "name a setting to change, such as --upstream URL; `gossamer repo show` shows them"
@@ -72,7 +116,7 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
     if is_image && change.upstream.is_some() {
         eprintln!("{name} is a cache for images: pull {name}/IMAGE.");
     }
-    print_answer(answer, resource, output)
+    print_answer(answer, resource, guards, output)
 }
 
 /// A login must go when its upstream does.
@@ -93,8 +137,13 @@ pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Optio
 }
 
 /// A plugin such as yum has no such settings, which is an error only if there is nothing else to show.
-async fn settings_beside(repository: &Managed<'_>, resource: Option<&Settings>) -> anyhow::Result<Value> {
-    let has_more = resource.is_some_and(|resource| !resource::rows(resource).is_empty());
+async fn settings_beside(
+    repository: &Managed<'_>,
+    resource: Option<&Settings>,
+    guards: &[Guard],
+) -> anyhow::Result<Value> {
+    let has_more =
+        !guards.is_empty() || resource.is_some_and(|resource| !resource::rows(resource).is_empty());
     repository.settings().await.or_else(|error| if has_more { Ok(json!({})) } else { Err(error) })
 }
 
@@ -220,11 +269,19 @@ pub(super) fn absent(name: &str, key: &str) -> Failure {
 }
 
 /// `answer` is the format's, and `resource` the core's.
-fn print_answer(mut answer: Value, resource: Option<Settings>, output: Output) -> anyhow::Result<()> {
+fn print_answer(
+    mut answer: Value,
+    resource: Option<Settings>,
+    guards: &[Guard],
+    output: Output,
+) -> anyhow::Result<()> {
     let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
     if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
         settings.extend(resource::rows(&resource));
         fields.insert("resource".to_owned(), resource.into());
+    }
+    if let Some(fields) = answer.as_object_mut().filter(|_| !guards.is_empty()) {
+        fields.insert("guards".to_owned(), json!(guards));
     }
     let row = |(key, value): (&String, &Value)| match key
         .strip_suffix("_seconds")
@@ -237,6 +294,10 @@ fn print_answer(mut answer: Value, resource: Option<Settings>, output: Output) -
     match output {
         Output::Json => print::json(&answer)?,
         Output::Text => print::table(["SETTING", "VALUE"], &settings.iter().map(row).collect::<Vec<_>>()),
+    }
+    if output == Output::Text && !guards.is_empty() {
+        println!();
+        guard::table(guards);
     }
     Ok(())
 }

@@ -114,6 +114,10 @@ fn packages(text: &mut dyn Read, Listing { key, files, .. }: &mut Listing) -> Re
         }
         for mut file in roots.iter().filter_map(|root| files_of(&entry, root)).flatten() {
             (file.package, file.version) = (package.clone(), version.into());
+            // Advisories name the source package, so cores read this for guards.
+            if !entry.get("Source").is_empty() {
+                file.description = format!("Source: {:.200}", entry.get("Source"));
+            }
             files.push(file);
         }
     }

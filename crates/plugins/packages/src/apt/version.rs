@@ -37,6 +37,20 @@ pub(super) fn compare(left: &str, right: &str) -> Ordering {
         .then_with(|| compare_part(left.revision, right.revision))
 }
 
+/// A bound without a revision stands for all revisions. One without an epoch also equals its namesakes that have one.
+pub(super) fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
+    let own = Version::new(version);
+    let other = Some(Version::new(bound)).filter(Version::is_valid)?;
+    let revisions =
+        if bound.contains('-') { compare_part(own.revision, other.revision) } else { Ordering::Equal };
+    let rest = compare_part(own.upstream, other.upstream).then(revisions);
+    Some(if rest.is_eq() && !bound.contains(':') {
+        rest
+    } else {
+        compare_part(own.epoch, other.epoch).then(rest)
+    })
+}
+
 fn compare_part(mut left: &str, mut right: &str) -> Ordering {
     let mut order = Ordering::Equal;
     while order.is_eq() && !(left.is_empty() && right.is_empty()) {

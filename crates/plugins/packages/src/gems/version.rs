@@ -1,6 +1,6 @@
 //! RubyGems' versions: numbers and words, of which any word makes a pre-release. Pure.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 
 /// What follows a run of zeros in a version, which is compared as if endless zeros came after it.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +28,12 @@ pub(super) fn is_version(text: &str) -> bool {
 
 pub(super) fn is_pre_release(version: &str) -> bool {
     version.bytes().any(|byte| byte.is_ascii_alphabetic())
+}
+
+/// RubyGems reads a hyphen as `.pre.`.
+pub(super) fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
+    let bound = bound.replace('-', ".pre.");
+    is_version(&bound).then(|| rank(&version.replace('-', ".pre.")).cmp(&rank(&bound)))
 }
 
 /// Versions compare as these do.

@@ -73,7 +73,7 @@ pub(super) fn retention_group(version: &str) -> String {
 ///
 /// Maven's comparison has cycles, such as `1 < 1-1 < 1.0.alpha.1 < 1`, and a sort needs a total order. So each token is
 /// first compared by whether the rest of the version, from there on, lowers or raises what precedes it.
-pub(super) fn key(version: &str) -> impl Ord + use<> {
+fn rank(version: &str) -> Vec<(Ordering, Token)> {
     let (base, mut effect) = (base(version), Ordering::Equal);
     let mut key = vec![(effect, Token::Release)];
     for token in tokens(&base).into_iter().rev() {
@@ -85,7 +85,22 @@ pub(super) fn key(version: &str) -> impl Ord + use<> {
         key.extend(effect.is_ne().then_some((effect, token)));
     }
     key.reverse();
-    (key, base, Build::of(version).map(|(build, _)| build))
+    key
+}
+
+/// Like [`rank`], without ties.
+pub(super) fn key(version: &str) -> impl Ord + use<> {
+    (rank(version), base(version), Build::of(version).map(|(build, _)| build))
+}
+
+/// A snapshot stands for all its builds. To Maven, any text is a version.
+pub(super) fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
+    let builds = Build::of(version).zip(Build::of(bound));
+    Some(
+        rank(version)
+            .cmp(&rank(bound))
+            .then(builds.map_or(Ordering::Equal, |(own, other)| own.0.cmp(&other.0))),
+    )
 }
 
 fn tokens(version: &str) -> Vec<Token> {

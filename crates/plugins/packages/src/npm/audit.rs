@@ -1,4 +1,4 @@
-//! Asks the upstream for advisories, without telling it of local or reserved names.
+//! Answers audits from the registry's advisories. Without those it asks the upstream, but not about local or reserved names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,23 +32,23 @@ struct Node {
     dependencies: ByPackage<Node>,
 }
 
+/// The packages that an audit is about.
+pub(super) fn packages(path: &str, body: &[u8]) -> Result<Vec<String>> {
+    let used = if path.contains(BULK) {
+        json::parse_within("the audit", body, VALUES_MAX)?
+    } else {
+        used_in_tree(body)?
+    };
+    Ok(used.into_keys().collect())
+}
+
 pub(super) fn bulk(body: &[u8], upstream: &Upstream) -> Result<Value> {
     Ok(json!(advisories(&json::parse_within("the audit", body, VALUES_MAX)?, upstream)?))
 }
 
 /// The audit of older clients. Upstreams have retired it, so it is answered from a bulk request.
 pub(super) fn tree(body: &[u8], upstream: &Upstream) -> Result<Value> {
-    let mut used = ByPackage::<BTreeSet<String>>::new();
-    let mut nodes = vec![(true, json::parse_within::<Node>("the audit", body, VALUES_MAX)?.dependencies)];
-    while let Some((is_top, dependencies)) = nodes.pop() {
-        for (name, node) in dependencies {
-            // pnpm lists the directories of a workspace like packages.
-            if !(is_top && node.integrity.is_none() && node.requires.is_some()) {
-                used.entry(name).or_default().insert(node.version);
-            }
-            nodes.push((false, node.dependencies));
-        }
-    }
+    let used = used_in_tree(body)?;
     let mut counts =
         BTreeMap::from(["info", "low", "moderate", "high", "critical"].map(|it| (it.to_owned(), 0)));
     let mut found = Map::new();
@@ -90,7 +90,25 @@ pub(super) fn tree(body: &[u8], upstream: &Upstream) -> Result<Value> {
     Ok(Value::from_iter(report))
 }
 
+fn used_in_tree(body: &[u8]) -> Result<ByPackage<BTreeSet<String>>> {
+    let mut used = ByPackage::<BTreeSet<String>>::new();
+    let mut nodes = vec![(true, json::parse_within::<Node>("the audit", body, VALUES_MAX)?.dependencies)];
+    while let Some((is_top, dependencies)) = nodes.pop() {
+        for (name, node) in dependencies {
+            // pnpm lists the directories of a workspace like packages.
+            if !(is_top && node.integrity.is_none() && node.requires.is_some()) {
+                used.entry(name).or_default().insert(node.version);
+            }
+            nodes.push((false, node.dependencies));
+        }
+    }
+    Ok(used)
+}
+
 fn advisories(used: &ByPackage<BTreeSet<String>>, upstream: &Upstream) -> Result<Advisories> {
+    if let Some(own) = &upstream.advisories {
+        return Ok(super::advisories::affecting(used, own));
+    }
     let public = upstream.public(used.keys().cloned())?;
     let used: BTreeMap<_, _> = used.iter().filter(|(name, _)| public.contains(*name)).collect();
     if used.is_empty() {

@@ -11,7 +11,7 @@ use super::names::is_package;
 use super::search::Query;
 
 /// All are below the service index, since clients send their login unasked only there.
-const RESOURCES: [(&str, &str); 7] = [
+const RESOURCES: [(&str, &str); 8] = [
     ("PackageBaseAddress/3.0.0", "content/"),
     ("PackagePublish/2.0.0", "package"),
     // The older types would have to hide the versions that only SemVer 2 allows.
@@ -20,6 +20,7 @@ const RESOURCES: [(&str, &str); 7] = [
     ("SearchQueryService/3.0.0-beta", "search"),
     ("SearchQueryService/3.0.0-rc", "search"),
     ("SearchQueryService/3.5.0", "search"),
+    ("VulnerabilityInfo/6.7.0", "vulnerabilities/index.json"),
 ];
 
 #[derive(Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! NuGet's versions: semantic ones with one to four numbers, in which case does not count. Pure.
 
+use std::cmp::Ordering;
 use std::fmt;
 
 use gossamer_format::{Error, Result};
@@ -71,6 +72,10 @@ impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", self.without_build(), self.build)
     }
+}
+
+pub(super) fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
+    Some(Version::read(version)?.rank().cmp(&Version::read(bound)?.rank()))
 }
 
 /// Whether clients can read a dependency's range, such as `1.0`, `1.*` or `[1.0, 2.0)`. An empty one allows all.

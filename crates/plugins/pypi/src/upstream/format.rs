@@ -6,7 +6,7 @@ use std::fs;
 use std::io::{Read as _, Seek as _, SeekFrom};
 
 use gossamer_format::{
-    Description, Document, Error, Facts, Fetch, File, Format, Index, Listing, Request, Result, Target,
+    Description, Document, Error, Facts, Fetch, File, Format, Index, Listing, Order, Request, Result, Target,
     Upload, Upstream,
 };
 use pep440_rs::Version;
@@ -46,6 +46,15 @@ impl Format for Simple {
     fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {
         versions.sort_by_cached_key(|text| text.parse::<Version>().ok());
         Ok(versions)
+    }
+
+    fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
+        Ok(Box::new(|version, bound| {
+            let version: Version = version.parse().ok()?;
+            let bound: Version = bound.parse().ok()?;
+            // As in a requirement, `2.0` also means `2.0+cpu`.
+            Some(if bound.is_local() { version } else { version.without_local() }.cmp(&bound))
+        }))
     }
 
     fn describing_files(&self) -> &'static [&'static str] {

@@ -76,7 +76,7 @@ fn an_attestation_is_no_signature_whatever_its_annotations_say() {
     for (format, kind) in [(Format::Envelope, SIGNED), (Format::Envelope, "scan"), (Format::Bundle, "scan")] {
         for (predicate, shown) in [("clean", json!("clean")), (&long, Value::Null)] {
             let (layer, content) = layer(format, 1, kind, predicate);
-            let Verified { signatures, attestations } = verify(&keys(), &image(), &layer, &content);
+            let Verified { signatures, attestations, .. } = verify(&keys(), &image(), &layer, &content);
             assert!(signatures.is_empty());
             let [one] = &attestations[..] else { panic!("{attestations:?}") };
             assert_eq!(

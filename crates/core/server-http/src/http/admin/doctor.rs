@@ -1,6 +1,7 @@
 //! `GET /api/v1/doctor`: the likely causes of problems, with all the data that they are derived from.
 
 pub(in crate::http) mod cores;
+mod guards;
 pub(super) mod members;
 mod plugins;
 mod reach;
@@ -15,6 +16,7 @@ use axum::{Extension, Json};
 use gossamer_cluster::diagnosis::diagnose;
 use gossamer_server_api::{Fields, api, json, texts};
 use gossamer_server_cache::cache::Caches;
+use gossamer_server_gateway::admission::Admission;
 use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 
@@ -28,6 +30,7 @@ pub(super) async fn examine(
     caches: Option<Extension<Caches>>,
     health: Option<Extension<Arc<Health>>>,
     resources: Option<Extension<Arc<Resources>>>,
+    admission: Option<Extension<Admission>>,
 ) -> Result<Json<api::Diagnosis>, Problem> {
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
@@ -50,6 +53,9 @@ pub(super) async fn examine(
     warnings.extend(subscriptions::warnings(&admin).await);
     warnings.extend(of_tokens);
     findings.extend(of_plugins);
+    if let Some(admission) = admission {
+        guards::examine(&admin, admission.guards(), &mut findings, &mut warnings).await;
+    }
     for (sink, reason) in super::events::webhooks::outages(&admin).await {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
         let list = if admin.events.sinks.is_of_team(&sink) { &mut warnings } else { &mut findings };

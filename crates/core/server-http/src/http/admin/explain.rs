@@ -150,7 +150,7 @@ async fn shown(
     record: &Record,
     plugin: Option<&PluginName>,
 ) -> api::Explanation {
-    let admission = admission.map(Admission::policy);
+    let admission = admission.and_then(Admission::policy);
     let access = gateway.access.current_policy();
     let admission = admission.as_ref();
     let mut shown = record::explanation(record);

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use futures::future::BoxFuture;
+use gossamer_guards::Guard;
 use gossamer_server_access::access::Principal;
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::guards::Guards;
 use gossamer_server_resources::resources::{Client, Error, FormatCall};
 use http::{Request, StatusCode, header};
 use serde_json::Value;
@@ -24,9 +26,32 @@ pub(in crate::http) struct AsCaller {
     principal: Principal,
 }
 
+/// What checks the resources that the catalog cannot check alone.
+#[derive(Clone)]
+pub(super) struct Formats {
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) guards: Arc<Guards>,
+}
+
+struct ResourceClient {
+    caller: AsCaller,
+    guards: Arc<Guards>,
+}
+
+impl Formats {
+    pub(super) fn client(self, principal: Principal) -> impl Client {
+        ResourceClient { caller: AsCaller::new(self.gateway, principal), guards: self.guards }
+    }
+}
+
 impl AsCaller {
     pub(in crate::http) fn new(gateway: Arc<Gateway>, principal: Principal) -> Self {
         Self { gateway, principal }
+    }
+
+    pub(in crate::http) async fn call(&self, call: FormatCall<'_>) -> Result<Value, Error> {
+        let answer = timeout(CALL_MAX, self.send(call)).await;
+        answer.map_err(|_| failure(StatusCode::GATEWAY_TIMEOUT, "its plugin does not answer"))?
     }
 
     fn request(
@@ -65,16 +90,21 @@ impl AsCaller {
     }
 }
 
-impl Client for AsCaller {
+impl Client for ResourceClient {
     fn principal(&self) -> &Principal {
-        &self.principal
+        &self.caller.principal
     }
 
     fn call<'a>(&'a self, call: FormatCall<'a>) -> BoxFuture<'a, Result<Value, Error>> {
-        Box::pin(async move {
-            let answer = timeout(CALL_MAX, self.send(call)).await;
-            answer.map_err(|_| failure(StatusCode::GATEWAY_TIMEOUT, "its plugin does not answer"))?
-        })
+        Box::pin(self.caller.call(call))
+    }
+
+    fn check_guard<'a>(&'a self, guard: &'a Guard) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async { self.guards.check_new(guard).await.map_err(|it| failure(it.status(), it.detail())) })
+    }
+
+    fn guard_warnings<'a>(&'a self, guard: &'a Guard) -> BoxFuture<'a, Vec<String>> {
+        Box::pin(self.guards.warnings(guard))
     }
 }
 

@@ -12,12 +12,13 @@ use gossamer_server_access::access::{Access, Action, Missing, Principal, Refusal
 use gossamer_server_api::api;
 use gossamer_server_base::error;
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::guards::Guards;
 use gossamer_server_resources::resources::{Document, Error, Kind, Resources};
 use http::{Extensions, StatusCode};
 use serde_json::{Value, json};
 
 use super::access_tokens;
-use super::formats::AsCaller;
+use super::formats::Formats;
 use super::input::{BodyOf, body};
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
@@ -30,15 +31,20 @@ const FILE_BYTES_MAX: usize = 32 << 20;
 const OPEN_BYTES_MAX: usize = 64 << 10;
 
 type Changes = Result<Json<api::ResourceChanges>, Problem>;
-type OfKind = State<(Arc<Resources>, Arc<Gateway>, Kind)>;
-type WithGateway = State<(Arc<Resources>, Arc<Gateway>)>;
+type OfKind = State<(Arc<Resources>, Formats, Kind)>;
+type WithFormats = State<(Arc<Resources>, Formats)>;
 type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
 
-pub(in crate::http) fn router(resources: &Arc<Resources>, gateway: &Arc<Gateway>) -> Router {
+pub(in crate::http) fn router(
+    resources: &Arc<Resources>,
+    gateway: &Arc<Gateway>,
+    guards: &Arc<Guards>,
+) -> Router {
+    let formats = Formats { gateway: Arc::clone(gateway), guards: Arc::clone(guards) };
     let access = &gateway.access;
     let mut router = Router::new();
     for kind in Kind::ALL {
-        let state = (Arc::clone(resources), Arc::clone(gateway), kind);
+        let state = (Arc::clone(resources), formats.clone(), kind);
         // A DELETE below `repositories` deletes the content.
         let path = if kind == Kind::Repository { "repository-settings".to_owned() } else { kind.plural() };
         let one = get(boxed(&state, show)).put(boxed(&state, put)).delete(boxed(&state, delete));
@@ -48,11 +54,11 @@ pub(in crate::http) fn router(resources: &Arc<Resources>, gateway: &Arc<Gateway>
     }
     let large = DefaultBodyLimit::max(FILE_BYTES_MAX);
     let small = DefaultBodyLimit::max(OPEN_BYTES_MAX);
-    let with_gateway = (Arc::clone(resources), Arc::clone(gateway));
+    let with_formats = (Arc::clone(resources), formats.clone());
     let both = (Arc::clone(resources), Arc::clone(access));
     router
-        .route("/api/v1/export", get(boxed(&with_gateway, export)))
-        .route("/api/v1/apply", post(boxed(&with_gateway, apply)).layer(large))
+        .route("/api/v1/export", get(boxed(&with_formats, export)))
+        .route("/api/v1/apply", post(boxed(&with_formats, apply)).layer(large))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
         .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
@@ -71,59 +77,59 @@ async fn refuse_visitors(State(access): State<Arc<Access>>, request: Request, ne
 }
 
 async fn list(
-    State((resources, gateway, kind)): OfKind,
+    State((resources, formats, kind)): OfKind,
     Extension(by): Extension<Principal>,
 ) -> Result<Json<Value>, Problem> {
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     let documents = resources.list_whole(&client, kind).await.map_err(|error| problem(&by, error))?;
     Ok(Json(json!({ kind.plural(): documents.iter().map(Document::json).collect::<Vec<_>>() })))
 }
 
 async fn show(
-    State((resources, gateway, kind)): OfKind,
+    State((resources, formats, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
 ) -> Result<Json<Value>, Problem> {
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     let document = resources.get_whole(&client, kind, &name).await.map_err(|error| problem(&by, error))?;
     Ok(Json(document.json()))
 }
 
 async fn put(
-    State((resources, gateway, kind)): OfKind,
+    State((resources, formats, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
     wanted: BodyOf<Value>,
 ) -> Result<Json<Value>, Problem> {
     let wanted = Document::parse(kind, &name, body(wanted)?).map_err(|error| problem(&by, error))?;
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     let document = resources.put(&client, wanted).await.map_err(|error| problem(&by, error))?;
     Ok(Json(document.json()))
 }
 
 async fn delete(
-    State((resources, gateway, kind)): OfKind,
+    State((resources, formats, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
 ) -> Changes {
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     resources.delete(&client, kind, &name).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn export(
-    State((resources, gateway)): WithGateway,
+    State((resources, formats)): WithFormats,
     Extension(by): Extension<Principal>,
 ) -> Result<Json<Value>, Problem> {
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     resources.export(&client).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn apply(
-    State((resources, gateway)): WithGateway,
+    State((resources, formats)): WithFormats,
     Extension(by): Extension<Principal>,
     call: BodyOf<api::ApplyResources>,
 ) -> Changes {
-    let client = AsCaller::new(gateway, by.clone());
+    let client = formats.client(by.clone());
     resources.apply(&client, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
 }
 

@@ -9,7 +9,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
 use gossamer_server_gateway::gateway::Gateway;
-use gossamer_server_resources::resources::{Client as _, Error, FormatCall, Resources};
+use gossamer_server_resources::resources::{Error, FormatCall, Resources};
 use http::StatusCode;
 use serde_json::json;
 

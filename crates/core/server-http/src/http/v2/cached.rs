@@ -10,7 +10,7 @@ use http::header::{ACCEPT_RANGES, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, E
 use http::{Method, StatusCode, Version};
 
 use super::error::Failure;
-use super::guards::pulls;
+use super::guards::{pulls, pushes};
 use super::headers::{DOCKER_CONTENT_DIGEST, value};
 use super::route::Route;
 use super::{Call, blobs, downloads, listings, referrers};
@@ -51,8 +51,10 @@ pub(super) async fn answer(
         Route::Blob(repository, digest) => blob(call, &proxied, repository, digest).await.map(Some),
         Route::Tags(repository) => tags(call, &proxied, repository).await.map(Some),
         // After a 404, clients look for the tag that stands in for this API.
-        Route::Referrers(_, subject) => match proxied.referrers(*subject).await {
+        Route::Referrers(repository, subject) => match proxied.referrers(*subject).await {
             Ok(found) => Ok(found.map(referrers::index)),
+            // A scanner would then try to push that tag.
+            Err(_) if pushes::is_scanner_of_cache(call, repository).await => Ok(None),
             Err(miss) => Err(failure(miss, ErrorCode::Unsupported)),
         },
         Route::Base | Route::Catalog | Route::Upload(..) | Route::Uploads(_) => Ok(None),

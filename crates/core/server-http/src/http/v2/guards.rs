@@ -13,14 +13,30 @@ pub(super) mod snapshots;
 
 use std::sync::Arc;
 
-use gossamer_oci::Tag;
+use gossamer_guards::source;
 use gossamer_oci::files::{Name, Source};
+use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::StoredManifest;
+use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_gateway::admission::{Admission, Refusal};
 use time::OffsetDateTime;
 
-use super::Call;
 use super::error::Failure;
+use super::{Call, Target};
+
+/// Whoever could change the stored advisories could lift every guard, so a right on `**` is not enough.
+async fn require_keeper_of_advisories(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    if repository.as_str() != source::REPOSITORY {
+        return Ok(());
+    }
+    let user = call.user().holder();
+    let is_their_plugin = matches!(&user, Principal::Plugin(plugin) if plugin.as_str() == source::PLUGIN);
+    if is_their_plugin || call.state.guard.allows(&user, Action::Administer, Target::Mesh).await {
+        return Ok(());
+    }
+    let missing = Missing::new(&user, Action::Administer, None).needed_to("change the sources of advisories");
+    Err(call.refusal(Box::new(missing)).await)
+}
 
 /// Records the refusal. One request to a plugin can be about many files, so its user is told which is refused.
 fn not_admitted(

@@ -6,8 +6,8 @@ use std::fs;
 use axum::response::Response;
 use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
-    Changes, Description, Document, Error, File, Format, Index, Listing, Request, Result, Target, Upload,
-    Upstream, sort_semver,
+    Changes, Description, Document, Error, File, Format, Index, Listing, Order, Request, Result, Target,
+    Upload, Upstream, compare_semver, order_of_sort, sort_semver,
 };
 use http::request::Parts;
 use serde::Deserialize;
@@ -97,6 +97,13 @@ impl Format for ProgramFormat {
 
     fn render(&self, index: &Index) -> Result<Vec<Document>> {
         self.caller.required("render", &[argument("index", index)?])
+    }
+
+    fn order(&self, versions: Vec<String>) -> Result<Box<Order>> {
+        match self.caller.optional::<Vec<String>>("sort", &[argument("versions", &versions)?])? {
+            Some(_) => order_of_sort(versions, &|versions| self.sort(versions)),
+            None => Ok(Box::new(compare_semver)),
+        }
     }
 
     fn sort(&self, mut versions: Vec<String>) -> Result<Vec<String>> {

@@ -142,7 +142,7 @@ async fn put(
                 call.require(Action::Pull, from).await?;
                 copies::blob(call, (from, repository), &put.digest).await?;
                 // The policy must read the content where it is, and the source may lack what the repository has.
-                if call.parts.extensions.get::<Admission>().is_some()
+                if Admission::of(call.parts).is_some()
                     && call.registry().blob(repository, &put.digest).await.is_ok()
                 {
                     source = Some(repository.clone());

@@ -46,6 +46,9 @@ pub(in crate::http::v2) async fn manifest(
     manifest: &StoredManifest,
 ) -> Result<(), Failure> {
     let Some(admission) = Admission::for_pulls(call.parts, call.principal) else { return Ok(()) };
+    if !admission.applies_to(call.parts, repository).await {
+        return Ok(());
+    }
     let is_look_up = call.method() == Method::HEAD && may_write(call, repository).await;
     if is_look_up && reference.tag().is_none() {
         return Ok(());
@@ -108,6 +111,9 @@ pub(super) async fn content(
 ) -> Result<(), Failure> {
     let principal = call.user();
     let Some(admission) = Admission::for_pulls(call.parts, principal) else { return Ok(()) };
+    if !admission.applies_to(call.parts, repository).await {
+        return Ok(());
+    }
     let may_push = proxied(call, repository).is_none()
         && call.holder_may(Action::Push, repository).await
         && !snapshots::is_snapshot(call, repository).await?;

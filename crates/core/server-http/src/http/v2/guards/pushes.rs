@@ -20,7 +20,9 @@ pub(in crate::http::v2) async fn require_push(
 ) -> Result<(), Failure> {
     call.require(Action::Push, repository).await?;
     call.require_name(repository)?;
-    require_hosted(call, repository)?;
+    if !is_scanner_of_cache(call, repository).await {
+        require_hosted(call, repository)?;
+    }
     snapshots::require_mutable(call, repository).await
 }
 
@@ -40,6 +42,8 @@ pub(super) async fn require_copied_content(
     put: &mut PutManifest,
     source: Source<'_>,
 ) -> Result<(), Failure> {
+    require_hosted(call, &put.repository)
+        .or_else(|refusal| if is_report(put) { Ok(()) } else { Err(refusal) })?;
     parts::require_push(call, put).await?;
     require_deferred(call, put).await?;
     require_admitted(call, put, source).await?;
@@ -154,8 +158,23 @@ fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Fa
     Ok(())
 }
 
+/// A guard that demands scans of a cache's images needs them attached there.
+pub(in crate::http::v2) async fn is_scanner_of_cache(call: &Call<'_>, repository: &RepositoryName) -> bool {
+    let admission = Admission::of(call.parts).filter(|_| require_hosted(call, repository).is_err());
+    let Some(admission) = admission else { return false };
+    Box::pin(admission.guards().expects_scans_from(call.user(), repository)).await
+}
+
+/// A referrer without a tag, which cannot take the place of anything that the upstream has.
+fn is_report(put: &PutManifest) -> bool {
+    let manifest = Manifest::parse(&put.content, put.content_type.as_ref());
+    let refers =
+        manifest.is_ok_and(|manifest| manifest.subject().is_some() && manifest.children().is_empty());
+    refers && put.reference.tag().is_none() && put.tags.is_empty()
+}
+
 async fn require_admitted(call: &Call<'_>, put: &PutManifest, source: Source<'_>) -> Result<(), Failure> {
-    let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
+    let Some(admission) = Admission::of(call.parts) else { return Ok(()) };
     // The registry parses it in the same way, and says what is wrong.
     let Ok(manifest) = Manifest::parse(&put.content, put.content_type.as_ref()) else { return Ok(()) };
     let manifest = &StoredManifest { digest: digest(put), content: put.content.clone(), manifest };

@@ -18,6 +18,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::guards::Through;
 use http::StatusCode;
 use http::request::Parts;
 use tokio::sync::Semaphore;
@@ -62,12 +63,13 @@ pub(in crate::http) fn router(v2: V2, gateway: &Arc<Gateway>) -> Router {
 async fn promote(
     State(images): State<Images>,
     Extension(principal): Extension<Principal>,
-    parts: Parts,
+    mut parts: Parts,
     body: BodyOf<api::PromoteImages>,
 ) -> Result<Json<api::CopiedImages>, Problem> {
     let Json(body) = body.map_err(|error| bad(error.body_text()))?;
     let Fields::<api::PromoteImages> { from, repository, names, force, dry_run } = body.into();
     let (from, to) = images.source_and_target(&from, &repository)?;
+    parts.extensions.insert(Through(to.clone()));
     let promotion = Promotion { from, to, names, force, dry_run };
     let counts = promotion.carry_out(&images.shared, &parts).await;
     counts.map(answer).map_err(|failure| failure.into_problem(&principal))
@@ -128,7 +130,8 @@ impl Images {
     fn repository(&self, name: &str) -> Result<RepositoryName, Problem> {
         let directory = self.gateway.directory.snapshot();
         if let Some((first, _)) = name.split_once('/')
-            && (first == "artifacts" || directory.plugins().contains_key(first))
+            && (first == "artifacts"
+                || (directory.plugins().contains_key(first) && first != gossamer_guards::source::PLUGIN))
         {
             let detail = format!("{name} belongs to a plugin: use its calls below /artifacts");
             return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, detail));

@@ -7,6 +7,7 @@ use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Condition, Error, Page, PutManifest};
 use gossamer_server_access::access::Action;
+use gossamer_server_gateway::admission::FillsSnapshot;
 use http::request::Parts;
 use serde_json::json;
 
@@ -34,6 +35,7 @@ pub(super) async fn take(
     to: &RepositoryName,
 ) -> Result<Counts, Failure> {
     parts.extensions.insert(snapshots::OfImages);
+    parts.extensions.insert(FillsSnapshot);
     let call = call_of(state, &parts)?;
     call.require(Action::Pull, from).await?;
     pushes::require_push(&call, to).await?;

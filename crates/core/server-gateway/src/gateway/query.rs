@@ -1,0 +1,65 @@
+//! The core's own questions to a plugin. No policy routes them, and no user is behind them.
+
+use std::time::Duration;
+
+use axum::body::to_bytes;
+use bytes::Bytes;
+use gossamer_oci::PluginName;
+use gossamer_server_routing::directory::Instance;
+use gossamer_server_routing::proxy::InstanceHealth;
+use http::header::CONTENT_TYPE;
+use http::{Request, StatusCode, Version};
+use tokio::time::timeout;
+
+use super::Gateway;
+
+/// A client waits meanwhile.
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+const ATTEMPTS_MAX: usize = 3;
+
+impl Gateway {
+    /// Posts JSON that changes nothing. The error is the end of a sentence about the plugin.
+    pub(crate) async fn query_plugin(
+        &self,
+        plugin: &PluginName,
+        path: &str,
+        json: Bytes,
+        bytes_max: usize,
+    ) -> Result<Bytes, String> {
+        let mut instances = self.directory.snapshot().instances(plugin).to_vec();
+        // During an upgrade, only the newer ones may have the call.
+        instances.sort_by_cached_key(|it| {
+            (matches!(self.proxy.standing(it), InstanceHealth::Well), it.version.clone())
+        });
+        let mut failure = "it is not running".to_owned();
+        for instance in instances.iter().rev().take(ATTEMPTS_MAX) {
+            let answer =
+                timeout(ANSWER_MAX, self.query_instance(instance, path, json.clone(), bytes_max)).await;
+            failure = match answer.ok().flatten() {
+                Some((StatusCode::OK, body)) => return Ok(body),
+                Some((StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _)) => {
+                    "it is older than 0.3.0, or no package format".to_owned()
+                }
+                Some((status, body)) => {
+                    format!("it answers {status}: {:.200}", String::from_utf8_lossy(&body))
+                }
+                None => "it does not answer".to_owned(),
+            };
+        }
+        Err(failure)
+    }
+
+    async fn query_instance(
+        &self,
+        instance: &Instance,
+        path: &str,
+        json: Bytes,
+        bytes_max: usize,
+    ) -> Option<(StatusCode, Bytes)> {
+        let pass = self.proxy.enter(&instance.plugin).await.ok()?;
+        let request = Request::post(format!("https://core.invalid{path}")).version(Version::HTTP_2);
+        let request = request.header(CONTENT_TYPE, "application/json").body(json.into()).ok()?;
+        let answer = self.proxy.stream(instance, request, &pass).await.ok()?;
+        Some((answer.status(), to_bytes(answer.into_body(), bytes_max).await.ok()?))
+    }
+}

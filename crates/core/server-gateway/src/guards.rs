@@ -1,0 +1,217 @@
+//! Applies the guards of repositories, teams and the registry. Admission asks here, before it asks a policy.
+
+mod checks;
+mod coverage;
+mod images;
+mod inventory;
+mod memo;
+mod packages;
+mod sources;
+mod verdicts;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
+use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status, objections};
+use gossamer_oci::RepositoryName;
+use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_base::{info, warn};
+use http::StatusCode;
+use http::request::Parts;
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+use tokio::time::{Instant, sleep};
+
+use crate::admission::{Inspector, Question, Source};
+use crate::gateway::Gateway;
+use crate::responses::problem::Problem;
+use coverage::{Coverage, Coverages};
+pub use inventory::{Entry, Selection};
+pub use sources::Sources;
+
+/// How the reason of a denial begins.
+pub(crate) const REFUSED: &str = "refused by the guard of";
+
+/// Its members pull images that have no scan yet. Only administrators set a user's groups.
+const SCANNERS: &str = "scanners";
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// After a format could not judge all that is stored.
+const JUDGE_AGAIN_AFTER: Duration = Duration::from_secs(5);
+/// In the input of a policy.
+const FLAWS_MAX: usize = 1000;
+
+/// In the extensions of a request that is for another repository than the one that has the artifact: for a group, or
+/// for the target of a promotion. The guards of both apply.
+#[derive(Clone, Debug)]
+pub struct Through(pub RepositoryName);
+
+pub struct Guards {
+    gateway: Arc<Gateway>,
+    in_force: Box<dyn Fn() -> Arc<GuardSet> + Send + Sync>,
+    pub(crate) inspector: Inspector,
+    pub sources: Sources,
+    coverages: Coverages,
+    verdicts: verdicts::Verdicts,
+    images: images::Images,
+    /// Why the last walk has left stored versions without their verdicts.
+    unjudged: ArcSwapOption<String>,
+}
+
+/// What the guards have found of an artifact that they let pass.
+pub(crate) struct Passed {
+    coverage: Arc<Coverage>,
+    evidence: Evidence,
+    objections: Vec<Objection>,
+}
+
+impl Guards {
+    pub fn new(gateway: &Arc<Gateway>, in_force: impl Fn() -> Arc<GuardSet> + Send + Sync + 'static) -> Self {
+        Self {
+            gateway: Arc::clone(gateway),
+            in_force: Box::new(in_force),
+            inspector: Inspector::new(&gateway.registry),
+            sources: Sources::new(gateway.registry.clone()),
+            coverages: Coverages::default(),
+            verdicts: verdicts::Verdicts::new(Arc::clone(gateway)),
+            images: images::Images::default(),
+            unjudged: ArcSwapOption::empty(),
+        }
+    }
+
+    pub fn in_force(&self) -> Arc<GuardSet> {
+        (self.in_force)()
+    }
+
+    /// Why some stored versions get 503.
+    pub fn unjudged(&self) -> Option<String> {
+        self.unjudged.load().as_deref().cloned().filter(|_| !self.in_force().is_empty())
+    }
+
+    /// Adopts each sync, and has formats judge what is stored after every change, so that they may be down when it is
+    /// downloaded. Never returns.
+    pub async fn follow(self: Arc<Self>) {
+        let refreshing = async {
+            loop {
+                sleep(LOOK_EVERY).await;
+                if !self.in_force().is_empty() {
+                    // The last advisories hold, and `doctor` meets the same failure.
+                    drop(self.sources.refresh().await);
+                }
+            }
+        };
+        tokio::join!(refreshing, self.keep_judging());
+    }
+
+    async fn keep_judging(&self) {
+        let mut judged = None;
+        let mut again = None;
+        loop {
+            sleep(LOOK_EVERY).await;
+            let guards = self.in_force();
+            if guards.is_empty() {
+                continue;
+            }
+            let state = Some((guards, self.sources.current().await.ok().map(|edition| edition.id)));
+            if state == judged && again.is_none_or(|again| Instant::now() < again) {
+                continue;
+            }
+            let began = Instant::now();
+            let result = self.judge_stored().await;
+            if let (Err(problem), None) = (&result, again) {
+                warn!(
+                    reason = problem.detail(),
+                    "Cannot judge all stored packages for the guards, will try again"
+                );
+            }
+            again = result.is_err().then(|| Instant::now() + JUDGE_AGAIN_AFTER);
+            self.unjudged.store(result.err().map(|problem| Arc::new(problem.detail().to_owned())));
+            judged = state;
+            // It lists all guarded files, so it gets a tenth of the time at most.
+            sleep(9 * began.elapsed()).await;
+        }
+    }
+
+    /// Whether a guard may refuse something in this OCI repository. In doubt, yes.
+    pub(crate) async fn apply_to(&self, head: &Parts, stored: &RepositoryName) -> bool {
+        !self.coverage(stored, through(head)).await.is_ok_and(|coverage| coverage.guards.is_empty())
+    }
+
+    /// Whether this is a scanner, and a guard of the repository waits for its reports.
+    pub async fn expects_scans_from(&self, principal: &Principal, repository: &RepositoryName) -> bool {
+        (matches!(principal, Principal::Plugin(_)) || is_scanner(principal))
+            && self.coverage(repository, None).await.is_ok_and(|coverage| coverage.scanners.has_keys())
+    }
+
+    /// No push is refused. But a package is judged before it is committed, so that its verdicts are there with it.
+    pub(crate) async fn check(
+        &self,
+        head: &Parts,
+        question: Question<'_>,
+        source: Source<'_>,
+    ) -> Result<Option<Passed>, Problem> {
+        let Question { principal, action, repository, manifest, .. } = question;
+        let coverage = self.coverage(repository, through(head)).await?;
+        let is_image = repository.plugin().is_none();
+        let is_exempt =
+            is_image && (action != Action::Pull || (is_scanner(principal) && coverage.scanners.has_keys()));
+        if coverage.guards.is_empty() || is_exempt {
+            return Ok(None);
+        }
+        let evidence = if is_image {
+            Box::pin(self.of_image(&coverage, source.of_manifests(repository), manifest)).await
+        } else {
+            match self.inspector.package(question, source).await {
+                Ok(Some(package)) => Ok(self.of_package(&coverage, &package, coverage.refuses_flaws()).await),
+                other => other.map(|_| None),
+            }
+        };
+        if action != Action::Pull {
+            return Ok(None);
+        }
+        let Some(evidence) = evidence? else { return Ok(None) };
+        let objections = objections(&coverage.guards, &evidence, OffsetDateTime::now_utc());
+        objections.first().map_or(Ok(()), |gravest| enforce(gravest, question))?;
+        Ok(Some(Passed { coverage, evidence, objections }))
+    }
+}
+
+impl Passed {
+    /// The value of `input.access.guards`.
+    pub(crate) fn input(&self) -> Value {
+        let names: Vec<_> = self.coverage.guards.iter().map(|active| &active.guard.name).collect();
+        let mut flaws = self.evidence.all_flaws();
+        flaws.truncate(FLAWS_MAX);
+        json!({ "names": names, "flaws": flaws, "objections": self.objections })
+    }
+}
+
+fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'_>) -> Result<(), Problem> {
+    let scope = Scope::of(guard);
+    match status {
+        Status::Allowed | Status::Waived => Ok(()),
+        Status::Reported => {
+            let principal = question.principal.name();
+            info!(guard, repository = %question.repository, %principal, reason, "A guard would refuse a download");
+            Ok(())
+        }
+        Status::Unjudged => Err(Problem::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("held back by the guard of {scope}: {reason}"),
+        )),
+        Status::Refused => Err(Problem::new(StatusCode::FORBIDDEN, format!("{REFUSED} {scope}: {reason}"))),
+    }
+}
+
+fn through(head: &Parts) -> Option<&RepositoryName> {
+    head.extensions.get().map(|Through(repository)| repository)
+}
+
+fn is_scanner(principal: &Principal) -> bool {
+    principal.groups().iter().any(|group| group == SCANNERS)
+}
+
+fn unread(error: gossamer_registry::Error) -> Problem {
+    Problem::of_registry(&error, "cannot read what the guards need")
+}

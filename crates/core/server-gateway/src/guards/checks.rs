@@ -1,0 +1,148 @@
+//! Checks a guard when it is saved, and tells where guards and advisories do less than they seem to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_guards::calls::VerdictQuery;
+use gossamer_guards::source::{PLUGIN, Source};
+use gossamer_guards::{Guard, Reach, ecosystems};
+use gossamer_oci::PluginName;
+use http::StatusCode;
+use time::OffsetDateTime;
+
+use super::Guards;
+use super::sources::Edition;
+use crate::admission::keys::Keys;
+use crate::responses::problem::Problem;
+
+/// OSV has news every day, so after this a mirror or a copy of it has stopped.
+const QUIET_SECONDS_MAX: u64 = 7 * 86_400;
+/// Beyond two intervals, for the time that a sync takes.
+const LATE_SECONDS: u64 = 600;
+
+impl Guards {
+    pub async fn check_new(&self, guard: &Guard) -> Result<(), Problem> {
+        let invalid = |reason| Problem::new(StatusCode::BAD_REQUEST, reason);
+        for key in guard.signers.iter().chain(&guard.scanners) {
+            Keys::default().add("", key).map_err(|why| invalid(format!("cannot use a key: {why}")))?;
+        }
+        let present = self.in_force().get(&guard.name).cloned();
+        let mut new = BTreeMap::<_, Vec<_>>::new();
+        for block in &guard.blocks {
+            let versions = block.parse_versions().map_err(invalid)?;
+            let mut known = present.iter().flat_map(|present| present.blocks(&block.format, &block.package));
+            // A block of all versions needs no order, and so can be set while a bundled format is down.
+            let is_plain = versions.bounds().count() == 0 && ecosystems::of_format(&block.format).is_some();
+            if !is_plain && !known.any(|(_, known)| *known == versions) {
+                new.entry(&block.format).or_default().push(versions);
+            }
+        }
+        for (format, sets) in new {
+            let plugin: PluginName = format.parse().map_err(|_| invalid(format!("{format} is no format")))?;
+            let answer = self.verdicts.ask(&plugin, &VerdictQuery { version: None, sets }).await;
+            let unchecked =
+                |why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("cannot check the block: {why}"));
+            if let Some(mistake) = answer.map_err(unchecked)?.mistake {
+                return Err(invalid(format!("a block for {format}: {mistake}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// For whoever sets or reads it.
+    pub async fn warnings(&self, guard: &Guard) -> Vec<String> {
+        let mut warnings = match self.sources.refresh().await {
+            Ok(edition) => self.lacks(guard, &edition),
+            Err(problem) => vec![problem.detail().to_owned()],
+        };
+        let scope = guard.scope();
+        if guard.refuse.is_empty() || matches!(scope.reach(), Reach::Format(_) | Reach::Images) {
+            return warnings;
+        }
+        let others = self
+            .formats(guard)
+            .into_iter()
+            .filter(|format| ["apt", "helm", "yum"].contains(&format.as_str()));
+        warnings.extend(others.map(|format| {
+            format!(
+                "the guard of {scope} applies advisories to {format} only where a guard names an --ecosystem"
+            )
+        }));
+        if scope.reach() == Reach::Everything && guard.refuses_vulnerabilities() && !self.has_scanners(guard)
+        {
+            warnings.push(format!(
+                "the guard of {scope} refuses no image for its flaws until it has a --scanner"
+            ));
+        }
+        warnings
+    }
+
+    /// What the guard needs in order to let anything pass, and does not have.
+    pub fn lacks(&self, guard: &Guard, edition: &Edition) -> Vec<String> {
+        let scope = guard.scope();
+        let usual = self.formats(guard).into_iter().filter_map(|format| ecosystems::of_format(&format));
+        let needed =
+            usual.filter(|_| !guard.refuse.is_empty()).map(str::to_owned).chain(guard.ecosystems.clone());
+        let missing: Vec<_> = needed.filter(|ecosystem| !edition.covers(ecosystem)).collect();
+        let mut lacks = Vec::new();
+        if !missing.is_empty() {
+            let is_enforced = !guard.report_only && !guard.refuse.is_empty();
+            let effect = if is_enforced { "an upstream's packages get 503" } else { "it finds nothing" };
+            lacks.push(format!(
+                "the guard of {scope} has no advisories for {}, so {effect} until `gossamer advisories add` has read some",
+                missing.join(", ")
+            ));
+        }
+        if scope.reach() == Reach::Images && guard.refuses_vulnerabilities() && !self.has_scanners(guard) {
+            lacks.push(format!("the guard of {scope} demands scans, and has no --scanner"));
+        }
+        lacks
+    }
+
+    /// Why the advisories may be out of date, with their age.
+    pub fn staleness(&self, edition: &Edition) -> Vec<String> {
+        let snapshot = self.gateway.directory.snapshot();
+        let is_running = PLUGIN.parse().is_ok_and(|plugin| !snapshot.instances(&plugin).is_empty());
+        let now = OffsetDateTime::now_utc().unix_timestamp().unsigned_abs();
+        let mut reasons = Vec::new();
+        for (name, Source { settings, synced, failures, .. }) in edition.sources() {
+            let age = now.saturating_sub(*synced);
+            let cause = match failures.first() {
+                _ if !is_running => format!("the plugin {PLUGIN} is not running"),
+                Some(failure) => format!("its last sync has failed at {failure}"),
+                None if age.saturating_sub(LATE_SECONDS) / 2 > settings.every_seconds => {
+                    "see the plugin's log".to_owned()
+                }
+                None => continue,
+            };
+            reasons.push(format!("the advisories of {name} are {} old: {cause}", rounded(age)));
+        }
+        let quiet = edition.sources().map(|(_, source)| now.saturating_sub(source.changed)).min();
+        let quiet = quiet.filter(|quiet| *quiet > QUIET_SECONDS_MAX);
+        reasons.extend(
+            quiet.map(|quiet| format!("no source of advisories has had news for {}", rounded(quiet))),
+        );
+        reasons
+    }
+
+    /// The plugins that it reaches.
+    fn formats(&self, guard: &Guard) -> BTreeSet<String> {
+        match guard.scope().reach() {
+            Reach::Images => BTreeSet::new(),
+            Reach::Format(format) => [format.to_owned()].into(),
+            Reach::Formats | Reach::Everything => {
+                self.gateway.directory.snapshot().plugins().keys().map(ToString::to_string).collect()
+            }
+        }
+    }
+
+    fn has_scanners(&self, guard: &Guard) -> bool {
+        !guard.scanners.is_empty()
+            || self.in_force().get("**").is_some_and(|it| !it.guard.scanners.is_empty())
+    }
+}
+
+fn rounded(seconds: u64) -> String {
+    let mut units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")].into_iter();
+    let (length, unit) = units.find(|(length, _)| seconds >= 2 * length).unwrap_or((1, "seconds"));
+    format!("{} {unit}", seconds / length)
+}

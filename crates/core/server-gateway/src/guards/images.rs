@@ -1,0 +1,129 @@
+//! Gathers the signatures and the scans of one image.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gossamer_guards::{Evidence, IMAGE, Scan};
+use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, media_type};
+use gossamer_registry::StoredManifest;
+
+use super::coverage::Coverage;
+use super::memo::Memo;
+use super::{Guards, unread};
+use crate::admission::keys::Keys;
+use crate::admission::verifier::Verifier;
+use crate::admission::{UNNAMED_TYPE, artifact};
+use crate::responses::problem::Problem;
+
+const FLAW_BYTES: usize = 256;
+
+/// The types of a config with which a runtime takes a manifest for an image.
+const RUNNABLE: [&str; 4] = [
+    "application/vnd.oci.image.config.v1+json",
+    "application/vnd.docker.container.image.v1+json",
+    media_type::OCTET_STREAM,
+    UNNAMED_TYPE,
+];
+
+/// The newest by each key.
+type Scans = BTreeMap<String, Arc<Scan>>;
+
+#[derive(Default)]
+pub(super) struct Images {
+    /// Has no keys. Those with keys share its memory.
+    verifier: Verifier,
+    /// By the keys, the image and the layers of its attachments. A report can have megabytes, and an image many.
+    scans: Memo<Digest, Scans, { 16 << 20 }>,
+}
+
+impl Images {
+    /// Each key is called by its own text. One that cannot be read has signed nothing.
+    pub(super) fn verifier(&self, texts: BTreeSet<&String>) -> Verifier {
+        let mut keys = Keys::default();
+        texts.into_iter().for_each(|text| drop(keys.add(text, text)));
+        self.verifier.with_keys(keys)
+    }
+}
+
+impl Guards {
+    /// With the keys that the repository's guards trust, for showing who has signed.
+    pub(crate) async fn verifiers(&self, repository: &RepositoryName) -> Vec<Verifier> {
+        let coverage = self.coverage(repository, None).await;
+        coverage.map(|coverage| vec![coverage.signers.clone(), coverage.scanners.clone()]).unwrap_or_default()
+    }
+
+    /// None for an attachment, which clients get in order to verify it.
+    pub(super) async fn of_image(
+        &self,
+        coverage: &Coverage,
+        repository: &RepositoryName,
+        stored: &StoredManifest,
+    ) -> Result<Option<Evidence>, Problem> {
+        if self.inspector.is_attachment(repository, stored).await? {
+            return Ok(None);
+        }
+        let registry = &self.gateway.registry;
+        let mut allowance = self.inspector.allowances.open().await?;
+        let mut attached =
+            artifact::Repository::stored(registry, repository, &coverage.signers, &mut allowance);
+        let signers = attached.signers(stored).await?;
+        let mut scans = is_runnable(&stored.manifest).then(Scans::new);
+        if let Some(scans) = scans.as_mut().filter(|_| coverage.scanners.has_keys()) {
+            let layers = attached.signed_layers(stored.digest, &coverage.scanners).await?;
+            *scans = self.scans(&coverage.scanners, repository, stored.digest, layers).await?;
+        }
+        Ok(Some(Evidence {
+            format: IMAGE.to_owned(),
+            names: coverage.names.clone(),
+            version: stored.digest.to_string(),
+            signers,
+            scans,
+            ..Evidence::default()
+        }))
+    }
+
+    async fn scans(
+        &self,
+        scanners: &Verifier,
+        repository: &RepositoryName,
+        image: Digest,
+        layers: Vec<Descriptor>,
+    ) -> Result<Scans, Problem> {
+        let keys: String = layers.iter().map(|layer| scanners.key(image, layer).hex()).collect();
+        let key = Digest::sha256(keys.as_bytes());
+        if let Some(known) = self.images.scans.get(&key) {
+            return Ok(known);
+        }
+        let mut newest = Scans::new();
+        let mut is_whole = true;
+        for layer in &layers {
+            let verified = scanners
+                .verify_anew(&self.gateway.registry, repository, image, layer)
+                .await
+                .map_err(unread)?;
+            is_whole &= verified.is_some();
+            for (signer, scan) in verified.into_iter().flat_map(|verified| verified.scans) {
+                let rank = |scan: &Scan| (scan.finished, scan.flaws.len());
+                if newest.get(&signer).is_none_or(|known| rank(known) < rank(&scan)) {
+                    newest.insert(signer, scan);
+                }
+            }
+        }
+        if is_whole {
+            let flaws: usize = newest.values().map(|scan| scan.flaws.len() + 1).sum();
+            self.images.scans.insert(key, newest.clone(), flaws * FLAW_BYTES);
+        }
+        Ok(newest)
+    }
+}
+
+/// An index has no scan, since each platform is judged as it is pulled. Neither has a chart. Runtimes do not look at
+/// the config's type in Docker's manifests.
+fn is_runnable(manifest: &Manifest) -> bool {
+    let is_oci = manifest.media_type().as_str() == media_type::IMAGE_MANIFEST;
+    let has_file_system =
+        manifest.layers().iter().any(|layer| layer.media_type.as_str().contains(".image.rootfs."));
+    manifest
+        .config()
+        .is_some_and(|config| !is_oci || has_file_system || RUNNABLE.contains(&config.media_type.as_str()))
+}

@@ -1,0 +1,271 @@
+//! Walks over what is stored, and finds the versions and images against which something is known.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_events::owner_key;
+use gossamer_guards::{Evidence, Objection, ecosystems, objections};
+use gossamer_oci::files::{File, Query};
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_server_access::access::{Action, Principal};
+use http::StatusCode;
+use time::OffsetDateTime;
+
+use super::coverage::Coverage;
+use super::{Guards, unread};
+use crate::admission::artifact::find;
+use crate::admission::package::Package;
+use crate::responses::problem::Problem;
+
+/// The parts of each repository.
+type Parts = BTreeMap<String, Vec<RepositoryName>>;
+type Visit<'a> = dyn FnMut(Entry) + Send + 'a;
+
+pub struct Selection<'a> {
+    /// Who must be able to pull it. None for the core, which looks only at guarded packages.
+    pub user: Option<&'a Principal>,
+    /// Gets the full name of each repository.
+    pub includes: &'a (dyn Fn(&str) -> bool + Sync),
+    pub package: Option<&'a str>,
+    /// One image, which is then found even if nothing is known against it.
+    pub image: Option<Digest>,
+}
+
+pub struct Entry {
+    /// An OCI repository.
+    pub stored: RepositoryName,
+    pub through: Option<RepositoryName>,
+    pub evidence: Evidence,
+    pub objections: Vec<Objection>,
+    /// Of a package's version.
+    pub files: Vec<File>,
+    /// Of an image, or of an index above it.
+    pub tags: Vec<Tag>,
+}
+
+/// The walk over one OCI repository.
+struct Walk<'a> {
+    guards: &'a Guards,
+    selection: &'a Selection<'a>,
+    stored: &'a RepositoryName,
+    through: Option<&'a RepositoryName>,
+    coverage: &'a Coverage,
+}
+
+impl Guards {
+    /// Fails if a version stays without its verdicts.
+    pub(super) async fn judge_stored(&self) -> Result<(), Problem> {
+        let selection = Selection { user: None, includes: &|_| true, package: None, image: None };
+        let gaps = self.inventory(&selection, &mut drop).await?;
+        gaps.first().map_or(Ok(()), |gap| Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, gap)))
+    }
+
+    /// Returns why some versions could not be judged. A member is also visited through a group that is selected, if it
+    /// is not selected itself, or has further guards there.
+    pub async fn inventory(
+        &self,
+        selection: &Selection<'_>,
+        visit: &mut Visit<'_>,
+    ) -> Result<BTreeSet<String>, Problem> {
+        let parts = self.parts().await?;
+        let mut gaps = BTreeSet::new();
+        for name in parts.keys().filter(|name| (selection.includes)(name)) {
+            let Ok(repository) = name.parse::<RepositoryName>() else { continue };
+            let mut holders = vec![(repository.clone(), None)];
+            let members = self.gateway.members_of(&repository).await?;
+            if !members.is_empty() && self.may_pull(selection, &repository).await {
+                holders.extend(members.into_iter().map(|member| (member, Some(&repository))));
+            }
+            for (holder, through) in holders {
+                for stored in parts.get(holder.as_str()).into_iter().flatten() {
+                    let coverage = &self.coverage(stored, through).await?;
+                    let walk = Walk { guards: self, selection, stored, through, coverage };
+                    if let Err(problem) = walk.run(visit).await {
+                        let holder = holder.as_str().trim_start_matches("artifacts/");
+                        gaps.insert(format!("{holder} is not judged completely: {}", problem.detail()));
+                    }
+                }
+            }
+        }
+        Ok(gaps)
+    }
+
+    async fn may_pull(&self, selection: &Selection<'_>, repository: &RepositoryName) -> bool {
+        let Some(user) = selection.user else { return true };
+        self.gateway.access.may(user, Action::Pull, repository).await
+    }
+
+    async fn parts(&self) -> Result<Parts, Problem> {
+        let mut parts = Parts::new();
+        let mut after = String::new();
+        loop {
+            let rows = self.gateway.registry.repository_rows(String::new(), after).await.map_err(unread)?;
+            let Some(last) = rows.last() else { return Ok(parts) };
+            after = last.name.to_string();
+            for row in rows {
+                let is_notes = ["/gossamer.cache", "/gossamer.snapshot"]
+                    .iter()
+                    .any(|end| row.name.as_str().ends_with(end));
+                if !is_notes {
+                    parts.entry(owner_key(&row.name).to_owned()).or_default().push(row.name);
+                }
+            }
+        }
+    }
+}
+
+impl Walk<'_> {
+    async fn run(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
+        let Self { guards, selection, stored, through, coverage } = *self;
+        let is_image = stored.plugin().is_none();
+        let is_guarded = !coverage.guards.is_empty();
+        let may_have_any = match selection.user {
+            None => is_guarded && !is_image,
+            Some(_) if is_image => {
+                (is_guarded || coverage.scanners.has_keys()) && selection.package.is_none()
+            }
+            Some(_) => (is_guarded || !coverage.ecosystems.is_empty()) && selection.image.is_none(),
+        };
+        if !may_have_any || !guards.may_pull(selection, stored).await {
+            return Ok(());
+        }
+        let is_visited_anyway = through.is_some() && (selection.includes)(owner_key(stored));
+        if is_visited_anyway && guards.coverage(stored, None).await?.guards.len() == coverage.guards.len() {
+            return Ok(());
+        }
+        if is_image { self.images(visit).await } else { self.packages(visit).await }
+    }
+
+    async fn packages(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
+        let mut versions = BTreeMap::new();
+        let result = self.gather(&mut versions).await;
+        versions.into_values().for_each(visit);
+        result
+    }
+
+    /// Goes on after a version that cannot be judged, unless that took long: its format then hangs.
+    async fn gather(&self, versions: &mut BTreeMap<(String, String), Entry>) -> Result<(), Problem> {
+        let unavailable = |cause: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, cause);
+        let wants_flaws = self.selection.user.is_some() || self.coverage.refuses_flaws();
+        let mut result = Ok(());
+        let mut query = self.query();
+        loop {
+            let list = self.guards.gateway.registry.files(self.stored, &query).await;
+            let list = list.map_err(|_| unavailable("its files cannot be listed now".to_owned()))?;
+            for file in list.files {
+                let Some(package) = self.package(&file).await? else { continue };
+                let began = tokio::time::Instant::now();
+                let Some(evidence) = self.guards.of_package(self.coverage, &package, wants_flaws).await
+                else {
+                    continue;
+                };
+                if let Some(cause) =
+                    evidence.unjudged.as_ref().or(evidence.unjudged_blocks.first().map(|it| &it.1))
+                {
+                    result = Err(unavailable(cause.clone()));
+                    if began.elapsed().as_secs() > 0 {
+                        return result;
+                    }
+                }
+                if !evidence.flaws.is_empty() || !evidence.blocks.is_empty() {
+                    let entry = versions.entry((package.name, package.version));
+                    entry.or_insert_with(|| self.entry(evidence, Vec::new())).files.push(file);
+                }
+            }
+            query.after = list.next;
+            if query.after.is_none() {
+                return result;
+            }
+        }
+    }
+
+    /// Only for the selected package, where its normalised name is the one in the catalog.
+    fn query(&self) -> Query {
+        let format = self.stored.plugin().filter(|format| format.as_str() != "pypi");
+        let ecosystem = format.and_then(|format| ecosystems::of_format(format.as_str()));
+        let mut query = Query::default();
+        query.package = ecosystem
+            .zip(self.selection.package)
+            .and_then(|(of, name)| ecosystems::normalised(of, name).parse().ok());
+        query
+    }
+
+    /// Reading every RPM of a mirror would take minutes. So this trusts a usual file name, which a download never does.
+    async fn may_matter(&self, file: &File) -> Result<bool, Problem> {
+        let Some(format) = self.stored.plugin() else { return Ok(false) };
+        let last = |path| str::rsplit(path, '/').next().unwrap_or_default();
+        let name = match format.as_str() {
+            "pypi" => Some(last(self.stored.as_str()).trim_end_matches(".upstream")),
+            "yum" => last(file.name.as_str()).rsplitn(3, '-').nth(2),
+            _ => return Ok(false),
+        };
+        let Some(name) = name else { return Ok(true) };
+        let edition = self.guards.sources.current().await?;
+        let Coverage { guards, ecosystems, .. } = self.coverage;
+        Ok(guards.iter().any(|guard| !guard.blocks(format.as_str(), name).is_empty())
+            || ecosystems
+                .iter()
+                .any(|ecosystem| !edition.covers(ecosystem) || edition.may_name(ecosystem, name)))
+    }
+
+    /// None if it is no package, or not the selected one.
+    async fn package(&self, file: &File) -> Result<Option<Package>, Problem> {
+        let Self { guards, stored, .. } = *self;
+        let is_only_in_content = file.package.is_none() && file.layer == 0;
+        let package = if is_only_in_content {
+            if !self.may_matter(file).await? {
+                return Ok(None);
+            }
+            let Some(manifest) = find(&guards.gateway.registry, stored, file.manifest.into()).await? else {
+                return Ok(None);
+            };
+            guards.inspector.stored_package(stored, stored, &manifest).await?
+        } else {
+            Package::of_row(stored, file)
+        };
+        let is_selected = |package: &Package| {
+            let normalised = |name| ecosystems::normalised_in(package.format.as_str(), name);
+            self.selection.package.is_none_or(|name| normalised(name) == normalised(&package.name))
+        };
+        Ok(package.filter(is_selected))
+    }
+
+    /// Those with a tag, and the platforms below them.
+    async fn images(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
+        let registry = &self.guards.gateway.registry;
+        let mut open = BTreeMap::from_iter(self.selection.image.map(|image| (image, Vec::new())));
+        let mut after = self.selection.image.is_none().then(String::new);
+        while let Some(last) = after {
+            let rows = registry.tag_rows(self.stored.clone(), last).await.map_err(unread)?;
+            after = rows.last().map(|row| row.tag.to_string());
+            rows.into_iter().for_each(|row| open.entry(row.digest).or_default().push(row.tag));
+        }
+        let mut seen: BTreeSet<_> = open.keys().copied().collect();
+        while let Some((digest, tags)) = open.pop_first() {
+            let Some(stored) = find(registry, self.stored, digest.into()).await? else { continue };
+            let platforms = stored.manifest.children().iter().filter(|child| seen.insert(child.digest));
+            open.extend(platforms.map(|child| (child.digest, tags.clone())));
+            let Some(evidence) = self.guards.of_image(self.coverage, self.stored, &stored).await? else {
+                continue;
+            };
+            let entry = self.entry(evidence, tags);
+            if self.selection.image.is_some()
+                || !entry.objections.is_empty()
+                || !entry.evidence.all_flaws().is_empty()
+            {
+                visit(entry);
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(&self, evidence: Evidence, tags: Vec<Tag>) -> Entry {
+        Entry {
+            stored: self.stored.clone(),
+            through: self.through.cloned(),
+            objections: objections(&self.coverage.guards, &evidence, OffsetDateTime::now_utc()),
+            evidence,
+            files: Vec::new(),
+            tags,
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Has formats judge versions, and keeps their verdicts in the catalog.
+//!
+//! A verdict is about one version and one set of versions, so it never gets out of date: an advisory or a block that
+//! changes has another fingerprint.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gossamer_guards::calls::{self, BYTES_MAX, VERDICTS_PATH, VerdictQuery};
+use gossamer_guards::{Verdict, Versions};
+use gossamer_oci::{Digest, PluginName};
+use gossamer_server_base::debug;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::memo::Memo;
+use crate::gateway::Gateway;
+
+const VERDICT_BYTES: usize = 160;
+
+pub(super) struct Verdicts {
+    gateway: Arc<Gateway>,
+    known: Memo<String, Arc<Record>, { 8 << 20 }>,
+}
+
+/// One version of a package.
+#[derive(Clone, Copy)]
+pub(super) struct Release<'a> {
+    pub(super) format: &'a PluginName,
+    pub(super) package: &'a str,
+    pub(super) version: &'a str,
+}
+
+/// Its JSON is a stored format. One that cannot be read is made again.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Record {
+    /// Of the plugin. Another may have corrected the order.
+    judged_by: Option<semver::Version>,
+    verdicts: BTreeMap<Digest, Verdict>,
+}
+
+pub(super) fn fingerprint(versions: &Versions) -> Digest {
+    Digest::sha256(&serde_json::to_vec(versions).unwrap_or_default()) // texts always serialise
+}
+
+impl Verdicts {
+    pub(super) fn new(gateway: Arc<Gateway>) -> Self {
+        Self { gateway, known: Memo::default() }
+    }
+
+    /// For each set, which comes with its fingerprint, the verdict or the reason why there is none.
+    pub(super) async fn of(
+        &self,
+        release: Release<'_>,
+        sets: &[(&Versions, Digest)],
+    ) -> Vec<Result<Verdict, String>> {
+        let Release { format, package, version } = release;
+        let key = format!("{format}\n{package}\n{version}");
+        let snapshot = self.gateway.directory.snapshot();
+        let newest = snapshot.instances(format).iter().map(|instance| &instance.version).max();
+        let suffices = |record: &Record| {
+            (newest.is_none() || newest == record.judged_by.as_ref())
+                && sets.iter().all(|(_, set)| record.verdicts.contains_key(set))
+        };
+        let (record, cause) = match self.known.get(&key).filter(|known| suffices(known)) {
+            Some(known) => (known, String::new()),
+            None => {
+                let mut record = Box::pin(self.stored(&key)).await;
+                let mut result = Ok(());
+                if !suffices(&record) {
+                    result = Box::pin(self.judge(release, sets, (&key, &mut record), newest)).await;
+                }
+                let record = Arc::new(record);
+                self.known.insert(key, Arc::clone(&record), record.verdicts.len() * VERDICT_BYTES);
+                (record, result.err().unwrap_or_default())
+            }
+        };
+        let verdict = |(versions, set): &(&Versions, Digest)| {
+            let verdict = record.verdicts.get(set).cloned().or_else(|| versions.evident_verdict(version));
+            verdict.ok_or_else(|| cause.clone())
+        };
+        sets.iter().map(verdict).collect()
+    }
+
+    /// With what is only in memory, because the disk was full.
+    async fn stored(&self, key: &str) -> Record {
+        let text = self.gateway.registry.verdicts(Digest::sha256(key.as_bytes()).hex()).await.ok().flatten();
+        let stored: Option<Record> = text.and_then(|text| serde_json::from_str(&text).ok());
+        let known = self.known.get(key).unwrap_or_default();
+        let Some(mut record) = stored else { return Record::clone(&known) };
+        if known.judged_by == record.judged_by {
+            record.verdicts.extend(known.verdicts.clone());
+        }
+        record
+    }
+
+    async fn judge(
+        &self,
+        release: Release<'_>,
+        sets: &[(&Versions, Digest)],
+        (key, record): (&str, &mut Record),
+        plugin: Option<&semver::Version>,
+    ) -> Result<(), String> {
+        let query = VerdictQuery {
+            version: Some(release.version.to_owned()),
+            sets: sets.iter().map(|(versions, _)| Versions::clone(versions)).collect(),
+        };
+        let answer = self.ask(release.format, &query).await?;
+        if answer.verdicts.len() != sets.len() {
+            return Err(format!("the plugin {} has left out verdicts", release.format));
+        } else if record.judged_by.as_ref() != plugin {
+            *record = Record { judged_by: plugin.cloned(), verdicts: BTreeMap::new() };
+        }
+        record.verdicts.extend(sets.iter().map(|(_, set)| *set).zip(answer.verdicts));
+        let key = Digest::sha256(key.as_bytes()).hex();
+        if let Err(error) = self.gateway.registry.put_verdicts(key, json!(record).to_string()).await {
+            debug!(%error, "Cannot store a verdict"); // a full disk still serves
+        }
+        Ok(())
+    }
+
+    pub(super) async fn ask(
+        &self,
+        format: &PluginName,
+        query: &VerdictQuery,
+    ) -> Result<calls::Verdicts, String> {
+        let answer = self
+            .gateway
+            .query_plugin(format, VERDICTS_PATH, json!(query).to_string().into(), BYTES_MAX)
+            .await;
+        let parsed = answer
+            .and_then(|answer| serde_json::from_slice(&answer).map_err(|_| "it has no such call".to_owned()));
+        parsed.map_err(|why| format!("the plugin {format} must compare the versions, and {why}"))
+    }
+}

@@ -1,0 +1,42 @@
+//! Finds guards that lack their data, and advisories that are out of date.
+
+use gossamer_server_api::api::Finding;
+use gossamer_server_gateway::guards::Guards;
+
+use super::{Admin, finding_of};
+
+pub(super) async fn examine(
+    admin: &Admin,
+    guards: &Guards,
+    faults: &mut Vec<Finding>,
+    warnings: &mut Vec<Finding>,
+) {
+    let here = [admin.cluster.node()];
+    let in_force = guards.in_force();
+    let mut lacking = Vec::from_iter(guards.unjudged());
+    let mut stale = Vec::new();
+    match guards.sources.refresh().await {
+        Ok(edition) => {
+            stale = guards.staleness(&edition);
+            for active in in_force.all() {
+                let list = if active.guard.report_only { &mut stale } else { &mut lacking };
+                list.extend(guards.lacks(&active.guard, &edition));
+            }
+        }
+        Err(problem) if !in_force.is_empty() => lacking.push(problem.detail().to_owned()),
+        Err(_) => {}
+    }
+    if !lacking.is_empty() {
+        let advice = "Add a source of advisories, start or upgrade the format's plugin, or change the guard.";
+        // Fault `guard-cannot-judge`: A guard lacks advisories, a scanner's key or a format's verdicts, and so holds
+        // downloads back.
+        faults.push(finding_of(&here, "guard-cannot-judge", &lacking, advice));
+    }
+    if !stale.is_empty() {
+        let advice =
+            "Check the source and the plugin, and run `gossamer advisories sync`. The last advisories hold.";
+        // Warning `advisories-stale`: The sync of advisories fails or is overdue, its plugin is not running, or no
+        // source has had news for a week.
+        warnings.push(finding_of(&here, "advisories-stale", &stale, advice));
+    }
+}

@@ -1,0 +1,96 @@
+//! The calls that read about guards and advisories. Guards are changed as resources, and sources through their plugin.
+
+use std::sync::Arc;
+
+use axum::extract::{DefaultBodyLimit, State};
+use axum::routing::{get, post};
+use axum::{Extension, Json, Router};
+use gossamer_guards::calls::{ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX};
+use gossamer_guards::{Advisory, Guard, IMAGE};
+use gossamer_oci::RepositoryName;
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::guards::Guards;
+use http::StatusCode;
+
+use super::input::{BodyOf, QueryOf, body, query};
+use crate::http::handler::boxed;
+use crate::http::problem::Problem;
+
+type Shared = State<(Arc<Gateway>, Arc<Guards>)>;
+
+pub(in crate::http) fn for_users(gateway: &Arc<Gateway>, guards: &Arc<Guards>) -> Router {
+    let state = (Arc::clone(gateway), Arc::clone(guards));
+    Router::new()
+        .route("/api/v1/advisories", get(boxed(&state, sources)))
+        .route("/api/v1/affected", get(boxed(&state, affected)))
+        .route("/api/v1/covering-guards", get(boxed(&state, covering)))
+        .with_state(())
+}
+
+pub(in crate::http) fn for_nodes(guards: &Arc<Guards>) -> Router {
+    let route = post(boxed(guards, advisories)).layer(DefaultBodyLimit::max(BYTES_MAX));
+    Router::new().route(ADVISORIES_PATH, route).with_state(())
+}
+
+async fn advisories(
+    State(guards): State<Arc<Guards>>,
+    call: BodyOf<AdvisoryQuery>,
+) -> Result<Json<Option<Vec<Advisory>>>, Problem> {
+    let AdvisoryQuery { ecosystem, packages } = body(call)?;
+    guards.sources.advisories(&ecosystem, packages).await.map(Json)
+}
+
+async fn sources(
+    State((gateway, guards)): Shared,
+    Extension(by): Extension<Principal>,
+) -> Result<Json<api::AdvisorySources>, Problem> {
+    if !gateway.access.may_observe(&by).await {
+        return Err(Problem::lacking(&by, Missing::new(&by, Action::Administer, None)));
+    }
+    let edition = guards.sources.refresh().await?;
+    let sources = edition.sources().map(|(name, source)| (name.to_string(), source.clone())).collect();
+    Ok(Json(Fields::<api::AdvisorySources> { sources, warnings: guards.staleness(&edition) }.build()))
+}
+
+async fn affected(
+    State((gateway, guards)): Shared,
+    Extension(by): Extension<Principal>,
+    question: QueryOf<api::AffectedQuery>,
+) -> Result<Json<api::Affected>, Problem> {
+    require_login(&gateway, &by).await?;
+    crate::affected::list(&gateway, &guards, &by, query(question)?).await.map(Json)
+}
+
+/// Without the blocks and waivers that are about other formats or other images.
+async fn covering(
+    State((gateway, guards)): Shared,
+    Extension(by): Extension<Principal>,
+    question: QueryOf<api::CoveringQuery>,
+) -> Result<Json<api::Resources>, Problem> {
+    require_login(&gateway, &by).await?;
+    let repository = query(question)?.repository.parse::<RepositoryName>();
+    let repository = repository.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    let allowed = gateway.access.require_on_whole(&by, &[Action::Pull], &repository).await;
+    allowed.map_err(|missing| Problem::lacking(&by, missing))?;
+    let format = repository.plugin().map_or(IMAGE.to_owned(), |plugin| plugin.to_string());
+    let mut answer = api::Resources::default();
+    for active in guards.covering(&repository).await? {
+        let mut guard = active.guard.clone();
+        guard.blocks.retain(|block| block.format == format);
+        guard
+            .waivers
+            .retain(|it| it.format == format && (format != IMAGE || it.package == repository.as_str()));
+        guard.signers.retain(|_| format == IMAGE);
+        guard.scanners.retain(|_| format == IMAGE);
+        answer.guards.extend(Some(guard).filter(|guard| *guard != Guard::empty(&guard.name)));
+    }
+    Ok(Json(answer))
+}
+
+/// Which flaws a site has, and which it lets pass, is not for visitors.
+async fn require_login(gateway: &Gateway, by: &Principal) -> Result<(), Problem> {
+    let is_known = crate::content::sees_users(gateway, by).await;
+    if is_known { Ok(()) } else { Err(Problem::refused(true, "see guards and flaws")) }
+}

@@ -1,0 +1,108 @@
+//! Guards as resources: who may change which, and what the history keeps of a change. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_guards::{Guard, GuardSet, IMAGE, Reach, Scope, Waiver};
+use serde_json::Value;
+
+use super::Error;
+use super::draft::{Caller, Draft};
+use super::state::{Kind, Record, State};
+
+/// Some eight thousand blocks.
+const BYTES_MAX: usize = 1 << 20;
+
+impl State {
+    pub(super) fn guard(&self, name: &str) -> Option<&Guard> {
+        if let Record::Guard(guard) = &*self.entry(Kind::Guard, name)?.record { Some(guard) } else { None }
+    }
+
+    pub(super) fn guard_set(&self) -> GuardSet {
+        let guards: BTreeMap<_, _> =
+            self.of_kind(Kind::Guard).map(|(name, _)| (name, self.guard(name))).collect();
+        let caches = self.caches().into_iter().chain(self.defined.caches.clone());
+        let caches: BTreeSet<_> = caches.map(|cache| cache.name).collect();
+        GuardSet::new(&guards, |name| caches.contains(name))
+    }
+}
+
+impl Draft<'_> {
+    pub(super) fn put_guard(&mut self, caller: &Caller<'_>, wanted: &Guard) -> Result<(), Error> {
+        let name = wanted.name.as_str();
+        let state = self.view().state;
+        let present = state.guard(name).cloned().unwrap_or_else(|| Guard::empty(name));
+        let mut guard = Guard { revision: None, warnings: Vec::new(), ..wanted.clone() };
+        if guard == Guard::empty(name) {
+            self.set(Kind::Guard, name, None);
+            return Ok(());
+        }
+        for waiver in &mut guard.waivers {
+            waiver.overrides.get_or_insert(caller.is_administrator);
+        }
+        if guard == present {
+            return Ok(());
+        }
+        let has_scanners = state.guard("**").is_some_and(|registry| !registry.scanners.is_empty());
+        guard.check(has_scanners).map_err(Error::Invalid)?;
+        self.check_names(&guard, &present)?;
+        let is_new = |waiver: &Waiver| !present.waivers.contains(waiver);
+        if guard.waivers.iter().any(|waiver| waiver.overrides == Some(true) && is_new(waiver)) {
+            caller.require_administrator("waive what other guards demand")?;
+        }
+        let record = Record::Guard(Box::new(guard));
+        let bytes = record.text().len();
+        if bytes > BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "it can have {BYTES_MAX} bytes at most: keep long lists as advisories"
+            )));
+        }
+        if bytes > Record::Guard(Box::new(present)).text().len() && !caller.is_administrator {
+            self.grown.push(name.to_owned());
+        }
+        self.set(Kind::Guard, name, Some(record));
+        Ok(())
+    }
+
+    /// The team and the formats must exist. A format that has left does not keep the guard from changing.
+    fn check_names(&self, guard: &Guard, present: &Guard) -> Result<(), Error> {
+        let first = guard.name.split('/').next().unwrap_or_default();
+        let is_new = *present == Guard::empty(&guard.name);
+        match guard.scope() {
+            Scope::Team(team) if self.view().state.team(team).is_none() => {
+                return Err(Error::unknown(Kind::Team, team));
+            }
+            Scope::Pattern(name) | Scope::Repository(name) if is_new && self.formats.contains(first) => {
+                return Err(Error::ShortName(name.to_owned()));
+            }
+            Scope::Repository(name) => drop(super::repositories::parse_name(name)?),
+            Scope::Team(_) | Scope::Pattern(_) => {}
+        }
+        let known = if is_new { BTreeSet::new() } else { formats(present) };
+        match formats(guard).difference(&known).find(|format| !self.formats.contains(**format)) {
+            Some(format) => {
+                Err(Error::Unknown(format!("there is no format {format:.80}: see `gossamer mesh plugins`")))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn formats(guard: &Guard) -> BTreeSet<&str> {
+    let own = if let Reach::Format(format) = guard.scope().reach() { Some(format) } else { None };
+    let waived = guard.waivers.iter().map(|it| it.format.as_str()).filter(|format| *format != IMAGE);
+    guard.blocks.iter().map(|it| it.format.as_str()).chain(waived).chain(own).collect()
+}
+
+/// Leaves out the blocks and waivers that both have, or each change would record thousands.
+pub(super) fn hide_unchanged(before: &mut Value, after: &mut Value) {
+    for key in ["blocks", "waivers"] {
+        let (Some(Value::Array(old)), Some(Value::Array(new))) = (before.get_mut(key), after.get_mut(key))
+        else {
+            continue;
+        };
+        let texts = |items: &[Value]| items.iter().map(Value::to_string).collect::<BTreeSet<_>>();
+        let common = &texts(old) & &texts(new);
+        old.retain(|item| !common.contains(&item.to_string()));
+        new.retain(|item| !common.contains(&item.to_string()));
+    }
+}

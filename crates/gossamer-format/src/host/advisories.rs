@@ -1,0 +1,58 @@
+//! A format's part in guards: it judges versions for cores, and answers audits from the registry's advisories.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gossamer_guards::calls::{ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, VerdictQuery, Verdicts};
+use gossamer_guards::{Advisory, ecosystems};
+
+use super::Shared;
+use super::store::Repository;
+use crate::{Audited, Error, Result};
+
+impl Shared {
+    pub(super) async fn verdicts(&self, query: VerdictQuery) -> Result<Verdicts> {
+        self.call(move |format| Ok(query.answer(&*format.order(query.versions())?))).await
+    }
+
+    /// Without those about a name that is published or reserved here. None if no source covers the format.
+    pub(super) async fn advisories(
+        self: &Arc<Self>,
+        repository: &Repository,
+        audited: Audited,
+    ) -> Result<Option<Vec<Advisory>>> {
+        let (ecosystem, packages) = match (ecosystems::of_format(self.name), audited) {
+            (None, _) | (_, Audited::Nothing) => return Ok(None),
+            (Some(ecosystem), Audited::Packages(packages)) => (ecosystem, Some(packages)),
+            (Some(ecosystem), Audited::All) => (ecosystem, None),
+        };
+        let query = serde_json::to_vec(&AdvisoryQuery { ecosystem: ecosystem.to_owned(), packages })?;
+        let Some(answer) = self.as_plugin.query_core(ADVISORIES_PATH, query.into(), BYTES_MAX).await? else {
+            return Ok(None);
+        };
+        let advisories: Option<Vec<Advisory>> = serde_json::from_slice(&answer).map_err(Error::internal)?;
+        let Some(mut advisories) = advisories else { return Ok(None) };
+        let public =
+            self.public_among(repository, advisories.iter().map(|it| it.package.clone()).collect()).await?;
+        advisories.retain(|advisory| public.contains(&advisory.package));
+        Ok(Some(advisories))
+    }
+
+    /// A repository without an upstream also answers for what its clients get from elsewhere.
+    async fn public_among(
+        self: &Arc<Self>,
+        repository: &Repository,
+        mut names: BTreeSet<String>,
+    ) -> Result<BTreeSet<String>> {
+        if let Some(group) = self.group(repository).await? {
+            return group.public_among(names).await;
+        }
+        let catalog = self.catalog(repository).await?;
+        let is_local = |name: &str| catalog.packages.contains_key(name);
+        match self.remote(repository, self.leased_settings(repository).await?).await? {
+            Some(remote) => names.retain(|name| remote.is_public_among(name, is_local)),
+            None => names.retain(|name| !is_local(name)),
+        }
+        Ok(names)
+    }
+}

@@ -1,0 +1,175 @@
+//! `gossamer guards`, and what `repo set`, `team set`, `block` and `waiver` share: finding, changing and showing a guard.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use gossamer_guards::{Guard, Scope, Severity, key_id};
+use gossamer_server::api::Resources;
+use reqwest::Method;
+use serde_json::{from_value, json};
+
+use super::resource::{self, Resource};
+use crate::api::{Answer, Api};
+use crate::cli::{GuardFlags, GuardScope, Output};
+use crate::exit::{Class, Failure};
+use crate::{names, print};
+
+const NEWER: &str = "the core is newer than this program";
+
+pub(super) async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
+    let guards = all(api).await?;
+    match output {
+        Output::Json => print::json(&json!({ "guards": guards }))?,
+        Output::Text => table(&guards),
+    }
+    Ok(())
+}
+
+/// Those that the user may see.
+pub(super) async fn all(api: &Api) -> anyhow::Result<Vec<Guard>> {
+    Ok(resource::call::<Resources>(api, api.request(Method::GET, "/api/v1/guards")).await?.typed.guards)
+}
+
+/// None at an older core, and for a visitor.
+pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<Guard>> {
+    let request = api.request(Method::GET, "/api/v1/covering-guards").query(&[("repository", repository)]);
+    match api.call::<Resources>(request).await {
+        Err(error) if Failure::status_of(&error).is_some_and(|status| status.is_client_error()) => {
+            Ok(Vec::new())
+        }
+        answer => Ok(answer?.typed.guards),
+    }
+}
+
+/// The full name of a repository or a pattern, which is also that of its guard.
+pub(super) async fn name_of(api: &Api, given: &str) -> anyhow::Result<String> {
+    let given = given.trim_matches('/');
+    // Like a repository, a pattern belongs to a format by its first component alone.
+    let example = given.replace('*', "0");
+    let is_short = !given.starts_with("artifacts/")
+        && !given.starts_with('*')
+        && !names::is_image(api, &example).await?;
+    Ok(if is_short { format!("artifacts/{given}") } else { given.to_owned() })
+}
+
+pub(super) async fn name_in(api: &Api, GuardScope { repo, team }: &GuardScope) -> anyhow::Result<String> {
+    match (repo, team) {
+        (Some(repository), _) => name_of(api, repository).await,
+        (None, Some(team)) => Ok(Scope::Team(team).name()),
+        (None, None) => Ok("**".to_owned()),
+    }
+}
+
+/// Whether this is the prefix of a cache of images, whose guard covers all below it.
+pub(super) async fn is_cache(api: &Api, name: &str) -> bool {
+    let has_upstream = |answer: Answer<resource::Fields>| answer.typed.contains_key("upstream");
+    !name.starts_with("artifacts/")
+        && Resource::new(api, "repository", name).read().await.is_ok_and(has_upstream)
+}
+
+pub(super) async fn read(api: &Api, name: &str) -> anyhow::Result<Guard> {
+    let guard: Guard = Resource::new(api, "guard", name).read().await?.typed;
+    warn(&guard.warnings);
+    Ok(guard)
+}
+
+pub(super) async fn change(
+    api: &Api,
+    name: &str,
+    edit: impl Fn(&mut Guard) -> anyhow::Result<()>,
+) -> anyhow::Result<Guard> {
+    let resource = Resource::new(api, "guard", name);
+    let answer = resource.change(|fields| {
+        let mut guard = from_value(json!(fields)).context(NEWER)?;
+        edit(&mut guard)?;
+        *fields = from_value(json!(guard))?;
+        Ok(())
+    });
+    from_value(answer.await?.json).context(NEWER)
+}
+
+pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool) -> anyhow::Result<Guard> {
+    let severities: BTreeSet<Severity> = from_value(json!(flags.refuse))?;
+    let signers = read_keys(&flags.require_signature)?;
+    let scanners = read_keys(&flags.scanner)?;
+    let edit = |guard: &mut Guard| {
+        if flags.no_guard {
+            let Guard { blocks, waivers, revision, .. } = guard.clone();
+            *guard = Guard { blocks, waivers, revision, ..Guard::empty(name) };
+        }
+        edit_set(&mut guard.refuse, &severities, remove, "severity")?;
+        edit_set(&mut guard.ecosystems, &flags.ecosystem.iter().cloned().collect(), remove, "ecosystem")?;
+        edit_set(&mut guard.signers, &signers, remove, "key")?;
+        edit_set(&mut guard.scanners, &scanners, remove, "key")?;
+        let has_demands = !guard.refuse.is_empty() || !guard.signers.is_empty();
+        guard.report_only = flags.report_only || (guard.report_only && has_demands && !flags.enforce);
+        Ok(())
+    };
+    let guard = change(api, name, edit).await?;
+    warn(&guard.warnings);
+    Ok(guard)
+}
+
+fn edit_set<T: Clone + Ord>(
+    set: &mut BTreeSet<T>,
+    given: &BTreeSet<T>,
+    remove: bool,
+    what: &str,
+) -> anyhow::Result<()> {
+    ensure!(!remove || given.is_subset(set), absent(what, "guards"));
+    *set = if remove { &*set - given } else { &*set | given };
+    Ok(())
+}
+
+pub(super) fn absent(what: &str, command: &str) -> Failure {
+    Failure::new(Class::NotFound, format!("this guard has no such {what}, so nothing was changed"))
+        .advise(format!("`gossamer {command}` shows which guard has what."))
+}
+
+/// In one spelling, so that a copy of the file removes the key again.
+fn read_keys(files: &[PathBuf]) -> anyhow::Result<BTreeSet<String>> {
+    let read = |file: &PathBuf| {
+        let text =
+            gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+        ensure!(!text.contains("PRIVATE KEY"), "{} has a private key: name the public one", file.display());
+        Ok(text
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.is_empty())
+            .flat_map(|line| [line, "\n"])
+            .collect())
+    };
+    files.iter().map(read).collect()
+}
+
+pub(super) fn warn(warnings: &[String]) {
+    warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
+}
+
+pub(super) fn print(guard: &Guard, output: Output) -> anyhow::Result<()> {
+    match output {
+        Output::Json => print::json(guard)?,
+        Output::Text => table(std::slice::from_ref(guard)),
+    }
+    Ok(())
+}
+
+pub(super) fn table(guards: &[Guard]) {
+    let cell = |items: Vec<String>| if items.is_empty() { "-".to_owned() } else { items.join(",") };
+    let keys = |keys: &BTreeSet<String>| cell(keys.iter().map(|key| key_id(key)).collect());
+    let row = |guard: &Guard| {
+        [
+            guard.scope().to_string(),
+            cell(guard.refuse.iter().rev().map(ToString::to_string).collect()),
+            cell(guard.ecosystems.iter().cloned().collect()),
+            keys(&guard.signers),
+            keys(&guard.scanners),
+            if guard.report_only { "report-only" } else { "enforce" }.to_owned(),
+            guard.blocks.len().to_string(),
+            guard.waivers.len().to_string(),
+        ]
+    };
+    let head = ["GUARD OF", "REFUSES", "ECOSYSTEMS", "SIGNERS", "SCANNERS", "MODE", "BLOCKS", "WAIVERS"];
+    print::table(head, &guards.iter().map(row).collect::<Vec<_>>());
+}

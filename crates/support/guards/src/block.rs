@@ -1,0 +1,106 @@
+//! Versions of a package that a person has forbidden, and how people write them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::versions::FIRST;
+use crate::{Event, Versions, ecosystems};
+
+const ADVICE: &str =
+    "write 1.2.3, <1.3.0, >=1.0.0 <1.3.0, several of those with || between them, or * for all";
+const VERSIONS_BYTES_MAX: usize = 2048;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Block {
+    /// Such as `npm`.
+    pub format: String,
+    pub package: String,
+    /// Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all.
+    pub versions: String,
+    /// Clients show it.
+    pub reason: String,
+}
+
+impl Block {
+    pub fn parse_versions(&self) -> Result<Versions, String> {
+        if self.versions.trim() == "*" {
+            return Ok(Versions::all());
+        } else if self.versions.len() > VERSIONS_BYTES_MAX {
+            return Err(format!("its versions can have {VERSIONS_BYTES_MAX} bytes at most"));
+        }
+        let unknown = || format!("cannot understand the versions {:?}: {ADVICE}", self.versions);
+        let mut versions = Versions::default();
+        for alternative in self.versions.split("||") {
+            let comparisons = comparisons(alternative).ok_or_else(unknown)?;
+            comparisons.iter().try_for_each(|(operator, version)| self.require_whole(operator, version))?;
+            match comparisons.as_slice() {
+                [("" | "=" | "==", version)] => versions.listed.push((*version).to_owned()),
+                bounds => versions.ranges.push(range(bounds).ok_or_else(unknown)?),
+            }
+        }
+        Ok(versions)
+    }
+
+    /// To npm, `1.2` is every `1.2.x`. Only after `<` and `>=` does that mean the same as `1.2.0`.
+    fn require_whole(&self, operator: &str, version: &str) -> Result<(), String> {
+        let is_partial = ecosystems::has_semver(&self.format) && version.matches('.').count() < 2;
+        if is_partial && !["<", ">="].contains(&operator) {
+            return Err(format!(
+                "{version} may mean one version or many: write all three numbers, or a range"
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Block {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.package, self.versions)
+    }
+}
+
+/// Pairs of an operator, which may be empty, and a version.
+fn comparisons(text: &str) -> Option<Vec<(&str, &str)>> {
+    let mut pairs = Vec::new();
+    let mut rest = text.trim();
+    while !rest.is_empty() {
+        let after_operator = rest.trim_start_matches(['<', '=', '>']);
+        let operator = rest.strip_suffix(after_operator)?;
+        let operand = after_operator.trim_start();
+        let (version, next) = operand.split_once([' ', ',']).unwrap_or((operand, ""));
+        pairs.push(may_be_version(version).then_some((operator, version))?);
+        rest = next.trim_start_matches([' ', ',']);
+    }
+    (!pairs.is_empty()).then_some(pairs)
+}
+
+fn range(comparisons: &[(&str, &str)]) -> Option<Vec<Event>> {
+    let mut lower = None;
+    let mut upper = None;
+    for &(operator, version) in comparisons {
+        let version = version.to_owned();
+        let earlier = match operator {
+            ">=" => lower.replace(Event::Introduced(version)),
+            ">" => lower.replace(Event::After(version)),
+            "<" => upper.replace(Event::Fixed(version)),
+            "<=" => upper.replace(Event::LastAffected(version)),
+            _ => return None,
+        };
+        if earlier.is_some() {
+            return None;
+        }
+    }
+    Some([lower.unwrap_or(Event::Introduced(FIRST.to_owned()))].into_iter().chain(upper).collect())
+}
+
+/// Some formats order any text, so this tells `latest`, `^1.2`, `1.+` and `1.x` from versions.
+pub(crate) fn may_be_version(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.ends_with(|last: char| last.is_ascii_alphanumeric() || last == '~')
+        && text.contains(|letter: char| letter.is_ascii_digit())
+        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || ".+~^:_!-".contains(letter))
+        && text.split('.').all(|part| !["", "x", "X"].contains(&part))
+}

@@ -1,0 +1,169 @@
+//! Decides what each guard has against an artifact, once all about it is known.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+use crate::{ActiveGuard, Block, Flaw, IMAGE, Scan, Waiver, ecosystems};
+
+/// Maven and apt show only a status line, which has no room for more.
+const NAMED_MAX: usize = 2;
+
+/// What is known of one version of a package, or of one image.
+#[derive(Clone, Debug, Default)]
+pub struct Evidence {
+    /// Such as `npm`, or [`IMAGE`].
+    pub format: String,
+    /// Its own name comes first. A waiver can also name a source package, or a snapshot's source.
+    pub names: Vec<String>,
+    pub version: String,
+    /// From advisories.
+    pub flaws: BTreeSet<Flaw>,
+    /// Why there may be more flaws.
+    pub unjudged: Option<String>,
+    /// Those that apply.
+    pub blocks: Vec<Block>,
+    /// Those that may apply, each with the reason why that is not known.
+    pub unjudged_blocks: Vec<(Block, String)>,
+    /// The keys that have signed it, or an index above it.
+    pub signers: BTreeSet<String>,
+    /// The newest by each key. None for what cannot be scanned.
+    pub scans: Option<BTreeMap<String, Arc<Scan>>>,
+}
+
+/// What a download gets, the mildest first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "GuardStatus"))]
+#[serde(rename_all = "lowercase")]
+pub enum Status {
+    #[default]
+    Allowed,
+    Waived,
+    /// A guard that only reports would refuse it.
+    Reported,
+    /// 503.
+    Unjudged,
+    /// 403.
+    Refused,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Objection {
+    /// The guard's name.
+    pub guard: String,
+    pub status: Status,
+    pub reason: String,
+}
+
+/// The gravest comes first.
+pub fn objections(guards: &[Arc<ActiveGuard>], evidence: &Evidence, now: OffsetDateTime) -> Vec<Objection> {
+    let mut objections = Vec::new();
+    for active in guards {
+        let mut reasons =
+            evidence.against_demands(active, |flaw| evidence.is_waived(flaw, active, guards, now));
+        if active.guard.report_only {
+            reasons.iter_mut().for_each(|(status, _)| *status = Status::Reported.min(*status));
+        }
+        reasons.extend(evidence.against_blocks(active));
+        if !active.is_readable {
+            reasons.push((
+                Status::Unjudged,
+                "a later release has stored the guard: upgrade this core".to_owned(),
+            ));
+        }
+        let objection = |(status, reason)| Objection { guard: active.guard.name.clone(), status, reason };
+        objections.extend(reasons.into_iter().map(objection));
+    }
+    objections.sort_by_key(|objection| std::cmp::Reverse(objection.status));
+    objections
+}
+
+impl Evidence {
+    /// Those of advisories and of scans, the gravest first.
+    pub fn all_flaws(&self) -> Vec<&Flaw> {
+        let scanned = self.scans.iter().flat_map(BTreeMap::values).flat_map(|scan| &scan.flaws);
+        BTreeSet::from_iter(self.flaws.iter().chain(scanned)).into_iter().rev().collect()
+    }
+
+    fn against_demands(
+        &self,
+        active: &ActiveGuard,
+        is_waived: impl Fn(&Flaw) -> bool,
+    ) -> Vec<(Status, String)> {
+        let guard = &active.guard;
+        let mut reasons = Vec::new();
+        if self.format == IMAGE && !guard.signers.is_empty() && guard.signers.is_disjoint(&self.signers) {
+            reasons.push((Status::Refused, "the image is not signed with a required key".to_owned()));
+        }
+        let mut flaws = &self.flaws;
+        if let Some(scans) = self.scans.as_ref().filter(|_| active.demands_scans()) {
+            match guard.scanners.iter().filter_map(|key| scans.get(key)).max_by_key(|scan| scan.finished) {
+                Some(newest) => flaws = &newest.flaws,
+                None => reasons.push((Status::Refused, "the image has no signed scan yet".to_owned())),
+            }
+        }
+        let grave =
+            flaws.iter().rev().filter(|flaw| guard.refuse.iter().any(|it| it.includes(flaw.severity)));
+        let (waived, refused): (Vec<_>, Vec<_>) = grave.partition(|flaw| is_waived(flaw));
+        reasons.extend(self.sentence(&refused).map(|reason| (Status::Refused, reason)));
+        reasons.extend(self.sentence(&waived).map(|reason| (Status::Waived, reason)));
+        if let Some(cause) = self.unjudged.as_ref().filter(|_| !guard.refuse.is_empty()) {
+            reasons.push(self.not_judged(cause));
+        }
+        reasons
+    }
+
+    fn against_blocks(&self, active: &ActiveGuard) -> Vec<(Status, String)> {
+        let is_its = |block: &Block| active.guard.blocks.contains(block);
+        let blocked = |block: &Block| format!("{} is blocked ({block}): {}", self.label(), block.reason);
+        let certain =
+            self.blocks.iter().filter(|block| is_its(block)).map(|it| (Status::Refused, blocked(it)));
+        let possible = self.unjudged_blocks.iter().find(|(block, _)| is_its(block));
+        certain.chain(possible.map(|(_, cause)| self.not_judged(cause))).collect()
+    }
+
+    fn is_waived(
+        &self,
+        flaw: &Flaw,
+        by: &ActiveGuard,
+        guards: &[Arc<ActiveGuard>],
+        now: OffsetDateTime,
+    ) -> bool {
+        let overriding =
+            guards.iter().flat_map(|it| &it.guard.waivers).filter(|it| it.overrides == Some(true));
+        let mut waivers = by.guard.waivers.iter().chain(overriding);
+        waivers
+            .any(|waiver| now < waiver.until && flaw.is_called(&waiver.advisory) && self.is_named_by(waiver))
+    }
+
+    fn is_named_by(&self, Waiver { format, package, version, .. }: &Waiver) -> bool {
+        let normalised = |name| ecosystems::normalised_in(format, name);
+        let is_meant = |name| {
+            name == package || (format != IMAGE && normalised(String::as_str(name)) == normalised(package))
+        };
+        *format == self.format
+            && self.names.iter().any(is_meant)
+            && version.as_ref().is_none_or(|version| version.eq_ignore_ascii_case(&self.version))
+    }
+
+    fn sentence(&self, flaws: &[&Flaw]) -> Option<String> {
+        let mut named: Vec<_> = flaws.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+        named.extend((flaws.len() > NAMED_MAX).then(|| format!("and {} more", flaws.len() - NAMED_MAX)));
+        (!flaws.is_empty()).then(|| format!("{} has {}", self.label(), named.join(", ")))
+    }
+
+    fn not_judged(&self, cause: &str) -> (Status, String) {
+        (Status::Unjudged, format!("{} cannot be judged, because {cause}", self.label()))
+    }
+
+    fn label(&self) -> String {
+        match self.names.first() {
+            Some(name) if self.format != IMAGE => format!("{name}@{}", self.version),
+            Some(_) | None => "the image".to_owned(),
+        }
+    }
+}

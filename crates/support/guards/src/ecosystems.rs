@@ -1,0 +1,82 @@
+//! How formats relate to OSV's ecosystems, and what cores must know of them while no plugin runs.
+
+/// The formats whose public packages all belong to one ecosystem.
+pub const OF_FORMATS: [(&str, &str); 7] = [
+    ("cargo", "crates.io"),
+    ("gems", "RubyGems"),
+    ("go", "Go"),
+    ("maven", "Maven"),
+    ("npm", "npm"),
+    ("nuget", "NuGet"),
+    ("pypi", "PyPI"),
+];
+
+pub fn of_format(format: &str) -> Option<&'static str> {
+    OF_FORMATS.into_iter().find(|(known, _)| *known == format).map(|(_, ecosystem)| ecosystem)
+}
+
+/// `Debian` of `Debian:12`. A source has one directory for all releases.
+pub fn directory(ecosystem: &str) -> &str {
+    ecosystem.split_once(':').map_or(ecosystem, |(directory, _)| directory)
+}
+
+/// The same for all spellings of a package's name.
+pub fn normalised(ecosystem: &str, package: &str) -> String {
+    match directory(ecosystem) {
+        "Go" | "Maven" | "npm" | "RubyGems" => package.to_owned(),
+        "NuGet" => package.to_lowercase(),
+        "PyPI" => {
+            let words: Vec<_> = package.split(['-', '_', '.']).filter(|word| !word.is_empty()).collect();
+            words.join("-").to_lowercase()
+        }
+        _ => package.to_lowercase().replace('_', "-"),
+    }
+}
+
+/// Like [`normalised`], for a name in a block or a waiver.
+pub fn normalised_in(format: &str, package: &str) -> String {
+    normalised(of_format(format).unwrap_or_default(), package)
+}
+
+pub fn has_packages(format: &str) -> bool {
+    !["advisories", "jobs", "mirror", "ostree", "static"].contains(&format)
+}
+
+pub(crate) fn has_semver(format: &str) -> bool {
+    ["cargo", "go", "helm", "npm"].contains(&format)
+}
+
+/// Whether clients read this file also of versions that they do not install. Refusing it would break the builds that
+/// already use the fix.
+pub fn is_metadata(format: &str, file: &str) -> bool {
+    let endings: &[&str] = match format {
+        "gems" => &[".gemspec.rz"],
+        "go" => &[".info", ".mod"],
+        "maven" => &[".pom", ".pom.asc", ".module", ".module.asc", "/maven-metadata.xml"],
+        "nuget" => &[".nuspec"],
+        "pypi" => &[".metadata"],
+        _ => &[],
+    };
+    endings.iter().any(|ending| file.ends_with(ending))
+}
+
+/// Refuses a name that no package of the format can have, such as one with a version in another notation.
+pub(crate) fn check_name(format: &str, package: &str) -> Result<(), String> {
+    let unscoped = package.strip_prefix('@').unwrap_or(package);
+    let count = |letter| package.matches(letter).count();
+    let (fits, example) = match format {
+        "maven" => (count(':') == 1 && count('/') == 0, "org.example:logger"),
+        "npm" => (count(':') == 0 && count('/') == count('@'), "left-pad or @acme/ui"),
+        "go" => (count(':') == 0 && count('.') > 0, "example.org/module"),
+        crate::IMAGE => (count(':') == 0, "shop/web"),
+        "apt" | "cargo" | "gems" | "helm" | "nuget" | "pypi" | "yum" => {
+            (count(':') + count('/') == 0, "logger")
+        }
+        _ => (true, "logger"),
+    };
+    let is_plain = unscoped.chars().all(|letter| letter.is_alphanumeric() || "._-+~:/".contains(letter));
+    if fits && is_plain && package.len() <= 512 && !unscoped.split([':', '/']).any(str::is_empty) {
+        return Ok(());
+    }
+    Err(format!("\"{package:.80}\" is not one name such as {example}; versions follow the name after @"))
+}

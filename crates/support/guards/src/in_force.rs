@@ -1,0 +1,104 @@
+//! All guards of one moment, arranged for finding those of a repository and the blocks of a package.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::scope::REGISTRY;
+use crate::{Block, Guard, Reach, Scope, Versions, ecosystems, names_repository};
+
+type ByPackage = BTreeMap<String, Vec<(Block, Versions)>>;
+
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct GuardSet {
+    by_name: BTreeMap<String, Arc<ActiveGuard>>,
+    /// Those for patterns and for caches of images, each with its pattern.
+    wide: Vec<(String, Arc<ActiveGuard>)>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct ActiveGuard {
+    /// With the registry's scanners if it has none.
+    pub guard: Guard,
+    /// False if a later release has stored it. Nothing that it covers is served then.
+    pub is_readable: bool,
+    /// By format.
+    blocks: BTreeMap<String, ByPackage>,
+}
+
+impl GuardSet {
+    /// A guard that cannot be read is given as none.
+    pub fn new(guards: &BTreeMap<&str, Option<&Guard>>, is_cache: impl Fn(&str) -> bool) -> Self {
+        let registry = guards.get(REGISTRY).copied().flatten();
+        let scanners = registry.map(|guard| guard.scanners.clone()).unwrap_or_default();
+        let mut set = Self::default();
+        for (&name, guard) in guards {
+            let active = Arc::new(ActiveGuard::new(name, *guard, &scanners));
+            match Scope::of(name) {
+                Scope::Pattern(pattern) => set.wide.push((pattern.to_owned(), Arc::clone(&active))),
+                Scope::Repository(prefix) if is_cache(prefix) => {
+                    set.wide.push((format!("{prefix}/**"), Arc::clone(&active)));
+                }
+                Scope::Repository(_) | Scope::Team(_) => {}
+            }
+            set.by_name.insert(name.to_owned(), active);
+        }
+        set
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.by_name.is_empty()
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Arc<ActiveGuard>> {
+        self.by_name.values()
+    }
+
+    pub fn has_keys(&self) -> bool {
+        self.all().any(|active| !active.guard.signers.is_empty() || !active.guard.scanners.is_empty())
+    }
+
+    pub fn get(&self, name: &str) -> Option<&Arc<ActiveGuard>> {
+        self.by_name.get(name)
+    }
+
+    /// Those of a repository, which `team` owns. The widest come first.
+    pub fn covering(&self, repository: &str, team: Option<&str>) -> Vec<Arc<ActiveGuard>> {
+        let wide = self.wide.iter().filter(|(pattern, _)| names_repository(pattern, repository));
+        let of_team = team.and_then(|team| self.by_name.get(&Scope::Team(team).name()));
+        wide.map(|(_, active)| active).chain(of_team).chain(self.by_name.get(repository)).cloned().collect()
+    }
+}
+
+impl ActiveGuard {
+    fn new(name: &str, stored: Option<&Guard>, scanners: &BTreeSet<String>) -> Self {
+        let mut guard = stored.cloned().unwrap_or_else(|| Guard::empty(name));
+        if guard.scanners.is_empty() && guard.scope().reach().includes(None) {
+            guard.scanners.clone_from(scanners);
+        }
+        let mut blocks = BTreeMap::<_, ByPackage>::new();
+        for block in &guard.blocks {
+            let versions = block.parse_versions().unwrap_or_else(|_| Versions::all());
+            let package = ecosystems::normalised_in(&block.format, &block.package);
+            let of_format = blocks.entry(block.format.clone()).or_default();
+            of_format.entry(package).or_default().push((block.clone(), versions));
+        }
+        Self { guard, is_readable: stored.is_some(), blocks }
+    }
+
+    pub fn has_blocks(&self, format: &str) -> bool {
+        self.blocks.contains_key(format)
+    }
+
+    pub fn blocks(&self, format: &str, package: &str) -> &[(Block, Versions)] {
+        let of_format = self.blocks.get(format);
+        of_format
+            .and_then(|all| all.get(&ecosystems::normalised_in(format, package)))
+            .map_or(&[], Vec::as_slice)
+    }
+
+    /// A guard that is also for packages leaves images alone until it has a scanner.
+    pub fn demands_scans(&self) -> bool {
+        let is_for_images = self.guard.scope().reach() == Reach::Images || !self.guard.scanners.is_empty();
+        is_for_images && self.guard.refuses_vulnerabilities()
+    }
+}

@@ -1,0 +1,27 @@
+#![doc = include_str!("../README.md")]
+#![doc(hidden)]
+
+mod advisory;
+mod block;
+pub mod calls;
+mod decision;
+pub mod ecosystems;
+mod guard;
+mod in_force;
+mod scan;
+mod scope;
+mod severity;
+pub mod source;
+#[cfg(test)]
+mod tests;
+mod versions;
+
+pub use advisory::{Advisory, Flaw};
+pub use block::Block;
+pub use decision::{Evidence, Objection, Status, objections};
+pub use guard::{Guard, IMAGE, Waiver, key_id};
+pub use in_force::{ActiveGuard, GuardSet};
+pub use scan::Scan;
+pub use scope::{Reach, Scope, names_repository};
+pub use severity::Severity;
+pub use versions::{Event, Interval, Order, Verdict, Versions};

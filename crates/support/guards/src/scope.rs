@@ -1,0 +1,97 @@
+//! The repositories that a guard is for, as its name says.
+
+use std::fmt;
+
+use gossamer_oci::RepositoryName;
+use gossamer_wildcard::Syntax;
+
+/// The name of the guard for the whole registry.
+pub(crate) const REGISTRY: &str = "**";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope<'a> {
+    /// As in an access rule. Only administrators change these.
+    Pattern(&'a str),
+    Team(&'a str),
+    /// In full, such as `artifacts/npm/shop`. Or the prefix of a cache of images.
+    Repository(&'a str),
+}
+
+/// What the repositories of a scope can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach<'a> {
+    Images,
+    Format(&'a str),
+    Formats,
+    Everything,
+}
+
+/// Whether a name or a pattern means the repository with this full name.
+pub fn names_repository(pattern: &str, repository: &str) -> bool {
+    let format = repository.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next());
+    // A format stores a repository below its name, so rules call it `NAME/**`.
+    let whole = pattern.strip_suffix("/**").filter(|_| format.is_some());
+    Scope::of(pattern).reach().includes(format)
+        && [pattern].into_iter().chain(whole).any(|pattern| Syntax::Rule.matches(pattern, repository))
+}
+
+impl<'a> Scope<'a> {
+    pub fn of(name: &'a str) -> Self {
+        match name.strip_prefix("team:") {
+            Some(team) => Self::Team(team),
+            None if name.contains('*') => Self::Pattern(name),
+            None => Self::Repository(name),
+        }
+    }
+
+    /// The name of its guard.
+    pub fn name(self) -> String {
+        match self {
+            Self::Team(team) => format!("team:{team}"),
+            Self::Pattern(name) | Self::Repository(name) => name.to_owned(),
+        }
+    }
+
+    pub fn reach(self) -> Reach<'a> {
+        let (Self::Pattern(name) | Self::Repository(name)) = self else { return Reach::Everything };
+        match name.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next()) {
+            Some(format) if format.contains('*') => Reach::Formats,
+            Some(format) => Reach::Format(format),
+            None if name.starts_with("**") => Reach::Everything,
+            None => Reach::Images,
+        }
+    }
+
+    pub(crate) fn check(self) -> Result<(), String> {
+        let (Self::Pattern(name) | Self::Team(name) | Self::Repository(name)) = self;
+        let parsed = name.replace('*', "a").parse::<RepositoryName>();
+        parsed
+            .map(drop)
+            .map_err(|_| "name a repository, or a pattern with * and ** such as prod/**".to_owned())
+    }
+}
+
+impl fmt::Display for Scope<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Pattern(REGISTRY) => f.write_str("the registry"),
+            Self::Team(team) => write!(f, "the team {team}"),
+            Self::Pattern(name) if self.reach() == Reach::Formats => f.write_str(name),
+            Self::Pattern(name) | Self::Repository(name) => {
+                f.write_str(name.trim_start_matches("artifacts/"))
+            }
+        }
+    }
+}
+
+impl Reach<'_> {
+    /// `format` is none for images.
+    pub fn includes(self, format: Option<&str>) -> bool {
+        match self {
+            Self::Images => format.is_none(),
+            Self::Format(only) => format == Some(only),
+            Self::Formats => format.is_some(),
+            Self::Everything => true,
+        }
+    }
+}
