@@ -14,6 +14,7 @@ mod outgoing;
 mod packages;
 mod promises;
 mod restore;
+mod scans;
 mod sessions;
 mod signatures;
 mod syncs;

@@ -1,5 +1,6 @@
 //! The formats on the shared host, each with its clients on a private core behind nginx, with an access token.
 
+mod advisories;
 mod apt;
 mod cargo;
 mod files;

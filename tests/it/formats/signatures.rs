@@ -14,7 +14,7 @@ const FORMATS: [&str; 2] = ["", "--new-bundle-format=false"];
 
 /// `build NAME` pushes a new image, `signed VERB KEY …` runs cosign as a signer, and `pull NAME` podman as a reader.
 /// `inspect NAME` asks only for the manifest, which gets the same verdict and costs much less.
-const COMMANDS: &str = r#"
+pub(super) const COMMANDS: &str = r#"
 export COSIGN_PASSWORD= HERE=127.0.0.1:5000 THERE=registry.example.org ADA=ada:a-long-password
 build() {
     echo "$1" >note; tar cf note.tar note

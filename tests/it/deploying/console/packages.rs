@@ -124,3 +124,34 @@ fn a_package_has_its_readme_as_inert_text_and_its_versions_in_the_formats_order(
     browser.script("location.hash = '#/repositories/artifacts/npm/shop?package=ui'");
     assert!(browser.shows("without-plugin", "li", "ms ^2").contains("are not marked"));
 }
+
+#[test]
+fn affected_versions_are_marked_and_summed_up_for_their_team() {
+    let Some(site) = site(&[HOST], &["chromium", "chromedriver", "unshare"]) else { return };
+    let _core = core(&site, HOST, &format!("{LOOPBACK}access.mode = 'open'"));
+    let _plugins = ["maven", "npm", "advisories"].map(|plugin| {
+        let process = crate::deploying::jobs::plugin(&site, plugin, plugin, "");
+        site.until_instances(HOST, plugin, 1);
+        process
+    });
+    publish(&site);
+    let range = json!({ "type": "SEMVER", "events": [{ "introduced": "0" }, { "fixed": "2.0.0" }] });
+    let affected = json!([{ "package": { "ecosystem": "npm", "name": "ui" }, "ranges": [range] }]);
+    let record = json!({ "id": "MAL-1", "modified": "2026-01-01T00:00:00Z", "summary": "<b>Steals</b>", "affected": affected });
+    site.write("osv/npm/MAL-1.json", record.to_string());
+    site.write("osv/npm/modified_id.csv", "2026-01-01T00:00:00Z,MAL-1");
+    site.sh("gossamer repo set npm/web --upstream http://127.0.0.1:5000/artifacts/npm/shop/ --upstream-allow 127.0.0.1
+        for version in 1.0.0 2.0.0; do curl -fsSO 127.0.0.1:5000/artifacts/npm/web/ui/-/ui-$version.tgz; done
+        gossamer advisories add osv osv; gossamer team create web; gossamer team set web --refuse malware");
+    let browser = Browser::start(&site);
+    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/console/#/teams/web" }));
+    assert!(browser.shows("team-flaws", "span", "1 malware").contains("1 refused"));
+    browser.click("a", "Show the affected versions");
+    browser.is_accessible("affected", "td", "ui@1.0.0 has MAL-1");
+    browser.click("a", "ui@1.0.0");
+    browser.is_accessible("flaws", "td", "<b>Steals</b>");
+    browser.script("location.hash = '#/repositories/artifacts/npm/web?package=ui'");
+    assert_eq!(browser.shows("marks", "td//span", "refused").matches("malware").count(), 1);
+    browser.script("location.hash = '#/repositories/artifacts/npm/web'");
+    browser.shows("guards", "dd", "team:web refuses malware");
+}

@@ -1,5 +1,6 @@
 //! apt with own suites, and with archives of reprepro, apt-ftparchive and dpkg-scanpackages as upstreams.
 
+use super::advisories::{Case, assert_guarded};
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
@@ -170,4 +171,27 @@ fn a_build_outlasts_its_upstream() {
     let build = r#"rm -f state/archives/*.deb root/other; client "deb $url trixie main"
         apt-get install --yes --reinstall other; test -s root/other"#;
     assert_outlasted(&world, "apt", "debian/", "", build);
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some((world, _)) = world() else { return };
+    let versions = ["1.0~rc1", "1.0"];
+    // Advisories name the source package, which may have another version.
+    world.sh(r#"sed -i 's/"Package: $1"/& "Source: its-source (${2#1:})"/' env"#);
+    let publish = "gossamer push apt --repo far $(deb bad 1:$version); get key.asc >far.asc";
+    let install = r#"client "deb [signed-by=$HOME/far.asc] $url stable main"; apt-get -y --allow-downgrades install bad=1:$version"#;
+    assert_guarded(
+        &world,
+        &Case {
+            format: "apt",
+            ecosystem: "Debian:13",
+            package: "its-source",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -4,12 +4,16 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
 const TEAM: &str = "/artifacts/cargo/team";
 const MIRROR: &str = "sparse+https://mirror.example.org/index/";
+const REGISTRY_AT_URL: &str =
+    "export CARGO_REGISTRIES_ONE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_ONE_TOKEN=$TOKEN
+    export CARGO_REGISTRIES_ONE_CREDENTIAL_PROVIDER=cargo:token";
 const OLD: &str = "2020-01-02T03:04:05Z";
 
 /// The upstream has `other` 1.0.0, and the page's commands have run.
@@ -175,9 +179,38 @@ fn a_build_gets_three_members_through_one_url() {
         format!("{name} = {{ version = '1', registry = 'one' }}\n")
     });
     source(&world, "built", "1.0.0", &format!("[dependencies]\n{}", needs.concat()));
-    let registry = "export CARGO_REGISTRIES_ONE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_ONE_TOKEN=$TOKEN
-        export CARGO_REGISTRIES_ONE_CREDENTIAL_PROVIDER=cargo:token";
-    let publish = format!("{registry}; cd $name-1.0.0; cargo publish --registry one --no-verify");
-    let build = cold("built-1.0.0", &format!("{registry}; rm -rf Cargo.lock target; cargo build"));
+    let publish = format!("{REGISTRY_AT_URL}; cd $name-1.0.0; cargo publish --registry one --no-verify");
+    let build = cold("built-1.0.0", &format!("{REGISTRY_AT_URL}; rm -rf Cargo.lock target; cargo build"));
     assert_builds(&world, "cargo", "index/", &publish, &build);
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["1.9.0", "1.10.0"];
+    for version in versions {
+        source(&world, "Bad_Crate", version, "");
+        source(
+            &world,
+            "built",
+            version,
+            &format!("[dependencies]\nBad_Crate = {{ version = '={version}', registry = 'one' }}"),
+        );
+    }
+    let publish =
+        &format!("{REGISTRY_AT_URL}; cd Bad_Crate-$version; cargo publish --registry one --no-verify");
+    let install = &cold("built-$version", &format!("{REGISTRY_AT_URL}; cargo fetch"));
+    assert_guarded(
+        &world,
+        &Case {
+            format: "cargo",
+            ecosystem: "crates.io",
+            package: "Bad_Crate",
+            versions,
+            index: "index/",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -3,6 +3,7 @@
 
 use gossamer_tests::tool;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -133,4 +134,25 @@ fn a_build_gets_three_members_through_one_url() {
     let Some(world) = world(Ruby::Debian) else { return };
     let publish = "make_gem $name 1.0; GEM_HOST_API_KEY=$TOKEN gem push $name-1.0.gem --host $url";
     assert_builds(&world, "gems", "", publish, &build(&world, &["own", "bought", "free"]));
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world(Ruby::Debian) else { return };
+    let versions = ["1.9", "1.10"];
+    let publish = "make_gem bad $version; GEM_HOST_API_KEY=$TOKEN gem push bad-$version.gem --host $url";
+    let install = "rm -f *.gem; gem install bad --version $version --clear-sources --source https://token:$TOKEN@${url#https://}/";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "gems",
+            ecosystem: "RubyGems",
+            package: "bad",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -1,5 +1,6 @@
 //! The go command, with hosted modules, and with nginx as an upstream that has a checksum database.
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{HOST, URL, World, blocks};
@@ -163,4 +164,25 @@ fn a_build_gets_three_members_through_one_url() {
     let build = "forget; cd app; export GOPROXY=$url GOSUMDB=off
         for name in own bought free; do go get example.net/$name/sub; go build example.net/$name/sub; done";
     assert_builds(&world, "go", "", publish, build);
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["v1.9.0", "v1.10.0"];
+    let publish = "module bad example.net/Bad; gossamer push go --repo far --version $version bad";
+    let install = "forget; cd app; GOPROXY=$url GOSUMDB=off go get example.net/Bad/sub@$version";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "go",
+            ecosystem: "Go",
+            package: "example.net/Bad",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

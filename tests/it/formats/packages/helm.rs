@@ -2,6 +2,7 @@
 
 use gossamer_test_stores::packages::chart;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -75,4 +76,25 @@ fn a_build_gets_three_members_through_one_url() {
     let Some(world) = world() else { return };
     let publish = "helm create $name; helm package $name; curl -fsS -u ada:$TOKEN -T $name-0.1.0.tgz $url/";
     assert_builds(&world, "helm", "", publish, &build("own bought free"));
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["1.9.0", "1.10.0"];
+    let publish = "helm create bad; helm package bad --version $version; curl -fsS -u ada:$TOKEN -T bad-$version.tgz $url/";
+    let install = "helm pull bad --version $version --repo $url --username token --password $TOKEN";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "helm",
+            ecosystem: "Charts",
+            package: "bad",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -2,6 +2,7 @@
 
 use gossamer_tests::tool;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -14,6 +15,9 @@ put() { get $1 -X PUT --data-binary @-; }
 pom() { echo "<project><modelVersion>4.0.0</modelVersion><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version>$4</project>"; }
 deploy() { pom "$@" | put $1/$2/$3/$2-$3.pom; }
 "#;
+
+const MIRROR_OF_ALL: &str = "<settings><mirrors><mirror><id>all</id><mirrorOf>*</mirrorOf><url>${env.url}</url></mirror></mirrors>
+    <servers><server><id>all</id><username>token</username><password>${env.TOKEN}</password></server></servers></settings>";
 
 const BUILD_GRADLE: &str = "apply plugin: 'java-library'
     group = 'com.acme'; version = '2.0-SNAPSHOT'
@@ -143,8 +147,7 @@ fn a_build_gets_three_members_through_one_url() {
     world.write("build.gradle", "apply plugin: 'java'
         repositories { maven { url = System.getenv('url'); credentials { username = 'token'; password = System.getenv('TOKEN') } } }
         dependencies { implementation 'g:own:1', 'g:bought:1', 'g:free:+' }");
-    world.write("group.xml", "<settings><mirrors><mirror><id>all</id><mirrorOf>*</mirrorOf><url>${env.url}</url></mirror></mirrors>
-        <servers><server><id>all</id><username>token</username><password>${env.TOKEN}</password></server></servers></settings>");
+    world.write("group.xml", MIRROR_OF_ALL);
     let needs = ["own", "bought", "free"].map(|name| format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>[1,)</version></dependency>"));
     world.sh(&format!("pom g app 1 '<dependencies>{}</dependencies>' >pom.xml", needs.concat()));
     let publish = r#"REPO=$url; mkdir $name; echo "package $name; public class A {}" >$name/A.java; javac $name/A.java
@@ -152,4 +155,27 @@ fn a_build_gets_three_members_through_one_url() {
     let build = "rm -rf build target .m2 .gradle/caches/modules-2; gradle --quiet compileJava; mvn --quiet --settings group.xml compile
         test -s build/classes/java/main/App.class; test -s target/classes/App.class";
     assert_builds(&world, "maven", "", publish, build);
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world_with_clients() else { return };
+    let versions = ["1.0-rc1", "1.0"];
+    world.write("group.xml", MIRROR_OF_ALL);
+    let publish = "REPO=$url; echo $version >note; zip -q bad.jar note; put g/bad/$version/bad-$version.jar <bad.jar; deploy g bad $version";
+    let install = r#"needed="<dependency><groupId>g</groupId><artifactId>bad</artifactId><version>$version</version></dependency>"
+        pom g app 1 "<dependencies>$needed</dependencies>" >pom.xml; rm -rf .m2; mvn --quiet --settings group.xml compile"#;
+    assert_guarded(
+        &world,
+        &Case {
+            format: "maven",
+            ecosystem: "Maven",
+            package: "g:bad",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use gossamer_tests::tool;
 use serde_json::{Value, json};
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -195,4 +196,26 @@ fn a_build_gets_three_members_through_one_url() {
         npm install --registry $url/ --${url#https:}/:_authToken=$TOKEN --cache cache own bought free
         node -r own -r bought -r free -e 0 | xargs | grep -x 'own 1.0.0 bought 1.0.0 free 1.0.0'"#;
     assert_builds(&world, "npm", "", publish, build);
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["1.9.0", "1.10.0"];
+    let publish = "package bad @acme/bad $version; cd bad; npm publish --registry $url/ --${url#https:}/:_authToken=$TOKEN";
+    let install = "rm -rf app; package app app 1.0.0; cd app
+        npm install --registry $url/ --${url#https:}/:_authToken=$TOKEN --cache cache @acme/bad@$version";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "npm",
+            ecosystem: "npm",
+            package: "@acme/bad",
+            versions,
+            index: "",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
 }

@@ -4,6 +4,7 @@ use gossamer_test_stores::packages::nupkg;
 use gossamer_tests::tool;
 use serde_json::json;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{URL, World, blocks};
@@ -105,4 +106,34 @@ fn a_build_gets_three_members_through_one_url() {
     }
     let publish = "dotnet nuget push $name.nupkg --source $url/v3/package --api-key $TOKEN";
     assert_builds(&world, "nuget", "v3/index.json", publish, &build(&world, &names));
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["1.9.0", "1.10.0"];
+    for version in versions {
+        world.write(format!("{version}.nupkg"), nupkg("Acme.Bad", version, ""));
+    }
+    let publish = "dotnet nuget push $version.nupkg --source $url/v3/package --api-key $TOKEN";
+    let install = &format!(
+        r#"sed -i "s/Version='[^']*'/Version='$version'/" App/App.csproj; {}"#,
+        build(&world, &["Acme.Bad"])
+    );
+    assert_guarded(
+        &world,
+        &Case {
+            format: "nuget",
+            ecosystem: "NuGet",
+            package: "Acme.Bad",
+            versions,
+            index: "v3/index.json",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
+    let audit =
+        world.sh("gossamer repo set nuget/public --offline; dotnet restore App --force --no-http-cache");
+    assert!(audit.contains("NU1904") && audit.contains("MAL-2026-1"), "{audit}");
 }

@@ -5,6 +5,7 @@ mod commands;
 use gossamer_tests::python::Distribution;
 use serde_json::json;
 
+use super::advisories::{Case, assert_guarded};
 use super::groups::{assert_builds, download};
 use super::outages::assert_outlasted;
 use super::{URL, World};
@@ -200,4 +201,28 @@ fn a_build_gets_three_members_through_one_url() {
         ),
         "replaces",
     );
+}
+
+#[test]
+fn malware_is_refused_at_its_first_download() {
+    let Some(world) = world() else { return };
+    let versions = ["2.0rc1", "2.0"];
+    versions.iter().for_each(|version| world.wheel(version, "bad_one", version));
+    let publish = "twine upload -u __token__ -p $TOKEN --repository-url $url/ $version/*";
+    let install = "rm -rf installed; pip install --index-url https://ada:$TOKEN@${url#https://}/simple bad-one==$version";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "pypi",
+            ecosystem: "PyPI",
+            package: "Bad.One",
+            versions,
+            index: "simple/",
+            publish,
+            install,
+            shows_reason: true,
+        },
+    );
+    world.sh("gossamer block add pypi bad-one@2.0.0 --repo pypi/far --reason spelling");
+    assert_eq!(world.status("", "/artifacts/pypi/far/simple/bad-one/bad_one-2.0-py3-none-any.whl"), "403");
 }

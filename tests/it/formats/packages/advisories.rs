@@ -1,0 +1,298 @@
+//! Guards for packages: what each format's tests share, and with npm all the ways to a file.
+
+use gossamer_test_stores::packages::{npm_publish, npm_tarball};
+use gossamer_tests::process::Process;
+use serde_json::{Value, json};
+
+use super::{URL, World, blocks, npm};
+
+const ADMIN: &str = "export GOSSAMER_TOKEN_FILE=$HOME/admin.token";
+
+/// One package with a malicious version and its fix.
+pub(super) struct Case<'a> {
+    pub(super) format: &'a str,
+    pub(super) ecosystem: &'a str,
+    pub(super) package: &'a str,
+    /// Their order as texts should be the wrong one.
+    pub(super) versions: [&'a str; 2],
+    /// Where an upstream's index is below its repository.
+    pub(super) index: &'a str,
+    /// Uploads `$version` to `$url`.
+    pub(super) publish: &'a str,
+    /// Gets `$version` from `$url`, with an empty cache.
+    pub(super) install: &'a str,
+    /// False for a client that shows nothing of a refusal but its status.
+    pub(super) shows_reason: bool,
+}
+
+/// Adds a record to `www/osv`, or replaces it.
+fn advise(world: &World, id: &str, (ecosystem, package): (&str, &str), fixed: &str, mut record: Value) {
+    let range = json!({ "type": "ECOSYSTEM", "events": [{ "introduced": "0" }, { "fixed": fixed }] });
+    let time = world.sh("date -u +%FT%T.%6NZ");
+    record["id"] = json!(id);
+    record["modified"] = json!(time);
+    record["affected"] =
+        json!([{ "package": { "ecosystem": ecosystem, "name": package }, "ranges": [range] }]);
+    let directory = format!("www/osv/{}", ecosystem.split(':').next().unwrap());
+    world.write(format!("{directory}/{id}.json"), record.to_string());
+    world.sh(&format!("echo {time},{id} >>{directory}/modified_id.csv"));
+}
+
+fn start_plugin(world: &World) -> Process {
+    let plugin = world.replica("advisories", "advisories");
+    world.until_admitted("advisories", 1);
+    plugin
+}
+
+/// Leaves `FORMAT/public` with the waiver.
+pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
+    let Case { format, ecosystem, package, versions: [bad, fixed], index, publish, install, .. } = *case;
+    let with = |repository: &str, version: &str, script: &str| {
+        format!("exec >&2; export url={URL}/artifacts/{format}/{repository} version={version}\n{script}")
+    };
+    let _plugin = start_plugin(world);
+    world.sh(&with("far", bad, publish));
+    world.sh(&with("far", fixed, publish));
+    advise(world, "MAL-2026-1", (ecosystem, package), fixed.trim_start_matches('v'), json!({}));
+    let named = if ["apt", "helm", "yum"].contains(&format) {
+        format!("--ecosystem {ecosystem}")
+    } else {
+        String::new()
+    };
+    let far = format!("http://127.0.0.1:5000/artifacts/{format}/far/{index}");
+    world.sh(&format!("{ADMIN}; gossamer advisories add osv www/osv {named}; gossamer repo set {format}/far --readers anonymous"));
+    world.sh(&format!("gossamer repo set {format}/public --refuse malware {named}"));
+    world.sh(&match format {
+        "yum" => format!("gossamer yum mirror public {far}; gossamer yum sync public"),
+        _ => format!("gossamer repo set {format}/public --upstream {far}"),
+    });
+
+    let reason = format!("MAL-2026-1 (malware, fixed in {fixed})");
+    world.refuses(&with("public", bad, install), if case.shows_reason { &reason } else { "403" });
+    world.sh(&with("public", fixed, install));
+    let listed = world.sh("gossamer advisories affected MAL-2026-1");
+    assert!(listed.contains(&reason) && listed.contains("never") && listed.lines().count() == 2, "{listed}");
+    world.sh(&format!(
+        "gossamer waiver add {format} {package} MAL-2026-1 --repo {format}/public --reason test --until 1d"
+    ));
+    world.sh(&with("public", bad, install));
+}
+
+#[test]
+fn dnf_is_refused_malware_from_a_mirror() {
+    let Some(world) = World::new(&["nginx", "dnf"]) else { return };
+    let world = world.with_packages("", &["yum"]);
+    let versions = ["5.9", "5.10"];
+    versions.iter().for_each(|version| world.rpm(version, "xz", version));
+    let publish = "gossamer push yum --repo far $version/*.rpm";
+    let install = "rm -rf root; dnf -y --nogpgcheck --repofrompath=r,$url/repo --setopt=sslcacert=ca.crt \
+        --setopt=r.username=x --setopt=r.password=$TOKEN install xz-$version";
+    assert_guarded(
+        &world,
+        &Case {
+            format: "yum",
+            ecosystem: "AlmaLinux:9",
+            package: "xz",
+            versions,
+            index: "repo/",
+            publish,
+            install,
+            shows_reason: false,
+        },
+    );
+    world.sh("gossamer repo snapshot yum/far yum/frozen; gossamer block add yum xz@5.9 --repo yum/far --reason backdoor");
+    world.refuses("gossamer repo promote yum/far yum/stable", "backdoor");
+    let file = world.sh("ls 5.9");
+    assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
+}
+
+fn publish(world: &World, repository: &str, version: &str) {
+    let document = npm_publish("left-pad", version, &npm_tarball("left-pad", version, repository));
+    world.write("body.json", document.to_string());
+    assert_eq!(
+        world.status("-X PUT --json @body.json", &format!("/artifacts/npm/{repository}/left-pad")),
+        "201"
+    );
+}
+
+/// `npm/public` has the upstream `npm/far`, which has `left-pad` in the versions 1.2.0 and 1.10.0.
+fn world(settings: &str) -> Option<(World, Process)> {
+    let world = npm::with_clients(World::new(&["nginx"])?)?;
+    world.write("admission.rego", blocks("reference/guards", "rego"));
+    let world = world.with_packages(settings, &["npm"]);
+    let plugin = start_plugin(&world);
+    ["1.2.0", "1.10.0"].into_iter().for_each(|version| publish(&world, "far", version));
+    world.sh(&format!(
+        "{ADMIN}; gossamer repo set npm/far --readers anonymous
+        gossamer repo set npm/public --upstream http://127.0.0.1:5000/artifacts/npm/far/"
+    ));
+    Some((world, plugin))
+}
+
+fn critical(world: &World, id: &str, fixed: &str) {
+    let severity = json!([{ "type": "CVSS_V3", "score": "CVSS:3.1/AV:N/AC:L/PR:N/UI:N/S:U/C:H/I:H/A:H" }]);
+    advise(
+        world,
+        id,
+        ("npm", "left-pad"),
+        fixed,
+        json!({ "severity": severity, "aliases": ["CVE-2026-1"], "summary": "It pads too much" }),
+    );
+}
+
+/// Of both versions, for a reader. Each is asked for twice, since a core may answer the second time without the plugin.
+fn statuses(world: &World, repository: &str) -> String {
+    let status = |version| {
+        world.status(
+            "-u bob:a-long-password",
+            &format!("/artifacts/npm/{repository}/left-pad/-/left-pad-{version}.tgz"),
+        )
+    };
+    let [first, second] = [(); 2].map(|()| ["1.2.0", "1.10.0"].map(status).join(" "));
+    assert_eq!(first, second, "{repository}");
+    first
+}
+
+fn as_admin(world: &World, script: &str) -> String {
+    world.sh(&format!("{ADMIN}; exec 2>&1; {script}"))
+}
+
+#[test]
+fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
+    let Some((world, _plugin)) = world("") else { return };
+    world.sh(
+        "gossamer repo set npm/inner --include npm/public; gossamer repo set npm/outer --include npm/inner",
+    );
+    assert_eq!(statuses(&world, "outer"), "200 200");
+    assert!(
+        world.sh("gossamer repo set npm/inner --refuse critical 2>&1").contains("has no advisories for npm")
+    );
+    assert_eq!(["public", "outer"].map(|name| statuses(&world, name)), ["200 200", "503 503"]);
+    world.refuses(&format!("{ADMIN}; gossamer doctor >&2"), "guard-cannot-judge");
+
+    critical(&world, "GHSA-1", "1.3.0");
+    as_admin(&world, "gossamer advisories add osv https://mirror.example.org/osv/");
+    assert_eq!(
+        ["public", "inner", "outer"].map(|name| statuses(&world, name)),
+        ["200 200", "403 200", "403 200"]
+    );
+
+    world.sh(
+        "gossamer repo set npm/inner --no-guard; gossamer repo set npm/public --refuse high --report-only",
+    );
+    assert_eq!(statuses(&world, "outer"), "200 200");
+    let listed = world.sh("gossamer advisories affected cve-2026-1");
+    assert!(listed.contains("would be refused by npm/public") && !listed.contains("never"), "{listed}");
+
+    world.sh("gossamer repo set npm/public --enforce; gossamer repo snapshot npm/public npm/frozen --fetched
+        gossamer repo set npm/far --refuse low");
+    assert_eq!(
+        ["outer", "frozen", "far"].map(|name| statuses(&world, name)),
+        ["403 200", "403 200", "200 200"]
+    );
+    let blob = format!(
+        "/v2/artifacts/npm/public/upstream/blobs/{}",
+        gossamer_tests::oci::digest(&npm_tarball("left-pad", "1.2.0", "far"))
+    );
+    assert_eq!(["", "-I -u bob:a-long-password"].map(|options| world.status(options, &blob)), ["403", "403"]);
+    let explained =
+        as_admin(&world, "gossamer explain GET /artifacts/npm/public/left-pad/-/left-pad-1.2.0.tgz");
+    assert!(explained.contains("refused by the guard of npm/public"), "{explained}");
+
+    advise(&world, "GHSA-1", ("npm", "left-pad"), "1.3.0", json!({ "withdrawn": "2026-01-01T00:00:00Z" }));
+    as_admin(&world, "gossamer advisories sync");
+    assert_eq!(statuses(&world, "frozen"), "200 200");
+    assert!(!world.read("mirror.log").contains("left-pad"));
+}
+
+#[test]
+fn guards_and_audits_hold_without_the_feed_the_plugins_and_over_a_restart() {
+    let Some((mut world, mut plugin)) = world("") else { return };
+    critical(&world, "GHSA-1", "1.3.0");
+    let npm = format!(
+        "cd app; npm --registry {URL}/artifacts/npm/public/ --//registry.example.org/:_authToken=$TOKEN"
+    );
+    world.sh(&format!("package app app 1.0.0; {npm} install left-pad@1.2.0"));
+    as_admin(
+        &world,
+        "gossamer advisories add osv https://mirror.example.org/osv/; gossamer repo set '**' --refuse high",
+    );
+    assert_eq!(statuses(&world, "public"), "403 200");
+
+    world.sh("touch www/down; gossamer repo set npm/public --offline");
+    world.refuses(&format!("{ADMIN}; gossamer advisories sync"), "503");
+    assert!(as_admin(&world, "gossamer doctor || true").contains("seconds old: its last sync has failed"));
+    world.refuses_with_all(&format!("{npm} audit >&2"), &["fix available", "It pads too much", "1 critical"]);
+
+    // Nobody downloads this one before the format is gone.
+    as_admin(&world, "gossamer block add npm 'left-pad@>1.10.0' --reason later");
+    publish(&world, "own", "1.2.0");
+    assert!(
+        plugin.stop().success() && world.processes[1].stop().success() && world.processes[0].stop().success()
+    );
+    world.processes[0] = world.listen("core", 5000, "gossamer core --config core.toml");
+    world.eventually("curl -f 127.0.0.1:5000/readyz");
+    assert_eq!(statuses(&world, "public"), "403 200");
+    assert_eq!(world.status("", "/artifacts/npm/own/left-pad/-/left-pad-1.2.0.tgz"), "200");
+    assert!(as_admin(&world, "gossamer doctor || true").contains("the plugin advisories is not running"));
+    world.refuses(&format!("{ADMIN}; gossamer block add npm 'left-pad@<2' --reason x"), "it is not running");
+
+    let _plugin = start_plugin(&world);
+    critical(&world, "GHSA-2", "1.5.0");
+    as_admin(&world, "rm www/down; gossamer advisories sync");
+    assert_eq!(statuses(&world, "public"), "403 503");
+    let _npm = world.replica("npm", "second");
+    world.until_admitted("npm", 1);
+    assert_eq!(statuses(&world, "public"), "403 200");
+}
+
+#[test]
+fn a_team_adds_to_what_the_registry_demands_and_lifts_none_of_it() {
+    let Some((world, _plugin)) = world("admission.policy = 'admission.rego'") else { return };
+    critical(&world, "GHSA-1", "1.3.0");
+    as_admin(&world, "gossamer advisories add osv www/osv; gossamer repo set 'npm/**' --refuse critical
+        gossamer team create shop; gossamer team add shop user/ada --role owner; gossamer repo set npm/shop --include npm/public");
+    world.sh("echo 'owner() { GOSSAMER_TOKEN=ada:a-long-password gossamer \"$@\"; }' >>env");
+    assert_eq!(statuses(&world, "shop"), "403 200");
+    let waiver = "waiver add npm left-pad@1.2.0 CVE-2026-1 --reason unused --until 1d";
+    for refused in [waiver, "repo set 'npm/**' --no-guard", "advisories remove osv", "advisories add osv /"] {
+        world.refuses(&format!("owner {refused}"), "403");
+    }
+    assert_eq!(
+        world.status("-X DELETE", "/v2/artifacts/advisories/sources/gossamer.osv/manifests/osv"),
+        "403"
+    );
+    let said =
+        world.sh(&format!("owner team set shop --refuse low --report-only; owner {waiver} --team shop"));
+    assert!(said.contains("refused by npm/**"), "{said}");
+    world.refuses(
+        "owner export | sed 's/overrides = false/overrides = true/' | owner apply -f -",
+        "waive what other guards demand",
+    );
+    world.sh("owner block add npm 'left-pad@>=1.9' --team shop --reason 'see ticket 12'");
+    assert_eq!(["shop", "public"].map(|name| statuses(&world, name)), ["403 403", "403 200"]);
+    world.refuses(
+        "gossamer repo set npm/shop --merge left-pad; gossamer repo promote npm/far npm/shop left-pad",
+        "see ticket 12",
+    );
+
+    as_admin(&world, &format!("gossamer {waiver} --repo npm/shop; gossamer export >all.toml"));
+    assert_eq!(["shop", "public"].map(|name| statuses(&world, name)), ["200 403", "403 200"]);
+    assert!(as_admin(&world, "gossamer apply -f all.toml --prune").contains("Nothing to change"));
+    for (typed, cause) in
+        [("npm a@1.x", "cannot understand"), ("npm a@1.2.3.4", "no version"), ("nmp a", "no format")]
+    {
+        world.refuses(&format!("{ADMIN}; gossamer block add {typed} --reason x"), cause);
+    }
+
+    // The manual's policy says more than the guards do.
+    advise(
+        &world,
+        "GHSA-3",
+        ("npm", "left-pad"),
+        "2.0.0",
+        json!({ "database_specific": { "severity": "HIGH" } }),
+    );
+    as_admin(&world, "gossamer advisories sync");
+    assert_eq!(statuses(&world, "public"), "403 403");
+}

@@ -1,0 +1,85 @@
+//! Guards for images, with cosign and podman, and with Trivy in the ready job.
+
+use gossamer_tests::tool;
+
+use super::World;
+use super::signatures::COMMANDS;
+
+const JOB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/trivy");
+
+/// `alpine NAME VERSION` pushes an image that has this version of the package `demo`.
+const ALPINE: &str = r#"
+export GOSSAMER_DRIVERS=drivers.toml
+admin() { GOSSAMER_TOKEN_FILE=admin.token gossamer "$@"; }
+alpine() {
+    mkdir -p tree/etc tree/lib/apk/db; echo 3.20.0 >tree/etc/alpine-release
+    printf 'P:demo\nV:%s\no:demo\n\n' $2 >tree/lib/apk/db/installed; tar cf tree.tar -C tree etc lib
+    podman import -q tree.tar $1; podman push -q --tls-verify=false --creds $ADA $1
+}
+"#;
+
+fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
+    let world = World::new(&[&["cosign", "podman", "skopeo"], programs].concat())?;
+    world.write("env", world.read("env") + COMMANDS + ALPINE);
+    world.write(
+        "drivers.toml",
+        "secrets.SCANNER_KEY.file = 'scanner.key'\nsecrets.SCANNER_PASSWORD.file = 'password'",
+    );
+    world.sh("for key in release stranger; do cosign generate-key-pair --output-key-prefix $key; done
+        COSIGN_PASSWORD=a-long-password cosign generate-key-pair --output-key-prefix scanner
+        echo a-long-password | gossamer user add sam --accounts accounts --password-file -");
+    Some(world.with_core("", plugins))
+}
+
+#[test]
+fn a_required_signature_holds_for_pulls_promotions_and_snapshots() {
+    const UNSIGNED: &str = "refused by the guard of prod/**: the image is not signed";
+    let Some(world) = world(&[], &[]) else { return };
+    for (key, cause) in [("release.key", "private key"), ("ca.crt", "in place of a PUBLIC KEY")] {
+        world.refuses(&format!("admin repo set 'prod/**' --require-signature {key}"), cause);
+    }
+    world.sh("admin repo set 'prod/**' --require-signature release.pub; gossamer repo set prod/app --require-signature stranger.pub
+        build $HERE/prod/app:1; build $HERE/dev/app:2; inspect dev/app:2; signed sign stranger $HERE/prod/app:1
+        gossamer repo snapshot prod/app old/app");
+    for refused in ["pull prod/app:1", "inspect old/app:1", "gossamer repo promote dev/app prod/other"] {
+        world.refuses(refused, UNSIGNED);
+    }
+    world.sh("signed sign release $HERE/prod/app:1; pull prod/app:1
+        signed sign release --new-bundle-format=false $HERE/dev/app:2; gossamer repo promote dev/app prod/other; inspect prod/other:2");
+    assert!(
+        world
+            .get("/api/v1/content/artifact?stored=prod/app&tag=1")
+            .contains(&world.sh("sha256sum release.pub | cut -c-8"))
+    );
+}
+
+#[test]
+fn an_image_waits_for_its_scan_also_in_a_cache_and_is_then_judged_by_it() {
+    let database =
+        std::env::var("GOSSAMER_TRIVY_DATABASE").ok().or_else(|| tool::skip("Trivy has no database"));
+    let Some((database, world)) = database.zip(world(&["trivy", "docker-registry"], &["jobs"])) else {
+        return;
+    };
+    let _upstream = world.registry("");
+    world.sh("alpine $HERE/prod/app:bad 1.0-r0; alpine $THERE/team/app:good 1.1-r0
+        admin repo set hub --upstream https://$THERE --upstream-allow 127.0.0.1
+        admin repo set '**' --scanner scanner.pub; admin repo set hub --refuse critical; gossamer repo set prod/app --refuse critical");
+    world.write("forged.json", r#"{"scanner": {"result": {"SchemaVersion": 2}}, "metadata": {"scanFinishedOn": "2999-01-01T00:00:00Z"}}"#);
+    world.sh("signed attest stranger --type vuln --predicate forged.json $HERE/prod/app:bad");
+    world.refuses("pull prod/app:bad", "no signed scan yet");
+
+    world.sh(&format!(
+        "mkdir tools; cp -r {database} tools/db; cp -r {JOB} trivy
+        echo \"  environment: {{ PATH: '$PATH', HOME: '$PWD/tools', TRIVY_CACHE_DIR: '$PWD/tools', TRIVY_SKIP_DB_UPDATE: 'true' }}\" \
+            >>trivy/optimus-plugin-script.yaml
+        admin rule set scans --principals plugin/jobs --repositories '**' --rights create; admin job deploy trivy"
+    ));
+    world.refuses("pull hub/team/app:good", "no signed scan yet");
+    world.eventually("admin job runs --output json | jq -e 'length > 1 and all(.state == \"success\")' || { admin job runs; sleep 1; false; }");
+    world.refuses("pull prod/app:bad", "CVE-2026-0001 (critical, fixed in demo 1.1-r0)");
+    world.sh("pull hub/team/app:good");
+    world.refuses("build $HERE/hub/team/app:own", "belongs to a cache");
+    let listed = world.sh("gossamer advisories affected CVE-2026-0002");
+    assert!(listed.contains("refused by prod/app") && listed.contains("allowed"), "{listed}");
+    world.sh("gossamer waiver add image prod/app CVE-2026-0001 --repo prod/app --reason unused --until 1d; pull prod/app:bad");
+}
