@@ -15,6 +15,7 @@ mod pattern;
 mod position;
 pub mod recovery;
 mod sequence;
+mod snapshot_mark;
 mod subscriber_name;
 #[doc(hidden)]
 pub mod subscription;
@@ -37,6 +38,8 @@ pub use ownership::{is_marks_of_images, snapshot_marks_of_any};
 pub use pattern::{InvalidRepositoryPattern, RepositoryPattern};
 pub use position::{InvalidLogId, LogId, Position};
 pub use sequence::Sequence;
+#[doc(hidden)]
+pub use snapshot_mark::SnapshotMark;
 pub use subscriber_name::{InvalidSubscriberName, SubscriberName};
 #[doc(hidden)]
 pub use summary::{CACHE_PRINCIPAL, COLLECTOR, repository_name};

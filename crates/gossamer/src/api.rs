@@ -237,7 +237,10 @@ async fn refusal(response: Response, is_logged_in: bool) -> Failure {
         Class::Refused if status == StatusCode::FORBIDDEN && reason.contains("with this access token") => {
             failure.advise("Use a token that has this right; `gossamer whoami` shows what yours has.")
         }
-        Class::Refused if reason.contains("the admission policy") => {
+        Class::Refused if reason.contains("refused by the guard of") => {
+            failure.advise("`gossamer advisories affected` lists what guards refuse, and why.")
+        }
+        Class::Refused if reason.contains("the admission policy") || reason.contains("admission cannot") => {
             failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
         }
         Class::Refused if status == StatusCode::FORBIDDEN && is_logged_in => {

@@ -40,7 +40,7 @@ fn a_required_signature_holds_for_pulls_promotions_and_snapshots() {
     }
     world.sh("admin repo set 'prod/**' --require-signature release.pub; gossamer repo set prod/app --require-signature stranger.pub
         build $HERE/prod/app:1; build $HERE/dev/app:2; inspect dev/app:2; signed sign stranger $HERE/prod/app:1
-        gossamer repo snapshot prod/app old/app");
+        gossamer repo snapshot prod/app middle/app; gossamer repo snapshot middle/app old/app; gossamer repo delete-snapshot middle/app");
     for refused in ["pull prod/app:1", "inspect old/app:1", "gossamer repo promote dev/app prod/other"] {
         world.refuses(refused, UNSIGNED);
     }
@@ -51,6 +51,8 @@ fn a_required_signature_holds_for_pulls_promotions_and_snapshots() {
             .get("/api/v1/content/artifact?stored=prod/app&tag=1")
             .contains(&world.sh("sha256sum release.pub | cut -c-8"))
     );
+    world.sh("admin repo set '**' --refuse high");
+    assert!(world.sh("admin doctor || true").contains("guard-incomplete"));
 }
 
 #[test]
@@ -67,6 +69,8 @@ fn an_image_waits_for_its_scan_also_in_a_cache_and_is_then_judged_by_it() {
     world.write("forged.json", r#"{"scanner": {"result": {"SchemaVersion": 2}}, "metadata": {"scanFinishedOn": "2999-01-01T00:00:00Z"}}"#);
     world.sh("signed attest stranger --type vuln --predicate forged.json $HERE/prod/app:bad");
     world.refuses("pull prod/app:bad", "no signed scan yet");
+    world.sh("gossamer repo snapshot prod/app old/app; admin repo set 'old/**' --refuse critical
+        signed sign release --new-bundle-format=false $HERE/prod/app:bad");
 
     world.sh(&format!(
         "mkdir tools; cp -r {database} tools/db; cp -r {JOB} trivy
@@ -75,11 +79,12 @@ fn an_image_waits_for_its_scan_also_in_a_cache_and_is_then_judged_by_it() {
         admin rule set scans --principals plugin/jobs --repositories '**' --rights create; admin job deploy trivy"
     ));
     world.refuses("pull hub/team/app:good", "no signed scan yet");
-    world.eventually("admin job runs --output json | jq -e 'length > 1 and all(.state == \"success\")' || { admin job runs; sleep 1; false; }");
+    world.eventually("admin job runs --output json | jq -e 'length > 2 and all(.state == \"success\")' || { admin job runs; sleep 1; false; }");
     world.refuses("pull prod/app:bad", "CVE-2026-0001 (critical, fixed in demo 1.1-r0)");
     world.sh("pull hub/team/app:good");
     world.refuses("build $HERE/hub/team/app:own", "belongs to a cache");
     let listed = world.sh("gossamer advisories affected CVE-2026-0002");
     assert!(listed.contains("refused by prod/app") && listed.contains("allowed"), "{listed}");
-    world.sh("gossamer waiver add image prod/app CVE-2026-0001 --repo prod/app --reason unused --until 1d; pull prod/app:bad");
+    world.sh("admin waiver add image prod/app CVE-2026-0001 --reason unused --until 1d; pull prod/app:bad");
+    world.refuses("pull old/app:bad", "the guard of old/**: the image has CVE-2026-0001");
 }

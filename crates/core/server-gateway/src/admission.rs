@@ -92,10 +92,10 @@ struct Shared {
     guards: Arc<Guards>,
 }
 
-/// In the extensions of a request that fills a snapshot. Guards refuse it nothing, since it keeps those of its source.
+/// In the extensions of a request that guards refuse nothing, such as one for a snapshot, which keeps those of its source.
 #[doc(hidden)]
 #[derive(Clone, Copy)]
-pub struct FillsSnapshot;
+pub struct Unguarded;
 
 /// What a client with the rights for it wants to do.
 #[derive(Clone, Copy)]
@@ -272,7 +272,7 @@ impl Admission {
     /// Asks the guards about one manifest, and then the policy.
     async fn judge(&self, head: &Parts, question: Question<'_>, source: Source<'_>) -> Result<(), Refusal> {
         let guards = &self.0.guards;
-        let is_guarded = head.extensions.get::<FillsSnapshot>().is_none() && !guards.in_force().is_empty();
+        let is_guarded = head.extensions.get::<Unguarded>().is_none() && !guards.in_force().is_empty();
         let passed = if is_guarded { guards.check(head, question, source).await? } else { None };
         let Some(compiled) = self.0.compiled.load_full() else { return Ok(()) };
         Box::pin(self.ask_policy(&compiled, head, (question, source), passed.map(|passed| passed.input())))
@@ -375,7 +375,7 @@ fn embedded_manifests(stored: &StoredManifest) -> Result<Vec<Digest>, Problem> {
 }
 
 fn cannot_judge(cause: impl std::fmt::Display) -> Problem {
-    Problem::new(StatusCode::FORBIDDEN, format!("the admission policy cannot judge this manifest: {cause}"))
+    Problem::new(StatusCode::FORBIDDEN, format!("admission cannot judge this manifest: {cause}"))
 }
 
 fn denial(decision: &Decision) -> Problem {

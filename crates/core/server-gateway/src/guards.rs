@@ -13,14 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
-use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status, objections};
+use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_base::{info, warn};
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::{Value, json};
-use time::OffsetDateTime;
 use tokio::time::{Instant, sleep};
 
 use crate::admission::{Inspector, Question, Source};
@@ -32,6 +31,8 @@ pub use sources::Sources;
 
 /// How the reason of a denial begins.
 pub(crate) const REFUSED: &str = "refused by the guard of";
+/// How the reason begins if a verdict is missing.
+pub const HELD_BACK: &str = "held back by the guard of";
 
 /// Its members pull images that have no scan yet. Only administrators set a user's groups.
 const SCANNERS: &str = "scanners";
@@ -144,7 +145,7 @@ impl Guards {
             && self.coverage(repository, None).await.is_ok_and(|coverage| coverage.scanners.has_keys())
     }
 
-    /// No push is refused. But a package is judged before it is committed, so that its verdicts are there with it.
+    /// No artifact's push is refused. But a package is judged before it is committed, so that its verdicts are there with it.
     pub(crate) async fn check(
         &self,
         head: &Parts,
@@ -154,6 +155,9 @@ impl Guards {
         let Question { principal, action, repository, manifest, .. } = question;
         let coverage = self.coverage(repository, through(head)).await?;
         let is_image = repository.plugin().is_none();
+        if action == Action::Push && coverage.scanners.has_keys() {
+            images::require_readable_scans(&manifest.manifest)?;
+        }
         let is_exempt =
             is_image && (action != Action::Pull || (is_scanner(principal) && coverage.scanners.has_keys()));
         if coverage.guards.is_empty() || is_exempt {
@@ -163,15 +167,15 @@ impl Guards {
             Box::pin(self.of_image(&coverage, source.of_manifests(repository), manifest)).await
         } else {
             match self.inspector.package(question, source).await {
-                Ok(Some(package)) => Ok(self.of_package(&coverage, &package, coverage.refuses_flaws()).await),
+                Ok(Some(package)) => Ok(self.of_package(&coverage, &package, coverage.judges_flaws()).await),
                 other => other.map(|_| None),
             }
         };
-        if action != Action::Pull {
+        if action != Action::Pull || (evidence.is_err() && !coverage.can_refuse(repository)) {
             return Ok(None);
         }
         let Some(evidence) = evidence? else { return Ok(None) };
-        let objections = objections(&coverage.guards, &evidence, OffsetDateTime::now_utc());
+        let objections = coverage.objections(&evidence);
         objections.first().map_or(Ok(()), |gravest| enforce(gravest, question))?;
         Ok(Some(Passed { coverage, evidence, objections }))
     }
@@ -196,10 +200,9 @@ fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'
             info!(guard, repository = %question.repository, %principal, reason, "A guard would refuse a download");
             Ok(())
         }
-        Status::Unjudged => Err(Problem::new(
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("held back by the guard of {scope}: {reason}"),
-        )),
+        Status::Unjudged => {
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("{HELD_BACK} {scope}: {reason}")))
+        }
         Status::Refused => Err(Problem::new(StatusCode::FORBIDDEN, format!("{REFUSED} {scope}: {reason}"))),
     }
 }

@@ -46,7 +46,7 @@ export function flawsOf(version) {
   ]);
   return [
     h("h2", {}, "Known flaws"),
-    h("p", {}, "Downloads: ", mark(version.status), version.scanned && ["Scanned on ", when(version.scanned), "."]),
+    h("p", {}, "Status: ", mark(version.status), version.scanned && ["Scanned on ", when(version.scanned), "."]),
     table(["Advisory", "Severity", "About", "Fixed in"], rows, empty("The scan has found none.")),
     all.length > ROWS_MAX && omitted(`Only the gravest ${ROWS_MAX} of ${all.length} are shown.`),
   ];
@@ -65,7 +65,7 @@ function sums({ by_severity: bySeverity, by_status: byStatus, warnings }) {
     warnings.slice(0, 3).map((/** @type {string} */ warning) => omitted(`${warning}.`)),
     total === 0 ? empty("Nothing stored is known to be affected.") : card("",
       h("p", {}, `${counted(total, "affected version")}: `, SEVERITIES.map((word) => bySeverity[word] && mark(word, bySeverity[word]))),
-      h("p", {}, "Downloads: ", Object.entries(byStatus).map(([word, count]) => mark(word, count)))),
+      h("p", {}, "Status: ", Object.entries(byStatus).map(([word, count]) => mark(word, count)))),
   ];
 }
 
@@ -101,9 +101,10 @@ export async function affected({ query }) {
 export async function guardsOf(session, repository) {
   /** @type {Json[]} */
   const all = (await ask(session, "covering-guards", { repository }))?.guards ?? [];
-  const lines = all.map(({ name, refuse = [], signers, report_only: onlyReports, blocks, waivers }) => {
-    const refused = [...refuse, ...(signers ? ["unsigned images"] : [])].join(", ");
-    const parts = [refused && `${onlyReports ? "reports" : "refuses"} ${refused}`, blocks && counted(blocks.length, "block"), waivers && counted(waivers.length, "waiver")];
+  const lines = all.map(({ name, refuse = [], report = [], signers, report_unsigned: reportsUnsigned, blocks, waivers }) => {
+    const refused = [...refuse, ...(signers && !reportsUnsigned ? ["unsigned images"] : [])].join(", ");
+    const reported = [...report, ...(signers && reportsUnsigned ? ["unsigned images"] : [])].join(", ");
+    const parts = [refused && `refuses ${refused}`, reported && `reports ${reported}`, blocks && counted(blocks.length, "block"), waivers && counted(waivers.length, "waiver")];
     return parts.some(Boolean) && h("div", {}, code(shownName(name)), " ", parts.filter(Boolean).join("; "));
   });
   return lines.some(Boolean) && [lines, link(`affected?${new URLSearchParams({ repository })}`, "Show what is affected")];

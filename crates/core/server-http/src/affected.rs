@@ -66,7 +66,16 @@ pub(crate) async fn list(
 
     let mut answer = api::Affected::default();
     answer.unlisted = tally.found - tally.rows.len() as u64;
+    answer.is_partial = !gaps.is_empty();
     answer.warnings.extend(gaps);
+    if image.is_none() && package.is_none() {
+        answer.warnings.extend(guards.omissions(&selection).await?);
+    }
+    if let Some(id) = advisory.filter(|_| tally.found == 0)
+        && !guards.sources.mention(&edition, &id).await?
+    {
+        answer.warnings.push(format!("no source has an advisory about {id:.128}"));
+    }
     if !guards.staleness(&edition).is_empty() {
         answer.warnings.push("the advisories may be out of date: see `gossamer doctor`".to_owned());
     }
@@ -106,7 +115,7 @@ impl Row {
     fn of(entry: Entry, advisory: Option<&str>, flaws_max: usize) -> Option<Self> {
         let Entry { stored, through, evidence, objections, files, tags } = entry;
         let mut flaws = evidence.all_flaws();
-        flaws.retain(|flaw| advisory.is_none_or(|name| flaw.is_called(name)));
+        flaws.retain(|flaw| advisory.is_none_or(|name| flaw.is_about(name)));
         if advisory.is_some() && flaws.is_empty() {
             return None;
         }

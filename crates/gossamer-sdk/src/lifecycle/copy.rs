@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use gossamer_events::SnapshotMark as Mark;
 use gossamer_oci::files::check::Usage;
-use serde::{Deserialize, Serialize};
 
 use super::attachments::{Attachments, Brought, is_attachment};
 use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
@@ -23,10 +23,10 @@ const MARK_TYPE: &str = "application/vnd.gossamer.snapshot.v1+json";
 const MARK_BYTES_MAX: u64 = 1024;
 
 /// Written before the first tag is copied, so that an interrupted snapshot can be continued.
-const BEGUN: Document = Document::new("begun", MARK_TYPE, "dev.gossamer.snapshot");
+const BEGUN: Document = Document::new("begun", MARK_TYPE, Mark::ANNOTATION);
 
 /// Written after the last one. From then on, cores refuse every change by a user.
-const FROZEN: Document = Document::new("frozen", MARK_TYPE, "dev.gossamer.snapshot");
+const FROZEN: Document = Document::new("frozen", MARK_TYPE, Mark::ANNOTATION);
 
 /// How often a snapshot is compared with a source that keeps changing.
 const PASSES_MAX: usize = 5;
@@ -34,11 +34,6 @@ const PASSES_MAX: usize = 5;
 /// How often, and how long each time, a snapshot waits for its source's index.
 const INDEX_WAITS_MAX: usize = 10;
 const INDEX_WAIT: Duration = Duration::from_secs(1);
-
-#[derive(PartialEq, Serialize, Deserialize)]
-struct Mark {
-    from: String,
-}
 
 type Treatments = BTreeMap<Tag, Treatment>;
 
@@ -273,17 +268,22 @@ impl AnyLifecycle {
     ) -> Result<u64, ApiError> {
         let registry = &self.context.registry;
         let marks = target.part(SNAPSHOT_PART)?;
-        let mark = Mark { from: source.to_string() };
+        let of_source = match source.part(SNAPSHOT_PART) {
+            Ok(marks) => BEGUN.read(registry, &marks).await?.map(|(_, mark)| mark),
+            Err(_) => None, // too long a name for a snapshot
+        };
+        let mark = Mark::new(&source.to_string(), of_source);
         if !self.has_tags(source).await? {
             return Err(ApiError::NotFound(source.to_string()));
         }
         let is_continued =
-            BEGUN.read::<Mark>(registry, &marks).await?.is_some_and(|(_, begun)| begun == mark)
+            BEGUN.read::<Mark>(registry, &marks).await?.is_some_and(|(_, begun)| begun.from == mark.from)
                 && FROZEN.read::<Mark>(registry, &marks).await?.is_none();
         if is_continued || !self.has_tags(target).await? {
             let checked = self.check_snapshot(source, target).await?;
             let count = if is_continued { 1 } else { 2 };
-            let usage = Usage { bytes: count * MARK_BYTES_MAX, manifests: count, tags: count };
+            let bytes = count * MARK_BYTES_MAX * (1 + mark.earlier.len() as u64);
+            let usage = Usage { bytes, manifests: count, tags: count };
             registry.check_room(&marks, usage, checked).await?;
         }
         if !is_continued {

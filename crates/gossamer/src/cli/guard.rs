@@ -16,16 +16,19 @@ pub(crate) struct GuardFlags {
     /// For apt, yum, helm and your own formats: apply the advisories of this ecosystem, such as `Debian:12`.
     #[arg(long, value_name = "NAME", group = "lists", help_heading = HEADING)]
     pub ecosystem: Vec<String>,
+    /// Apply advisories also to what was published here, such as public packages that you have imported.
+    #[arg(long, group = "lists", help_heading = HEADING)]
+    pub also_published: bool,
     /// Refuse images unless cosign has signed them with this public key, or with another one that is named so.
     #[arg(long, value_name = "FILE", group = "lists", help_heading = HEADING)]
     pub require_signature: Vec<PathBuf>,
     /// The public key of the scanner whose reports `--refuse` reads for images.
     #[arg(long, value_name = "FILE", group = "lists", help_heading = HEADING)]
     pub scanner: Vec<PathBuf>,
-    /// Only report what `--refuse` and `--require-signature` would refuse.
+    /// Only report what this command's `--refuse` and `--require-signature` would refuse. Without them, all but blocks.
     #[arg(long, conflicts_with_all = ["enforce", "remove"], help_heading = HEADING)]
     pub report_only: bool,
-    /// End `--report-only`.
+    /// Refuse all that the guard only reports so far.
     #[arg(long, conflicts_with = "remove", help_heading = HEADING)]
     pub enforce: bool,
     /// Remove all that the flags above have set before. Blocks and waivers stay.
@@ -50,6 +53,9 @@ pub(crate) enum Advisories {
         /// Let the URL be in this private network, such as 10.1.0.0/16. May be repeated.
         #[arg(long, value_name = "NETWORK", value_delimiter = ',')]
         allow: Vec<String>,
+        /// For your own records: they add to other sources, and never count as all that is known of an ecosystem.
+        #[arg(long)]
+        supplement: bool,
     },
     /// Fetch the news now.
     Sync {

@@ -38,7 +38,7 @@ pub(super) async fn run(command: Advisories, api: &Api, output: Output) -> anyho
             return affected::run(api, advisory, &scope, output).await;
         }
         Advisories::List => {}
-        Advisories::Add { name, location, ecosystem, every, allow } => {
+        Advisories::Add { name, location, ecosystem, every, allow, supplement } => {
             let settings = Settings {
                 location: if location.contains("://") {
                     location
@@ -48,6 +48,7 @@ pub(super) async fn run(command: Advisories, api: &Api, output: Output) -> anyho
                 ecosystems: ecosystem.into_iter().collect(),
                 every_seconds: duration::seconds(&every)?,
                 allow,
+                supplement,
             };
             let added = follow(api, &name, api.request(Method::PUT, &path(&name)?).json(&settings)).await;
             failures = added.with_context(|| format!("cannot add {name}"))?;
@@ -124,7 +125,8 @@ fn show(AdvisorySources { sources, .. }: &AdvisorySources) {
     }
     for (name, Source { settings, directories, synced, changed, .. }) in sources {
         println!(
-            "{name}: {}, every {}",
+            "{name}{}: {}, every {}",
+            if settings.supplement { " (supplement)" } else { "" },
             print::visible(&settings.location),
             duration::text(settings.every_seconds)
         );
@@ -136,9 +138,13 @@ fn show(AdvisorySources { sources, .. }: &AdvisorySources) {
                 name.clone(),
                 directory.advisories.to_string(),
                 directory.unrated.to_string(),
+                directory.without_effect.to_string(),
                 releases.join(", "),
             ]
         });
-        print::table(["ECOSYSTEM", "ADVISORIES", "UNRATED", "RELEASES"], &rows.collect::<Vec<_>>());
+        print::table(
+            ["ECOSYSTEM", "ADVISORIES", "UNRATED", "WITHOUT EFFECT", "RELEASES"],
+            &rows.collect::<Vec<_>>(),
+        );
     }
 }

@@ -34,7 +34,7 @@ pub(super) async fn run(command: cli::Block, api: &Api, output: Output) -> anyho
     let guard = guard::change(api, &guard::name_in(api, &scope).await?, edit).await?;
     let done =
         format!("{} {block} in {}.", if is_added { "Blocked" } else { "Lifted the block of" }, guard.scope());
-    advisories::print_effect(api, &guard, (&block.format, package), &done, output).await
+    advisories::print_effect(api, &guard, (&block.format, package), &done, output).await.map(drop)
 }
 
 fn is_same(one: &Block, other: &Block) -> bool {

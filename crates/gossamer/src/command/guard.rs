@@ -42,7 +42,7 @@ pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<
     }
 }
 
-/// The full name of a repository or a pattern, which is also that of its guard.
+/// The name of the guard of a repository, a cache of images or a pattern.
 pub(super) async fn name_of(api: &Api, given: &str) -> anyhow::Result<String> {
     let given = given.trim_matches('/');
     // Like a repository, a pattern belongs to a format by its first component alone.
@@ -50,7 +50,10 @@ pub(super) async fn name_of(api: &Api, given: &str) -> anyhow::Result<String> {
     let is_short = !given.starts_with("artifacts/")
         && !given.starts_with('*')
         && !names::is_image(api, &example).await?;
-    Ok(if is_short { format!("artifacts/{given}") } else { given.to_owned() })
+    if is_short {
+        return Ok(format!("artifacts/{given}"));
+    }
+    Ok(if is_cache(api, given).await { format!("{given}/**") } else { given.to_owned() })
 }
 
 pub(super) async fn name_in(api: &Api, GuardScope { repo, team }: &GuardScope) -> anyhow::Result<String> {
@@ -61,10 +64,10 @@ pub(super) async fn name_in(api: &Api, GuardScope { repo, team }: &GuardScope) -
     }
 }
 
-/// Whether this is the prefix of a cache of images, whose guard covers all below it.
-pub(super) async fn is_cache(api: &Api, name: &str) -> bool {
+async fn is_cache(api: &Api, name: &str) -> bool {
     let has_upstream = |answer: Answer<resource::Fields>| answer.typed.contains_key("upstream");
     !name.starts_with("artifacts/")
+        && !name.contains('*')
         && Resource::new(api, "repository", name).read().await.is_ok_and(has_upstream)
 }
 
@@ -98,12 +101,31 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             let Guard { blocks, waivers, revision, .. } = guard.clone();
             *guard = Guard { blocks, waivers, revision, ..Guard::empty(name) };
         }
-        edit_set(&mut guard.refuse, &severities, remove, "severity")?;
+        let had_enforced_keys = !guard.report_unsigned && !guard.signers.is_subset(&signers);
+        ensure!(
+            !flags.report_only || signers.is_empty() || !had_enforced_keys,
+            "the guard requires a signature already, and a further key refuses nothing: leave out --report-only"
+        );
+        let mut all = &guard.refuse | &guard.report;
+        edit_set(&mut all, &severities, remove, "severity")?;
         edit_set(&mut guard.ecosystems, &flags.ecosystem.iter().cloned().collect(), remove, "ecosystem")?;
         edit_set(&mut guard.signers, &signers, remove, "key")?;
         edit_set(&mut guard.scanners, &scanners, remove, "key")?;
-        let has_demands = !guard.refuse.is_empty() || !guard.signers.is_empty();
-        guard.report_only = flags.report_only || (guard.report_only && has_demands && !flags.enforce);
+        if flags.also_published {
+            guard.also_published = !remove;
+        }
+        let is_for_all = flags.enforce || (flags.report_only && severities.is_empty() && signers.is_empty());
+        let named = if is_for_all { &all } else { &severities };
+        guard.report = if flags.report_only { &guard.report | named } else { &guard.report - named };
+        guard.refuse = &all - &guard.report;
+        if is_for_all || (!signers.is_empty() && !remove) {
+            guard.report_unsigned = flags.report_only;
+        }
+        guard.report_unsigned &= !guard.signers.is_empty();
+        ensure!(
+            !flags.report_only || guard.report_unsigned || !guard.report.is_empty(),
+            "--report-only needs --refuse or --require-signature; blocks always refuse"
+        );
         Ok(())
     };
     let guard = change(api, name, edit).await?;
@@ -158,18 +180,28 @@ pub(super) fn print(guard: &Guard, output: Output) -> anyhow::Result<()> {
 pub(super) fn table(guards: &[Guard]) {
     let cell = |items: Vec<String>| if items.is_empty() { "-".to_owned() } else { items.join(",") };
     let keys = |keys: &BTreeSet<String>| cell(keys.iter().map(|key| key_id(key)).collect());
+    let demands = |severities: &BTreeSet<Severity>, unsigned: bool| {
+        cell(
+            severities
+                .iter()
+                .rev()
+                .map(ToString::to_string)
+                .chain(unsigned.then(|| "unsigned".to_owned()))
+                .collect(),
+        )
+    };
     let row = |guard: &Guard| {
         [
-            guard.scope().to_string(),
-            cell(guard.refuse.iter().rev().map(ToString::to_string).collect()),
+            guard.scope().to_string() + if guard.also_published { " (also published)" } else { "" },
+            demands(&guard.refuse, !guard.signers.is_empty() && !guard.report_unsigned),
+            demands(&guard.report, guard.report_unsigned),
             cell(guard.ecosystems.iter().cloned().collect()),
             keys(&guard.signers),
             keys(&guard.scanners),
-            if guard.report_only { "report-only" } else { "enforce" }.to_owned(),
             guard.blocks.len().to_string(),
             guard.waivers.len().to_string(),
         ]
     };
-    let head = ["GUARD OF", "REFUSES", "ECOSYSTEMS", "SIGNERS", "SCANNERS", "MODE", "BLOCKS", "WAIVERS"];
+    let head = ["GUARD OF", "REFUSES", "REPORTS", "ECOSYSTEMS", "SIGNERS", "SCANNERS", "BLOCKS", "WAIVERS"];
     print::table(head, &guards.iter().map(row).collect::<Vec<_>>());
 }

@@ -1,7 +1,7 @@
 //! `gossamer waiver`: lets a package pass for a while in spite of an advisory.
 
 use anyhow::{Context as _, ensure};
-use gossamer_guards::{Guard, Waiver};
+use gossamer_guards::{Guard, Status, Waiver};
 use gossamer_wildcard::split_version;
 use serde_json::json;
 use time::OffsetDateTime;
@@ -39,7 +39,16 @@ pub(super) async fn run(command: cli::Waiver, api: &Api, output: Output) -> anyh
     } else {
         format!("Ended the waiver of {advisory} for {named} in {}.", guard.scope())
     };
-    advisories::print_effect(api, &guard, (&waiver.format, package), &done, output).await
+    let versions = advisories::print_effect(api, &guard, (&waiver.format, package), &done, output).await?;
+    let having = versions.iter().filter(|it| {
+        it.flaws.iter().any(|flaw| flaw.is_called(&advisory)) || it.flaw_count > it.flaws.len() as u64
+    });
+    if is_added && !having.flat_map(|it| &it.objections).any(|it| it.status == Status::Waived) {
+        eprintln!(
+            "Warning: it lifts nothing that is stored. Check the version, the advisory, and whose guard refuses."
+        );
+    }
+    Ok(())
 }
 
 /// Its format, its package with the version, and its advisory.

@@ -31,7 +31,13 @@ impl Aliases {
             let next = self.neighbours.get(id).into_iter().flatten();
             open.extend(next.filter(|alias| **alias != advisory.id && found.insert(*alias)));
         }
-        let of_aliases = found.iter().filter_map(|alias| self.severities.get(*alias)).copied().max();
+        let of_aliases = found
+            .iter()
+            .copied()
+            .chain(&advisory.upstream)
+            .filter_map(|id| self.severities.get(id))
+            .copied()
+            .max();
         let own = Some(advisory.stated_severity).filter(|own| *own != Severity::Unrated);
         advisory.severity = own.or(of_aliases).unwrap_or_default();
         advisory.aliases = found.into_iter().take(ALIASES_MAX).cloned().collect();

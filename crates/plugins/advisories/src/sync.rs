@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use bytes::Bytes;
+use gossamer_egress::SendError;
 use gossamer_guards::source::{self, NAMES, SOURCES_MAX, Settings, Source};
-use gossamer_guards::{Severity, ecosystems};
+use gossamer_guards::{Severity, Versions, ecosystems};
 use gossamer_sdk::{Context, Tag};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
@@ -37,6 +38,8 @@ struct Draft {
     layers: Layers,
     /// The directories that have news.
     tables: BTreeMap<String, Table>,
+    /// Whether the source has answered any request.
+    is_reached: bool,
 }
 
 impl Syncer {
@@ -55,20 +58,32 @@ impl Syncer {
         let stored = self.store.read(name).await?;
         let replaced = stored.as_ref().map(|stored| stored.manifest);
         let is_new = settings.is_some();
+        let former = stored.as_ref().and_then(|stored| stored.source.clone().ok()).filter(|_| is_new);
         let (source, layers) = match (settings, stored) {
             (Some(settings), _) => (self.new_source(name, settings).await?, Layers::new()),
             (None, Some(stored)) => (stored.source.map_err(anyhow::Error::msg)?, stored.layers),
             (None, None) => bail!("there is no source {name}: see `gossamer advisories list`"),
         };
-        let mut draft =
-            Draft { source: Source { failures: Vec::new(), ..source }, layers, tables: BTreeMap::new() };
+        let mut draft = Draft {
+            source: Source { failures: Vec::new(), ..source },
+            layers,
+            tables: BTreeMap::new(),
+            is_reached: false,
+        };
         let feed = Feed::new(&draft.source.settings, &self.context.directory)?;
         for directory in directories(&draft.source.settings) {
             let reader = Reader { feed: &feed, directory: &directory, progress };
             match self.read(reader, &mut draft).await.context(directory.clone()) {
                 Ok(()) => {}
                 Err(error) if is_new => return Err(error),
-                Err(error) => draft.source.failures.push(format!("{error:#}")),
+                Err(error) => {
+                    draft.source.failures.push(format!("{error:#}"));
+                    // Each further directory would wait as long.
+                    if matches!(error.downcast_ref(), Some(SendError::Connection { .. })) && !draft.is_reached
+                    {
+                        break;
+                    }
+                }
             }
         }
         ensure!(
@@ -76,13 +91,10 @@ impl Syncer {
             "the plugin finds none of OSV's files there, such as npm/modified_id.csv or npm/all.zip"
         );
         let (mut source, layers) = self.store_news(draft).await?;
-        let has_any = source.directories.values().any(|directory| directory.advisories > 0);
-        let cause = source.failures.first().map_or("", String::as_str);
-        ensure!(
-            has_any || !is_new || replaced.is_none(),
-            "it has no advisories, so the present ones stay. {cause}"
-        );
+        former.map_or(Ok(()), |former| require_no_loss(&former, &source))?;
+        let more = source.failures.len().saturating_sub(FAILURES_MAX);
         source.failures.truncate(FAILURES_MAX);
+        source.failures.extend((more > 0).then(|| format!("and {more} more")));
         source.attempted = now();
         if is_new || source.failures.is_empty() {
             source.synced = source.attempted;
@@ -113,20 +125,21 @@ impl Syncer {
     }
 
     async fn read(&self, reader: Reader<'_>, draft: &mut Draft) -> anyhow::Result<()> {
-        let Draft { source, layers, tables } = draft;
+        let Draft { source, layers, tables, is_reached } = draft;
         let name = reader.directory;
         let known = source.directories.get(name);
         let is_named = source.settings.ecosystems.iter().any(|it| ecosystems::directory(it) == name);
         let tries_archive =
             known.is_some() || source.attempted == 0 || matches!(reader.feed, Feed::Directory(_));
-        let (index, validator) =
-            match reader.index(known.and_then(|it| it.validator.as_deref()), tries_archive).await? {
-                Fetched::Changed { content, validator } => (content, validator),
-                Fetched::Missing if is_named || (known.is_some() && name != WITHOUT_ECOSYSTEM) => {
-                    return Err(anyhow!("neither modified_id.csv nor all.zip can be read there"));
-                }
-                Fetched::Missing | Fetched::Unchanged => return Ok(()),
-            };
+        let fetched = reader.index(known.and_then(|it| it.validator.as_deref()), tries_archive).await?;
+        *is_reached = true;
+        let (index, validator) = match fetched {
+            Fetched::Changed { content, validator } => (content, validator),
+            Fetched::Missing if is_named || (known.is_some() && name != WITHOUT_ECOSYSTEM) => {
+                return Err(anyhow!("neither modified_id.csv nor all.zip can be read there"));
+            }
+            Fetched::Missing | Fetched::Unchanged => return Ok(()),
+        };
         let update = reader.update(self.store.table(name, layers).await?, index).await?;
         let is_whole = update.failures.is_empty() && !update.is_behind;
         source.directories.entry(name.to_owned()).or_default().validator = validator.filter(|_| is_whole);
@@ -136,7 +149,7 @@ impl Syncer {
     }
 
     async fn store_news(&self, draft: Draft) -> anyhow::Result<(Source, Layers)> {
-        let Draft { mut source, layers, mut tables } = draft;
+        let Draft { mut source, layers, mut tables, .. } = draft;
         if tables.is_empty() {
             return Ok((source, layers));
         }
@@ -155,6 +168,19 @@ impl Syncer {
         }
         Ok((source, new))
     }
+}
+
+/// Adding a source again, from a copy that is half done, must not lift an ecosystem's advisories.
+fn require_no_loss(former: &Source, new: &Source) -> anyhow::Result<()> {
+    let cause = new.failures.first().map_or("", String::as_str);
+    for name in directories(&new.settings) {
+        let has_any = |source: &Source| source.directories.get(&name).is_some_and(|it| it.advisories > 0);
+        ensure!(
+            has_any(new) || !has_any(former),
+            "it has no advisories for {name}, so the present ones stay until you remove the source. {cause}"
+        );
+    }
+    Ok(())
 }
 
 /// Withdraws, rates and counts the advisories. Returns the contents of all layers.
@@ -178,7 +204,12 @@ fn complete(
     for (name, mut table) in tables {
         let directory = source.directories.entry(name.clone()).or_default();
         let mut rated = BTreeMap::<String, bool>::new();
+        let mut without_effect = BTreeSet::new();
         table.edit(|advisory| {
+            let is_withdrawn = advisory.ecosystem.is_empty();
+            if !is_withdrawn && (advisory.package.is_empty() || advisory.versions == Versions::default()) {
+                without_effect.insert(advisory.id.clone());
+            }
             if !advisory.package.is_empty() {
                 aliases.complete(advisory);
                 hashes.insert(source::name_hash(&name, &advisory.package));
@@ -186,6 +217,7 @@ fn complete(
                 *rated.entry(advisory.id.clone()).or_insert(true) &= advisory.severity != Severity::Unrated;
             }
         })?;
+        directory.without_effect = without_effect.len() as u64;
         directory.advisories = rated.len() as u64;
         directory.unrated = rated.values().filter(|is_rated| !**is_rated).count() as u64;
         contents.append(&mut table.shards);

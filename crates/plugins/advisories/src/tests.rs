@@ -183,3 +183,57 @@ async fn any_series_of_syncs_ends_as_one_reading_of_everything_does() {
     world.add().await.unwrap();
     assert!(synced.len() > 3 && synced == world.in_force("npm").await, "{synced:?}");
 }
+
+#[test]
+fn each_database_has_its_own_way_to_rate_and_to_end_a_range() {
+    let read = |ecosystem: &str, fields: Value, of_package: Value| {
+        let mut record = record("X-1", 1, ecosystem, "a", fields);
+        record["affected"][0].as_object_mut().unwrap().extend(of_package.as_object().cloned().unwrap());
+        crate::osv::record(ecosystem.split(':').next().unwrap(), &record.to_string()).unwrap().remove(0)
+    };
+    let critical = json!({ "severity": [{ "score": "critical" }] });
+    let urgency = |word| json!({ "ecosystem_specific": { "urgency": word } });
+    for (ecosystem, fields, of_package, expected) in [
+        (
+            "npm",
+            json!({ "database_specific": { "severity": "HIGH", "cwe_ids": ["CWE-506"] } }),
+            json!({}),
+            "malware",
+        ),
+        ("npm", json!({ "summary": "Important: an update" }), json!({}), "unrated"),
+        ("AlmaLinux:9", json!({ "summary": "Important: an update" }), json!({}), "high"),
+        ("Debian:12", critical.clone(), urgency("unimportant"), "low"),
+        ("Debian:12", critical.clone(), urgency("not yet assigned"), "critical"),
+        (
+            "Ubuntu:24.04",
+            critical,
+            json!({ "severity": [{ "type": "Ubuntu", "score": "medium" }] }),
+            "medium",
+        ),
+    ] {
+        assert_eq!(read(ecosystem, fields, of_package).stated_severity.to_string(), expected, "{ecosystem}");
+    }
+    let bundle = read("Debian:12", json!({ "upstream": ["CVE-1", "CVE-2"] }), json!({})).flaw(None);
+    assert!(bundle.is_about("cve-2") && !bundle.is_called("CVE-2"));
+    let open = json!({
+        "ranges": [{ "type": "ECOSYSTEM", "events": [{ "introduced": "0" }] }],
+        "database_specific": { "last_known_affected_version_range": "< 2" },
+    });
+    assert_eq!(
+        json!(read("npm", json!({}), open).versions.ranges),
+        json!([[{ "introduced": "0" }, { "fixed": "2" }]])
+    );
+}
+
+#[tokio::test]
+async fn a_directory_without_usable_records_covers_nothing_and_replaces_nothing() {
+    let mut world = World::start().await;
+    world.publish("npm", &record("MAL-1", 1, "npm", "a", json!({})));
+    world.publish("Go", &record("MAL-2", 1, "Go", "b", json!({})));
+    world.publish("PyPI", &record("MAL-3", 1, "pypi", "c", json!({})));
+    let source = world.add().await.unwrap();
+    assert!(source.covers("npm") && !source.covers("PyPI"));
+    assert_eq!(["npm", "PyPI"].map(|name| source.directories[name].without_effect), [0, 1]);
+    world.upstream.put("npm/modified_id.csv", "");
+    assert!(world.add().await.unwrap_err().contains("no advisories for npm"));
+}

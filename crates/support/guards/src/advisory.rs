@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Severity, Versions};
 
-/// What one record says about one package. Its JSON is a stored format, in which `package` comes first.
+/// What one record says about one package. Its JSON is a stored format, in which `package` and `ecosystem` come first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Advisory {
@@ -22,6 +22,9 @@ pub struct Advisory {
     pub severity: Severity,
     /// Also those that only other records name.
     pub aliases: Vec<String>,
+    /// The flaws that a distribution's record bundles.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub upstream: Vec<String>,
     pub stated_severity: Severity,
     pub stated_aliases: Vec<String>,
 }
@@ -34,6 +37,8 @@ pub struct Flaw {
     pub severity: Severity,
     pub id: String,
     pub aliases: Vec<String>,
+    /// The flaws that a distribution's advisory bundles. A waiver for one of them does not lift it.
+    pub upstream: Vec<String>,
     /// For an image, the package in it that has the flaw.
     pub summary: String,
     /// The first later version without it.
@@ -47,6 +52,7 @@ impl Advisory {
             severity: *severity,
             id: id.clone(),
             aliases: aliases.clone(),
+            upstream: self.upstream.clone(),
             summary: summary.clone(),
             fixed,
         }
@@ -59,6 +65,10 @@ impl Advisory {
 }
 
 impl Flaw {
+    pub fn is_about(&self, name: &str) -> bool {
+        self.is_called(name) || self.upstream.iter().any(|id| id.eq_ignore_ascii_case(name))
+    }
+
     /// Distributions put their name before a CVE's.
     pub fn is_called(&self, name: &str) -> bool {
         let cve = self.id.find("CVE-").and_then(|start| self.id.get(start..));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
-use crate::{ActiveGuard, Block, Flaw, IMAGE, Scan, Waiver, ecosystems};
+use crate::{ActiveGuard, Block, Flaw, IMAGE, Scan, Severity, Waiver, ecosystems};
 
 /// Maven and apt show only a status line, which has no room for more.
 const NAMED_MAX: usize = 2;
@@ -65,9 +65,6 @@ pub fn objections(guards: &[Arc<ActiveGuard>], evidence: &Evidence, now: OffsetD
     for active in guards {
         let mut reasons =
             evidence.against_demands(active, |flaw| evidence.is_waived(flaw, active, guards, now));
-        if active.guard.report_only {
-            reasons.iter_mut().for_each(|(status, _)| *status = Status::Reported.min(*status));
-        }
         reasons.extend(evidence.against_blocks(active));
         if !active.is_readable {
             reasons.push((
@@ -97,22 +94,39 @@ impl Evidence {
         let guard = &active.guard;
         let mut reasons = Vec::new();
         if self.format == IMAGE && !guard.signers.is_empty() && guard.signers.is_disjoint(&self.signers) {
-            reasons.push((Status::Refused, "the image is not signed with a required key".to_owned()));
+            let status = if guard.report_unsigned { Status::Reported } else { Status::Refused };
+            reasons.push((status, "the image is not signed with a required key".to_owned()));
         }
         let mut flaws = &self.flaws;
         if let Some(scans) = self.scans.as_ref().filter(|_| active.demands_scans()) {
             match guard.scanners.iter().filter_map(|key| scans.get(key)).max_by_key(|scan| scan.finished) {
                 Some(newest) => flaws = &newest.flaws,
-                None => reasons.push((Status::Refused, "the image has no signed scan yet".to_owned())),
+                None => {
+                    let status = if active.enforces_scans() { Status::Refused } else { Status::Reported };
+                    reasons.push((
+                        status,
+                        "the image has no signed scan yet (see `gossamer job runs`)".to_owned(),
+                    ));
+                }
             }
         }
-        let grave =
-            flaws.iter().rev().filter(|flaw| guard.refuse.iter().any(|it| it.includes(flaw.severity)));
-        let (waived, refused): (Vec<_>, Vec<_>) = grave.partition(|flaw| is_waived(flaw));
-        reasons.extend(self.sentence(&refused).map(|reason| (Status::Refused, reason)));
-        reasons.extend(self.sentence(&waived).map(|reason| (Status::Waived, reason)));
-        if let Some(cause) = self.unjudged.as_ref().filter(|_| !guard.refuse.is_empty()) {
-            reasons.push(self.not_judged(cause));
+        let status_of = |flaw: &Flaw| {
+            let is_in =
+                |severities: &BTreeSet<Severity>| severities.iter().any(|it| it.includes(flaw.severity));
+            match (is_in(&guard.refuse), is_in(&guard.report)) {
+                (false, false) => Status::Allowed,
+                _ if is_waived(flaw) => Status::Waived,
+                (false, true) => Status::Reported,
+                (true, _) => Status::Refused,
+            }
+        };
+        for status in [Status::Refused, Status::Reported, Status::Waived] {
+            let found: Vec<_> = flaws.iter().rev().filter(|flaw| status_of(flaw) == status).collect();
+            reasons.extend(self.sentence(&found).map(|reason| (status, reason)));
+        }
+        if let Some(cause) = self.unjudged.as_ref().filter(|_| guard.judges_flaws()) {
+            let status = if guard.refuse.is_empty() { Status::Reported } else { Status::Unjudged };
+            reasons.push((status, self.not_judged(cause)));
         }
         reasons
     }
@@ -123,7 +137,7 @@ impl Evidence {
         let certain =
             self.blocks.iter().filter(|block| is_its(block)).map(|it| (Status::Refused, blocked(it)));
         let possible = self.unjudged_blocks.iter().find(|(block, _)| is_its(block));
-        certain.chain(possible.map(|(_, cause)| self.not_judged(cause))).collect()
+        certain.chain(possible.map(|(_, cause)| (Status::Unjudged, self.not_judged(cause)))).collect()
     }
 
     fn is_waived(
@@ -147,7 +161,14 @@ impl Evidence {
         };
         *format == self.format
             && self.names.iter().any(is_meant)
-            && version.as_ref().is_none_or(|version| version.eq_ignore_ascii_case(&self.version))
+            && version.as_ref().is_none_or(|version| self.has_version(version))
+    }
+
+    fn has_version(&self, version: &str) -> bool {
+        if self.format == IMAGE {
+            return self.version.starts_with(version);
+        }
+        version.trim_start_matches('v').eq_ignore_ascii_case(self.version.trim_start_matches('v'))
     }
 
     fn sentence(&self, flaws: &[&Flaw]) -> Option<String> {
@@ -156,8 +177,8 @@ impl Evidence {
         (!flaws.is_empty()).then(|| format!("{} has {}", self.label(), named.join(", ")))
     }
 
-    fn not_judged(&self, cause: &str) -> (Status, String) {
-        (Status::Unjudged, format!("{} cannot be judged, because {cause}", self.label()))
+    fn not_judged(&self, cause: &str) -> String {
+        format!("{} cannot be judged, because {cause}", self.label())
     }
 
     fn label(&self) -> String {

@@ -11,6 +11,9 @@ pub const OF_FORMATS: [(&str, &str); 7] = [
     ("pypi", "PyPI"),
 ];
 
+/// The other bundled formats that have packages.
+pub const WITHOUT: [&str; 3] = ["apt", "helm", "yum"];
+
 pub fn of_format(format: &str) -> Option<&'static str> {
     OF_FORMATS.into_iter().find(|(known, _)| *known == format).map(|(_, ecosystem)| ecosystem)
 }

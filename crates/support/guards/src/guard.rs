@@ -13,6 +13,7 @@ use crate::{Block, Reach, Scope, Severity, ecosystems};
 pub const IMAGE: &str = "image";
 
 const KEYS_MAX: usize = 16;
+const KEY_BYTES_MAX: usize = 4096;
 const ECOSYSTEMS_MAX: usize = 8;
 const REASON_CHARS_MAX: usize = 500;
 
@@ -26,6 +27,12 @@ pub struct Guard {
     /// Each includes the higher ones, except for `unrated`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub refuse: BTreeSet<Severity>,
+    /// Like `refuse`, but downloads pass and are only reported.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub report: BTreeSet<Severity>,
+    /// Whether advisories also apply to what was published or imported here.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub also_published: bool,
     /// OSV's ecosystems for a format that has no fixed one, such as `Debian:12`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub ecosystems: BTreeSet<String>,
@@ -35,9 +42,9 @@ pub struct Guard {
     /// Public keys in PEM, whose scans count. By default those of the guard `**`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub scanners: BTreeSet<String>,
-    /// Whether `refuse` and `signers` only report. Blocks always refuse.
+    /// Whether an image that lacks the signature passes, and is only reported.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub report_only: bool,
+    pub report_unsigned: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocks: Vec<Block>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -59,7 +66,7 @@ pub struct Waiver {
     pub format: String,
     /// For images, their repository.
     pub package: String,
-    /// As a refusal spells it. For an image, its digest. By default all.
+    /// As a refusal spells it. For an image, its digest with at least 12 digits. By default all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// Its id, or an alias.
@@ -89,9 +96,14 @@ impl Guard {
         Scope::of(&self.name)
     }
 
+    /// Whether it refuses or reports any severity.
+    pub fn judges_flaws(&self) -> bool {
+        !self.refuse.is_empty() || !self.report.is_empty()
+    }
+
     /// Scanners of images report no malware.
-    pub fn refuses_vulnerabilities(&self) -> bool {
-        self.refuse.iter().any(|severity| *severity != Severity::Malware)
+    pub fn judges_vulnerabilities(&self) -> bool {
+        self.refuse.union(&self.report).any(|severity| *severity != Severity::Malware)
     }
 
     /// Refuses what could have no effect. Only formats can tell whether the versions of blocks exist in their order.
@@ -101,14 +113,16 @@ impl Guard {
         let keys = self.signers.len() + self.scanners.len();
         if keys > KEYS_MAX || self.ecosystems.len() > ECOSYSTEMS_MAX {
             return Err(format!("it can have {KEYS_MAX} keys and {ECOSYSTEMS_MAX} ecosystems at most"));
+        } else if self.signers.union(&self.scanners).any(|key| key.len() > KEY_BYTES_MAX) {
+            return Err(format!("the file of a key can have {KEY_BYTES_MAX} bytes at most"));
         } else if keys > 0 && !reach.includes(None) {
             return Err("--require-signature and --scanner are only for images".to_owned());
         } else if !self.ecosystems.is_empty() && !matches!(reach, Reach::Format(_)) {
             return Err("--ecosystem is only for repositories of one format, such as apt/debian".to_owned());
-        } else if self.report_only && self.refuse.is_empty() && self.signers.is_empty() {
-            return Err(
-                "--report-only needs --refuse or --require-signature; blocks always refuse".to_owned()
-            );
+        } else if self.also_published && reach == Reach::Images {
+            return Err("--also-published is only for packages".to_owned());
+        } else if self.report_unsigned && self.signers.is_empty() {
+            return Err("`report_unsigned` needs `signers`".to_owned());
         }
         self.check_feed(registry_has_scanners)?;
         for block in &self.blocks {
@@ -124,7 +138,7 @@ impl Guard {
 
     fn check_feed(&self, registry_has_scanners: bool) -> Result<(), String> {
         match self.scope().reach() {
-            _ if self.refuse.is_empty() && self.ecosystems.is_empty() => Ok(()),
+            _ if !self.judges_flaws() && !self.also_published && self.ecosystems.is_empty() => Ok(()),
             Reach::Format(format) if !ecosystems::has_packages(format) => {
                 Err(format!("no advisories apply to {format}, whose files have no packages"))
             }
@@ -136,7 +150,7 @@ impl Guard {
                      such as Debian:12 for apt or AlmaLinux:9 for yum, or use `gossamer block`"
                 ))
             }
-            Reach::Images if !self.refuses_vulnerabilities() => {
+            Reach::Images if !self.judges_vulnerabilities() => {
                 Err("scans of images report no malware: refuse a severity, such as critical".to_owned())
             }
             Reach::Images if self.scanners.is_empty() && !registry_has_scanners => {
@@ -156,7 +170,7 @@ impl Guard {
             return Err(format!("\"{advisory:.80}\" is no id of an advisory, such as CVE-2026-1234"));
         }
         match version {
-            Some(digest) if format == IMAGE && digest.parse::<Digest>().is_err() => {
+            Some(digest) if format == IMAGE && !begins_digest(digest) => {
                 Err("name an image by its digest, or name only its repository".to_owned())
             }
             Some(version) if !may_be_version(version) => Err("name one version, or none for all".to_owned()),
@@ -176,4 +190,11 @@ impl Guard {
         }
         ecosystems::check_name(format, package)
     }
+}
+
+/// Lists show twelve digits.
+fn begins_digest(text: &str) -> bool {
+    let digits = text.strip_prefix("sha256:").or(text.strip_prefix("sha512:")).unwrap_or_default();
+    (12..=128).contains(&digits.len())
+        && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
 }

@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::scope::REGISTRY;
-use crate::{Block, Guard, Reach, Scope, Versions, ecosystems, names_repository};
+use crate::{Block, Guard, Reach, Scope, Severity, Versions, ecosystems, names_repository};
 
 type ByPackage = BTreeMap<String, Vec<(Block, Versions)>>;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct GuardSet {
     by_name: BTreeMap<String, Arc<ActiveGuard>>,
-    /// Those for patterns and for caches of images, each with its pattern.
-    wide: Vec<(String, Arc<ActiveGuard>)>,
+    of_patterns: Vec<Arc<ActiveGuard>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -27,18 +26,14 @@ pub struct ActiveGuard {
 
 impl GuardSet {
     /// A guard that cannot be read is given as none.
-    pub fn new(guards: &BTreeMap<&str, Option<&Guard>>, is_cache: impl Fn(&str) -> bool) -> Self {
+    pub fn new(guards: &BTreeMap<&str, Option<&Guard>>) -> Self {
         let registry = guards.get(REGISTRY).copied().flatten();
         let scanners = registry.map(|guard| guard.scanners.clone()).unwrap_or_default();
         let mut set = Self::default();
         for (&name, guard) in guards {
             let active = Arc::new(ActiveGuard::new(name, *guard, &scanners));
-            match Scope::of(name) {
-                Scope::Pattern(pattern) => set.wide.push((pattern.to_owned(), Arc::clone(&active))),
-                Scope::Repository(prefix) if is_cache(prefix) => {
-                    set.wide.push((format!("{prefix}/**"), Arc::clone(&active)));
-                }
-                Scope::Repository(_) | Scope::Team(_) => {}
+            if let Scope::Pattern(_) = Scope::of(name) {
+                set.of_patterns.push(Arc::clone(&active));
             }
             set.by_name.insert(name.to_owned(), active);
         }
@@ -63,9 +58,9 @@ impl GuardSet {
 
     /// Those of a repository, which `team` owns. The widest come first.
     pub fn covering(&self, repository: &str, team: Option<&str>) -> Vec<Arc<ActiveGuard>> {
-        let wide = self.wide.iter().filter(|(pattern, _)| names_repository(pattern, repository));
+        let wide = self.of_patterns.iter().filter(|active| names_repository(&active.guard.name, repository));
         let of_team = team.and_then(|team| self.by_name.get(&Scope::Team(team).name()));
-        wide.map(|(_, active)| active).chain(of_team).chain(self.by_name.get(repository)).cloned().collect()
+        wide.chain(of_team).chain(self.by_name.get(repository)).cloned().collect()
     }
 }
 
@@ -99,6 +94,19 @@ impl ActiveGuard {
     /// A guard that is also for packages leaves images alone until it has a scanner.
     pub fn demands_scans(&self) -> bool {
         let is_for_images = self.guard.scope().reach() == Reach::Images || !self.guard.scanners.is_empty();
-        is_for_images && self.guard.refuses_vulnerabilities()
+        is_for_images && self.guard.judges_vulnerabilities()
+    }
+
+    pub(crate) fn enforces_scans(&self) -> bool {
+        self.demands_scans() && self.guard.refuse.iter().any(|severity| *severity != Severity::Malware)
+    }
+
+    /// Whether it can do more than report. `format` is none for images.
+    pub fn can_refuse(&self, format: Option<&str>) -> bool {
+        match format {
+            _ if !self.is_readable => true,
+            Some(format) => self.has_blocks(format) || !self.guard.refuse.is_empty(),
+            None => self.enforces_scans() || (!self.guard.signers.is_empty() && !self.guard.report_unsigned),
+        }
     }
 }

@@ -65,6 +65,7 @@ impl Scan {
         let found =
             result.results.into_iter().flatten().filter_map(|target| target.vulnerabilities).flatten();
         let flaws = found.map(|it| Flaw {
+            upstream: Vec::new(),
             severity: Severity::of_word(&it.severity),
             id: it.id,
             aliases: it.aliases,

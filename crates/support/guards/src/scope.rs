@@ -13,7 +13,7 @@ pub enum Scope<'a> {
     /// As in an access rule. Only administrators change these.
     Pattern(&'a str),
     Team(&'a str),
-    /// In full, such as `artifacts/npm/shop`. Or the prefix of a cache of images.
+    /// In full, such as `artifacts/npm/shop`.
     Repository(&'a str),
 }
 

@@ -21,7 +21,7 @@ impl Severity {
     /// From the word of a database or a scanner.
     pub fn of_word(word: &str) -> Self {
         match word.to_ascii_lowercase().as_str() {
-            "none" | "negligible" | "low" => Self::Low,
+            "none" | "negligible" | "unimportant" | "low" => Self::Low,
             "medium" | "moderate" => Self::Medium,
             "high" | "important" => Self::High,
             "critical" => Self::Critical,

@@ -9,6 +9,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _};
 use flate2::bufread::GzDecoder;
 use gossamer_oci::{Descriptor, Manifest};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{Advisory, ecosystems};
 
@@ -60,6 +61,8 @@ pub struct Settings {
     pub every_seconds: u64,
     /// The private networks in which the URL may be.
     pub allow: Vec<String>,
+    /// Whether its records only add to those of other sources. Alone, it satisfies no guard and answers no audit.
+    pub supplement: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +72,8 @@ pub struct Directory {
     pub advisories: u64,
     /// Those for which no alias has a severity either.
     pub unrated: u64,
+    /// Records that name no package of this ecosystem, or no version of it.
+    pub without_effect: u64,
     /// All that it has had, such as `Debian:12`.
     pub ecosystems: BTreeSet<String>,
     /// Tells whether the directory has changed since it was last read whole.
@@ -83,11 +88,11 @@ impl Source {
         state.filter(|state| state.format == FORMAT).ok_or_else(|| reason.to_owned())
     }
 
-    /// A language may have no advisories. For any other name, that points to a mistake.
+    /// Whether the lack of an advisory says something about a package of this ecosystem.
     pub fn covers(&self, ecosystem: &str) -> bool {
-        let is_language = ecosystems::OF_FORMATS.iter().any(|(_, known)| *known == ecosystem);
         let directory = self.directories.get(ecosystems::directory(ecosystem));
-        directory.is_some_and(|directory| is_language || directory.ecosystems.contains(ecosystem))
+        !self.settings.supplement
+            && directory.is_some_and(|directory| directory.ecosystems.contains(ecosystem))
     }
 }
 
@@ -106,18 +111,31 @@ pub fn shard_name(directory: &str, hash: u32) -> String {
     format!("{directory}/{}", hash % SHARDS)
 }
 
-/// The advisories in a shard, or only those of one package.
-pub fn read_shard(packed: &[u8], package: Option<&str>) -> io::Result<Vec<Advisory>> {
+/// The advisories in a shard, or only those of one ecosystem's package.
+pub fn read_shard(packed: &[u8], package: Option<(&str, &str)>) -> io::Result<Vec<Advisory>> {
     let beginning = match package {
-        Some(package) => format!("{{\"package\":{},", serde_json::to_string(package)?),
+        Some((ecosystem, package)) => {
+            format!("{{\"package\":{},\"ecosystem\":{},", json!(package), json!(ecosystem))
+        }
         None => String::new(),
     };
+    read_lines(packed, |line| line.starts_with(&beginning))
+}
+
+/// Whether an advisory in a shard is about this id.
+pub fn mentions(packed: &[u8], id: &str) -> io::Result<bool> {
+    let ending = format!("{id}\"").to_ascii_lowercase();
+    let candidates = read_lines(packed, |line| line.to_ascii_lowercase().contains(&ending))?;
+    Ok(candidates.iter().any(|advisory| advisory.flaw(None).is_about(id)))
+}
+
+fn read_lines(packed: &[u8], is_wanted: impl Fn(&str) -> bool) -> io::Result<Vec<Advisory>> {
     let mut lines = BufReader::new(GzDecoder::new(packed)).take(LAYER_BYTES_MAX);
-    let mut line = Vec::new();
+    let mut line = String::new();
     let mut advisories = Vec::new();
-    while lines.read_until(b'\n', &mut line)? > 0 {
-        if line.starts_with(beginning.as_bytes()) {
-            advisories.push(serde_json::from_slice(&line)?);
+    while lines.read_line(&mut line)? > 0 {
+        if is_wanted(&line) {
+            advisories.push(serde_json::from_str(&line)?);
         }
         line.clear();
     }

@@ -128,8 +128,7 @@ fn a_guard_that_could_have_no_effect_is_refused() {
 
 fn status(guards: Value, repository: &str, evidence: &Evidence) -> Status {
     let guards: Vec<Guard> = from_value(guards).unwrap();
-    let set =
-        GuardSet::new(&guards.iter().map(|it| (it.name.as_str(), Some(it))).collect(), |it| it == "hub");
+    let set = GuardSet::new(&guards.iter().map(|it| (it.name.as_str(), Some(it))).collect());
     let found = objections(&set.covering(repository, Some("shop")), evidence, datetime!(2026-01-01 0:00 UTC));
     found.first().map(|objection| objection.status).unwrap_or_default()
 }
@@ -154,13 +153,14 @@ fn only_an_overriding_waiver_lifts_another_guard_and_only_until_its_end() {
         json!({"name": "team:shop", "refuse": ["low"], "waivers": [waiver]})
     };
     let all = json!({"name": "**", "refuse": ["high"]});
-    let reporting = json!({"name": "artifacts/pypi/shop/**", "refuse": ["high"], "report_only": true});
+    let reporting = json!({"name": "artifacts/pypi/shop/**", "refuse": ["malware"], "report": ["high"]});
     for (guards, expected) in [
         (json!([own(2026, false)]), Status::Waived),
         (json!([own(2025, true)]), Status::Refused),
         (json!([own(2026, false), all]), Status::Refused),
         (json!([own(2026, true), all]), Status::Waived),
         (json!([reporting]), Status::Reported),
+        (json!([{"name": "**", "refuse": ["high"], "report": ["low"]}]), Status::Refused),
         (json!([reporting, all]), Status::Refused),
         (json!([{"name": "**", "refuse": ["critical", "unrated"]}]), Status::Allowed),
         (json!([{"name": "a*/**", "refuse": ["low"]}]), Status::Allowed),
@@ -181,7 +181,12 @@ fn a_teams_keys_do_not_satisfy_the_registry() {
     for (other, expected) in [
         (json!({"name": "**", "refuse": ["high"]}), Status::Allowed),
         (json!({"name": "**", "refuse": ["high"], "scanners": ["theirs"]}), Status::Refused),
-        (json!({"name": "hub", "signers": ["theirs"]}), Status::Refused),
+        (json!({"name": "hub/**", "signers": ["theirs"]}), Status::Refused),
+        (json!({"name": "**", "signers": ["theirs"], "report_unsigned": true}), Status::Reported),
+        (
+            json!({"name": "**", "refuse": ["malware"], "report": ["low"], "scanners": ["theirs"]}),
+            Status::Reported,
+        ),
         (json!({"name": "hub/*", "refuse": ["high"]}), Status::Refused),
     ] {
         assert_eq!(status(json!([team, other]), "hub/app", &evidence), expected, "{other}");

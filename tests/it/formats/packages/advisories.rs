@@ -103,6 +103,13 @@ fn dnf_is_refused_malware_from_a_mirror() {
     world.sh("gossamer repo snapshot yum/far yum/frozen; gossamer block add yum xz@5.9 --repo yum/far --reason backdoor");
     world.refuses("gossamer repo promote yum/far yum/stable", "backdoor");
     let file = world.sh("ls 5.9");
+    world.sh("gossamer repo snapshot yum/far yum/middle; gossamer repo snapshot yum/middle yum/last; gossamer repo delete-snapshot yum/middle");
+    assert_eq!(world.status("", &format!("/artifacts/yum/last/repo/{file}")), "403");
+    as_admin(&world, "gossamer repo set '**' --refuse high");
+    world.refuses(
+        "gossamer repo set yum/public --no-guard",
+        "an ecosystem that the guard of the registry needs",
+    );
     assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
 }
 
@@ -169,8 +176,17 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
     );
     assert_eq!(["public", "outer"].map(|name| statuses(&world, name)), ["200 200", "503 503"]);
     world.refuses(&format!("{ADMIN}; gossamer doctor >&2"), "guard-cannot-judge");
+    world.refuses("gossamer advisories affected", "the list is incomplete");
 
     critical(&world, "GHSA-1", "1.3.0");
+    let said = as_admin(&world, "gossamer advisories add osv www/osv --supplement");
+    assert!(said.contains("has no advisories for npm"), "{said}");
+    world.sh("gossamer repo set npm/second --upstream http://127.0.0.1:5000/artifacts/npm/far/ --refuse low");
+    let first = world.sh(&format!("curl -si --cacert ca.crt -u bob:a-long-password {URL}/artifacts/npm/second/left-pad/-/left-pad-1.10.0.tgz"));
+    assert!(
+        first.contains(" 503") && first.contains("held back by") && !first.contains("no core"),
+        "{first}"
+    );
     as_admin(&world, "gossamer advisories add osv https://mirror.example.org/osv/");
     assert_eq!(
         ["public", "inner", "outer"].map(|name| statuses(&world, name)),
@@ -189,6 +205,14 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
     assert_eq!(
         ["outer", "frozen", "far"].map(|name| statuses(&world, name)),
         ["403 200", "403 200", "200 200"]
+    );
+    // Trying a further severity leaves the others in force.
+    world.sh("gossamer repo set npm/far --also-published; gossamer repo set npm/far --refuse unrated --report-only");
+    assert_eq!(statuses(&world, "far"), "403 200");
+    assert!(
+        world
+            .sh("gossamer advisories affected GHSA-9 2>&1")
+            .contains("no source has an advisory about GHSA-9")
     );
     let blob = format!(
         "/v2/artifacts/npm/public/upstream/blobs/{}",

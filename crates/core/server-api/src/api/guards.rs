@@ -47,6 +47,8 @@ answers! {
         /// All versions by their gravest flaw, also the unlisted ones.
         by_severity: BTreeMap<Severity, u64>,
         by_status: BTreeMap<Status, u64>,
+        /// Whether some stored versions could not be judged.
+        is_partial: bool,
         /// Why the list may lack something.
         warnings: Vec<String>,
     }

@@ -70,7 +70,7 @@ impl Allowance {
         self.bytes = self.bytes.saturating_add(bytes);
         if self.bytes > BYTES_MAX {
             let detail = format!(
-                "the admission policy cannot judge an artifact whose descriptors and annotations, with those of its \
+                "admission cannot judge an artifact whose descriptors and annotations, with those of its \
                  referrers and indexes, exceed {} MiB; delete referrers that it does not need",
                 BYTES_MAX >> 20
             );

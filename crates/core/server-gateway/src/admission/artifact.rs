@@ -397,11 +397,10 @@ impl Sum {
 }
 
 pub(super) fn within_limit(count: usize, what: &str) -> Result<(), Problem> {
-    let detail =
-        || format!("the admission policy cannot judge an artifact with more than {RELATED_MAX} {what}");
+    let detail = || format!("admission cannot judge an artifact with more than {RELATED_MAX} {what}");
     if count <= RELATED_MAX { Ok(()) } else { Err(Problem::new(StatusCode::FORBIDDEN, detail())) }
 }
 
 pub(super) fn unread(error: Error) -> Problem {
-    Problem::of_registry(&error, "cannot read what the admission policy needs")
+    Problem::of_registry(&error, "cannot read what admission needs")
 }

@@ -165,7 +165,6 @@ fn unnamed(digest: &Digest, size: u64) -> Result<StoredManifest, Problem> {
 }
 
 fn undecided() -> Refusal {
-    let detail =
-        "the admission policy cannot judge all manifests that name this blob; get its manifest first";
+    let detail = "admission cannot judge all manifests that name this blob; get its manifest first";
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into()
 }

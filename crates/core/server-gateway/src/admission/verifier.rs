@@ -12,7 +12,7 @@ use super::cosign::{self, Format, Verified};
 use super::keys::Keys;
 
 /// The largest layer that is verified: an attested SBOM of a large image. It is in memory about four times.
-const LAYER_BYTES_MAX: u64 = 16 << 20;
+pub(crate) const LAYER_BYTES_MAX: u64 = 16 << 20;
 
 /// Only one layer above this is read at a time.
 const SMALL_BYTES_MAX: u64 = 512 << 10;

@@ -161,6 +161,8 @@ impl Gateway {
         let is_by_policy = reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some();
         if is_by_policy || reason.contains(crate::guards::REFUSED) {
             return Problem::new(StatusCode::FORBIDDEN, reason);
+        } else if reason.contains(crate::guards::HELD_BACK) {
+            return Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason);
         }
         Problem::lacking(principal, reason)
     }

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_guards::calls::VerdictQuery;
 use gossamer_guards::source::{PLUGIN, Source};
-use gossamer_guards::{Guard, Reach, ecosystems};
+use gossamer_guards::{Guard, Reach, Scope, Severity, ecosystems};
 use gossamer_oci::PluginName;
 use http::StatusCode;
 use time::OffsetDateTime;
 
-use super::Guards;
 use super::sources::Edition;
+use super::{Guards, Selection};
 use crate::admission::keys::Keys;
 use crate::responses::problem::Problem;
 
@@ -31,7 +31,9 @@ impl Guards {
             let versions = block.parse_versions().map_err(invalid)?;
             let mut known = present.iter().flat_map(|present| present.blocks(&block.format, &block.package));
             // A block of all versions needs no order, and so can be set while a bundled format is down.
-            let is_plain = versions.bounds().count() == 0 && ecosystems::of_format(&block.format).is_some();
+            let is_bundled = ecosystems::of_format(&block.format).is_some()
+                || ecosystems::WITHOUT.contains(&block.format.as_str());
+            let is_plain = versions.bounds().count() == 0 && is_bundled;
             if !is_plain && !known.any(|(_, known)| *known == versions) {
                 new.entry(&block.format).or_default().push(versions);
             }
@@ -39,8 +41,12 @@ impl Guards {
         for (format, sets) in new {
             let plugin: PluginName = format.parse().map_err(|_| invalid(format!("{format} is no format")))?;
             let answer = self.verdicts.ask(&plugin, &VerdictQuery { version: None, sets }).await;
-            let unchecked =
-                |why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("cannot check the block: {why}"));
+            let unchecked = |why| {
+                Problem::new(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    format!("cannot check the block: {why}; a block of all versions needs no plugin"),
+                )
+            };
             if let Some(mistake) = answer.map_err(unchecked)?.mistake {
                 return Err(invalid(format!("a block for {format}: {mistake}")));
             }
@@ -51,50 +57,106 @@ impl Guards {
     /// For whoever sets or reads it.
     pub async fn warnings(&self, guard: &Guard) -> Vec<String> {
         let mut warnings = match self.sources.refresh().await {
-            Ok(edition) => self.lacks(guard, &edition),
+            Ok(edition) => [self.lacks(guard, &edition), self.unrated(guard, &edition)].concat(),
             Err(problem) => vec![problem.detail().to_owned()],
         };
         let scope = guard.scope();
-        if guard.refuse.is_empty() || matches!(scope.reach(), Reach::Format(_) | Reach::Images) {
+        if guard.name == "**" && guard.scanners.is_empty() {
+            let in_force = self.in_force();
+            let others = in_force.all().filter(|active| active.guard.name != guard.name);
+            warnings.extend(others.filter_map(|active| self.without_scanner(&active.guard)));
+        }
+        if !guard.judges_flaws() || matches!(scope.reach(), Reach::Format(_) | Reach::Images) {
             return warnings;
         }
-        let others = self
-            .formats(guard)
-            .into_iter()
-            .filter(|format| ["apt", "helm", "yum"].contains(&format.as_str()));
+        let others =
+            self.formats(guard).into_iter().filter(|format| ecosystems::WITHOUT.contains(&format.as_str()));
         warnings.extend(others.map(|format| {
             format!(
                 "the guard of {scope} applies advisories to {format} only where a guard names an --ecosystem"
             )
         }));
-        if scope.reach() == Reach::Everything && guard.refuses_vulnerabilities() && !self.has_scanners(guard)
-        {
-            warnings.push(format!(
-                "the guard of {scope} refuses no image for its flaws until it has a --scanner"
-            ));
-        }
+        warnings.extend(self.without_scanner(guard));
         warnings
+    }
+
+    /// Where a wide guard seems to judge what is stored, and does not.
+    pub async fn omissions(&self, selection: &Selection<'_>) -> Result<BTreeSet<String>, Problem> {
+        let in_force = self.in_force();
+        let mut omissions = BTreeSet::new();
+        if !in_force.all().any(|active| active.guard.judges_flaws()) {
+            return Ok(omissions);
+        }
+        for (name, parts) in self.parts().await? {
+            let Some(part) = parts.first().filter(|_| (selection.includes)(&name)) else { continue };
+            let guards = self.of_names(&in_force, std::slice::from_ref(&name));
+            let mut found = BTreeSet::new();
+            if part.plugin().is_none() {
+                found.extend(guards.iter().filter_map(|active| self.without_scanner(&active.guard)));
+            } else if name.starts_with("artifacts/apt/")
+                && parts.iter().any(|part| part.as_str().ends_with("/upstream"))
+                && guards.iter().any(|active| active.guard.judges_flaws())
+                && self.covering_ecosystems(&name).await.is_empty()
+            {
+                found.insert(format!(
+                    "no advisories apply to {} until it has an --ecosystem",
+                    Scope::of(&name)
+                ));
+            }
+            if !found.is_subset(&omissions) && self.may_pull(selection, part).await {
+                omissions.extend(found);
+            }
+        }
+        Ok(omissions)
+    }
+
+    async fn covering_ecosystems(&self, repository: &str) -> BTreeSet<String> {
+        let Ok(repository) = repository.parse() else { return BTreeSet::new() };
+        let guards = self.covering(&repository).await.unwrap_or_default();
+        guards.iter().flat_map(|active| active.guard.ecosystems.clone()).collect()
+    }
+
+    fn without_scanner(&self, guard: &Guard) -> Option<String> {
+        let scope = guard.scope();
+        match scope.reach() {
+            _ if !guard.judges_vulnerabilities() || self.has_scanners(guard) => None,
+            Reach::Images => Some(format!("the guard of {scope} demands scans, and has no --scanner")),
+            Reach::Everything => {
+                Some(format!("the guard of {scope} refuses no image for its flaws until it has a --scanner"))
+            }
+            Reach::Format(_) | Reach::Formats => None,
+        }
+    }
+
+    fn unrated(&self, guard: &Guard, edition: &Edition) -> Vec<String> {
+        let needs_ratings = guard.judges_vulnerabilities() && !guard.refuse.contains(&Severity::Unrated);
+        let unrated =
+            self.ecosystems(guard).filter(|it| needs_ratings && edition.covers(it) && !edition.rates_any(it));
+        unrated
+            .map(|it| format!("no advisory for {it} has a severity, so only `--refuse unrated` refuses any"))
+            .collect()
+    }
+
+    /// Those whose advisories it needs.
+    fn ecosystems(&self, guard: &Guard) -> impl Iterator<Item = String> {
+        let usual = self.formats(guard).into_iter().filter_map(|format| ecosystems::of_format(&format));
+        usual.filter(|_| guard.judges_flaws()).map(str::to_owned).chain(guard.ecosystems.clone())
     }
 
     /// What the guard needs in order to let anything pass, and does not have.
     pub fn lacks(&self, guard: &Guard, edition: &Edition) -> Vec<String> {
         let scope = guard.scope();
-        let usual = self.formats(guard).into_iter().filter_map(|format| ecosystems::of_format(&format));
-        let needed =
-            usual.filter(|_| !guard.refuse.is_empty()).map(str::to_owned).chain(guard.ecosystems.clone());
-        let missing: Vec<_> = needed.filter(|ecosystem| !edition.covers(ecosystem)).collect();
+        let missing: Vec<_> = self.ecosystems(guard).filter(|ecosystem| !edition.covers(ecosystem)).collect();
         let mut lacks = Vec::new();
         if !missing.is_empty() {
-            let is_enforced = !guard.report_only && !guard.refuse.is_empty();
+            let is_enforced = !guard.refuse.is_empty();
             let effect = if is_enforced { "an upstream's packages get 503" } else { "it finds nothing" };
             lacks.push(format!(
                 "the guard of {scope} has no advisories for {}, so {effect} until `gossamer advisories add` has read some",
                 missing.join(", ")
             ));
         }
-        if scope.reach() == Reach::Images && guard.refuses_vulnerabilities() && !self.has_scanners(guard) {
-            lacks.push(format!("the guard of {scope} demands scans, and has no --scanner"));
-        }
+        lacks.extend(self.without_scanner(guard).filter(|_| scope.reach() == Reach::Images));
         lacks
     }
 

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use gossamer_events::owner_key;
-use gossamer_guards::{ActiveGuard, GuardSet, ecosystems};
+use gossamer_events::{SnapshotMark, owner_key};
+use gossamer_guards::{ActiveGuard, Evidence, GuardSet, IMAGE, Objection, ecosystems, objections};
 use gossamer_oci::{Reference, RepositoryName};
-use serde::Deserialize;
+use http::StatusCode;
+use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::Guards;
@@ -18,17 +19,21 @@ use crate::responses::problem::Problem;
 
 /// So that downloads share one look at teams, snapshots and groups. A change of a guard ends it at once.
 const LEASE: Duration = Duration::from_millis(200);
-const COVERAGE_BYTES: usize = 1024;
-/// Of a repository, its snapshots of snapshots, and the groups on the way.
-const NAMES_MAX: usize = 256;
+/// The memory for each name in a coverage, and for each byte of its keys.
+const NAME_BYTES: usize = 512;
+const KEY_BYTES_FACTOR: usize = 8;
+/// Of a snapshot of snapshots.
+const SOURCES_MAX: usize = 4096;
 
 pub(super) type Coverages = Memo<(RepositoryName, Option<RepositoryName>), Arc<Coverage>, { 2 << 20 }>;
 
 pub(super) struct Coverage {
     /// Empty unless one says something about this format.
     pub(super) guards: Vec<Arc<ActiveGuard>>,
-    /// The repositories whose guards these are.
-    pub(super) names: Vec<String>,
+    /// The repository itself, and the groups on the way.
+    direct: Covered,
+    /// Of which any of them is a snapshot.
+    sources: Covered,
     /// Those whose advisories apply. Empty for a team's own packages.
     pub(super) ecosystems: BTreeSet<String>,
     pub(super) signers: Verifier,
@@ -37,15 +42,48 @@ pub(super) struct Coverage {
     until: Instant,
 }
 
-/// The annotation of a snapshot's mark.
-#[derive(Deserialize)]
-struct Mark {
-    from: String,
+struct Covered {
+    repositories: Vec<String>,
+    guards: Vec<Arc<ActiveGuard>>,
 }
 
 impl Coverage {
-    pub(super) fn refuses_flaws(&self) -> bool {
-        self.guards.iter().any(|active| !active.guard.refuse.is_empty())
+    pub(super) fn judges_flaws(&self) -> bool {
+        self.guards.iter().any(|active| active.guard.judges_flaws())
+    }
+
+    pub(super) fn can_refuse(&self, stored: &RepositoryName) -> bool {
+        let format = stored.plugin();
+        self.guards.iter().any(|active| active.can_refuse(format.as_ref().map(|it| it.as_str())))
+    }
+
+    /// Those whose guards these are.
+    pub(super) fn repositories(&self) -> Vec<String> {
+        self.direct.repositories.iter().chain(&self.sources.repositories).cloned().collect()
+    }
+
+    /// The gravest comes first. A waiver for a snapshot's source lifts no guard that only the snapshot has.
+    pub(super) fn objections(&self, evidence: &Evidence) -> Vec<Objection> {
+        let now = OffsetDateTime::now_utc();
+        let mut all = objections(&self.guards, evidence, now);
+        if all.is_empty() || self.sources.repositories.is_empty() {
+            return all;
+        }
+        let mut own = evidence.clone();
+        own.names.retain(|name| evidence.format != IMAGE || self.direct.repositories.contains(name));
+        let is_inherited =
+            |it: &Objection| self.sources.guards.iter().any(|active| active.guard.name == it.guard);
+        all.retain(is_inherited);
+        all.extend(objections(&self.direct.guards, &own, now).into_iter().filter(|it| !is_inherited(it)));
+        all.sort_by_key(|objection| std::cmp::Reverse(objection.status));
+        all
+    }
+
+    fn bytes(&self) -> usize {
+        let guards = self.direct.guards.iter().chain(&self.sources.guards);
+        let keys: usize =
+            guards.flat_map(|it| it.guard.signers.union(&it.guard.scanners)).map(String::len).sum();
+        (1 + self.repositories().len()) * NAME_BYTES + keys * KEY_BYTES_FACTOR
     }
 }
 
@@ -64,15 +102,18 @@ impl Guards {
         if let Some(known) = self.coverages.get(&key).filter(is_current) {
             return Ok(known);
         }
-        let names = Box::pin(self.names(owner_key(stored), through)).await?;
-        let coverage = Arc::new(self.cover(&set, stored, names));
-        self.coverages.insert(key, Arc::clone(&coverage), COVERAGE_BYTES);
+        let direct = Box::pin(self.on_the_way(owner_key(stored), through)).await?;
+        let sources = Box::pin(self.sources_of(&direct)).await?;
+        let coverage = Arc::new(self.cover(&set, stored, [direct, sources]));
+        self.coverages.insert(key, Arc::clone(&coverage), coverage.bytes());
         Ok(coverage)
     }
 
     /// The guards of a repository as users name it, and of its source if it is a snapshot.
     pub async fn covering(&self, repository: &RepositoryName) -> Result<Vec<Arc<ActiveGuard>>, Problem> {
-        Ok(self.of_names(&self.in_force(), &self.names(repository.as_str(), None).await?))
+        let mut names = vec![repository.to_string()];
+        names.extend(self.sources_of(&names).await?);
+        Ok(self.of_names(&self.in_force(), &names))
     }
 
     /// Whether a guard may refuse what a format fetches for this repository or a member of it. In doubt, yes.
@@ -85,19 +126,22 @@ impl Guards {
         self.of_names(&self.in_force(), &names).iter().any(is_relevant)
     }
 
-    fn of_names(&self, set: &GuardSet, names: &[String]) -> Vec<Arc<ActiveGuard>> {
+    pub(super) fn of_names(&self, set: &GuardSet, names: &[String]) -> Vec<Arc<ActiveGuard>> {
         let teams = self.gateway.registry.team_shares();
         let of_name = |name: &String| set.covering(name, teams.owner(name).map(|share| share.team.as_str()));
         let mut seen = BTreeSet::new();
         names.iter().flat_map(of_name).filter(|active| seen.insert(active.guard.name.clone())).collect()
     }
 
-    fn cover(&self, set: &Arc<GuardSet>, stored: &RepositoryName, names: Vec<String>) -> Coverage {
-        let mut guards = self.of_names(set, &names);
+    fn cover(&self, set: &Arc<GuardSet>, stored: &RepositoryName, names: [Vec<String>; 2]) -> Coverage {
+        let mut guards = self.of_names(set, &names.concat());
+        let [direct, sources] =
+            names.map(|repositories| Covered { guards: self.of_names(set, &repositories), repositories });
+        let also_published = guards.iter().any(|active| active.guard.also_published);
         let plugin = stored.plugin();
         let format = plugin.as_ref().map(|plugin| plugin.as_str());
         let mut ecosystems = BTreeSet::new();
-        if let Some(format) = format.filter(|format| is_public(format, stored)) {
+        if let Some(format) = format.filter(|format| also_published || is_public(format, stored)) {
             ecosystems.extend(ecosystems::of_format(format).map(str::to_owned));
             ecosystems.extend(guards.iter().flat_map(|active| active.guard.ecosystems.clone()));
         }
@@ -110,7 +154,8 @@ impl Guards {
         }
         Coverage {
             guards,
-            names,
+            direct,
+            sources,
             ecosystems,
             signers,
             scanners,
@@ -119,39 +164,51 @@ impl Guards {
         }
     }
 
-    async fn names(&self, holder: &str, through: Option<&RepositoryName>) -> Result<Vec<String>, Problem> {
-        let mut open = Vec::from_iter(through.map(ToString::to_string));
-        if let Some(group) = through {
-            for inner in self.gateway.members_of(group).await? {
-                if self.gateway.members_of(&inner).await?.iter().any(|member| member.as_str() == holder) {
-                    open.push(inner.to_string());
-                }
+    /// `holder` comes first.
+    async fn on_the_way(
+        &self,
+        holder: &str,
+        through: Option<&RepositoryName>,
+    ) -> Result<Vec<String>, Problem> {
+        let mut names = vec![holder.to_owned()];
+        let Some(group) = through else { return Ok(names) };
+        for inner in self.gateway.members_of(group).await? {
+            if self.gateway.members_of(&inner).await?.iter().any(|member| member.as_str() == holder) {
+                names.push(inner.to_string());
             }
         }
-        open.push(holder.to_owned());
-        let mut names = Vec::new();
-        while let Some(name) = open.pop() {
-            if names.len() == NAMES_MAX {
-                return Err(Problem::new(
-                    http::StatusCode::CONFLICT,
-                    "guards cannot follow so many snapshots of snapshots",
-                ));
-            } else if !names.contains(&name) {
-                open.extend(self.source_of_snapshot(&name).await?);
-                names.push(name);
-            }
-        }
+        names.push(group.to_string());
         Ok(names)
     }
 
-    async fn source_of_snapshot(&self, repository: &str) -> Result<Option<String>, Problem> {
+    /// The mark of an older release names only the nearest source, so each is followed.
+    async fn sources_of(&self, repositories: &[String]) -> Result<Vec<String>, Problem> {
+        let mut open = repositories.to_vec();
+        let mut sources = BTreeSet::new();
+        while let Some(name) = open.pop() {
+            let named = self.mark_of(&name).await?.into_iter().flat_map(SnapshotMark::sources);
+            open.extend(named.filter(|source| sources.insert(source.clone())));
+            if sources.len() > SOURCES_MAX {
+                return Err(Problem::new(
+                    StatusCode::CONFLICT,
+                    "guards cannot follow so many snapshots of snapshots",
+                ));
+            }
+        }
+        Ok(sources.into_iter().collect())
+    }
+
+    async fn mark_of(&self, repository: &str) -> Result<Option<SnapshotMark>, Problem> {
         let marks = format!("{repository}/gossamer.snapshot").parse();
         let (Ok(marks), Ok(tag)) = (marks, "begun".parse()) else { return Ok(None) };
-        let Some(mark) = find(&self.gateway.registry, &marks, Reference::Tag(tag)).await? else {
-            return Ok(None);
+        let begun = find(&self.gateway.registry, &marks, Reference::Tag(tag)).await?;
+        let damaged = || {
+            Problem::new(
+                StatusCode::CONFLICT,
+                format!("guards cannot tell the source of the snapshot {repository}"),
+            )
         };
-        let text = mark.manifest.annotations().get("dev.gossamer.snapshot");
-        Ok(text.and_then(|text| serde_json::from_str(text).ok()).map(|Mark { from }| from))
+        begun.map(|begun| SnapshotMark::of(&begun.manifest).ok_or_else(damaged)).transpose()
     }
 }
 
@@ -170,7 +227,7 @@ fn concerns(active: &ActiveGuard, format: Option<&str>, has_advisories: bool) ->
     match format {
         Some(format) if !ecosystems::has_packages(format) => false,
         _ if !active.is_readable => true,
-        Some(format) => active.has_blocks(format) || (has_advisories && !active.guard.refuse.is_empty()),
+        Some(format) => active.has_blocks(format) || (has_advisories && active.guard.judges_flaws()),
         None => active.demands_scans() || !active.guard.signers.is_empty(),
     }
 }

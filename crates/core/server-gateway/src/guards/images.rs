@@ -11,11 +11,13 @@ use super::coverage::Coverage;
 use super::memo::Memo;
 use super::{Guards, unread};
 use crate::admission::keys::Keys;
-use crate::admission::verifier::Verifier;
+use crate::admission::verifier::{LAYER_BYTES_MAX, Verifier};
 use crate::admission::{UNNAMED_TYPE, artifact};
 use crate::responses::problem::Problem;
 
 const FLAW_BYTES: usize = 256;
+/// Of an index that lists attachments.
+const LISTED_MAX: usize = 256;
 
 /// The types of a config with which a runtime takes a manifest for an image.
 const RUNNABLE: [&str; 4] = [
@@ -59,7 +61,9 @@ impl Guards {
         repository: &RepositoryName,
         stored: &StoredManifest,
     ) -> Result<Option<Evidence>, Problem> {
-        if self.inspector.is_attachment(repository, stored).await? {
+        if self.inspector.is_attachment(repository, stored).await?
+            || self.lists_attachments(repository, stored).await?
+        {
             return Ok(None);
         }
         let registry = &self.gateway.registry;
@@ -74,12 +78,35 @@ impl Guards {
         }
         Ok(Some(Evidence {
             format: IMAGE.to_owned(),
-            names: coverage.names.clone(),
+            names: coverage.repositories(),
             version: stored.digest.to_string(),
             signers,
             scans,
             ..Evidence::default()
         }))
+    }
+
+    /// Such an index stands in for the referrers API. A cache may not have fetched its entries yet; each is judged then.
+    async fn lists_attachments(
+        &self,
+        repository: &RepositoryName,
+        stored: &StoredManifest,
+    ) -> Result<bool, Problem> {
+        let children = stored.manifest.children();
+        if !(1..=LISTED_MAX).contains(&children.len())
+            || children.iter().any(|child| child.artifact_type.is_none())
+        {
+            return Ok(false);
+        }
+        for child in children {
+            if let Some(child) =
+                artifact::find(&self.gateway.registry, repository, child.digest.into()).await?
+                && !self.inspector.is_attachment(repository, &child).await?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     async fn scans(
@@ -115,6 +142,22 @@ impl Guards {
         }
         Ok(newest)
     }
+}
+
+/// The scanner must learn that its report does not count, or an older one would stay in force unnoticed.
+pub(super) fn require_readable_scans(manifest: &Manifest) -> Result<(), Problem> {
+    let is_scan = |layer: &Descriptor| {
+        let of_bundle = manifest.annotations().get("dev.sigstore.bundle.predicateType");
+        of_bundle.or(layer.annotations.get("predicateType")).is_some_and(|it| it == Scan::PREDICATE_TYPE)
+    };
+    if manifest.layers().iter().any(|layer| layer.size > LAYER_BYTES_MAX && is_scan(layer)) {
+        let reason = format!(
+            "guards read a signed scan of {} MiB at most: leave out the severities that none refuses",
+            LAYER_BYTES_MAX >> 20
+        );
+        return Err(Problem::new(http::StatusCode::PAYLOAD_TOO_LARGE, reason));
+    }
+    Ok(())
 }
 
 /// An index has no scan, since each platform is judged as it is pulled. Neither has a chart. Runtimes do not look at

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owner_key;
-use gossamer_guards::{Evidence, Objection, ecosystems, objections};
+use gossamer_guards::{Evidence, Objection, ecosystems};
 use gossamer_oci::files::{File, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_server_access::access::{Action, Principal};
 use http::StatusCode;
-use time::OffsetDateTime;
 
 use super::coverage::Coverage;
 use super::{Guards, unread};
@@ -21,13 +20,17 @@ type Parts = BTreeMap<String, Vec<RepositoryName>>;
 type Visit<'a> = dyn FnMut(Entry) + Send + 'a;
 
 pub struct Selection<'a> {
-    /// Who must be able to pull it. None for the core, which looks only at guarded packages.
+    /// Who must be able to pull it. None for the core, which looks only at packages that a guard can refuse.
     pub user: Option<&'a Principal>,
     /// Gets the full name of each repository.
     pub includes: &'a (dyn Fn(&str) -> bool + Sync),
     pub package: Option<&'a str>,
     /// One image, which is then found even if nothing is known against it.
     pub image: Option<Digest>,
+}
+
+impl Selection<'_> {
+    pub const ALL: Self = Self { user: None, includes: &|_| true, package: None, image: None };
 }
 
 pub struct Entry {
@@ -54,8 +57,7 @@ struct Walk<'a> {
 impl Guards {
     /// Fails if a version stays without its verdicts.
     pub(super) async fn judge_stored(&self) -> Result<(), Problem> {
-        let selection = Selection { user: None, includes: &|_| true, package: None, image: None };
-        let gaps = self.inventory(&selection, &mut drop).await?;
+        let gaps = self.inventory(&Selection::ALL, &mut drop).await?;
         gaps.first().map_or(Ok(()), |gap| Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, gap)))
     }
 
@@ -71,17 +73,24 @@ impl Guards {
         for name in parts.keys().filter(|name| (selection.includes)(name)) {
             let Ok(repository) = name.parse::<RepositoryName>() else { continue };
             let mut holders = vec![(repository.clone(), None)];
-            let members = self.gateway.members_of(&repository).await?;
-            if !members.is_empty() && self.may_pull(selection, &repository).await {
-                holders.extend(members.into_iter().map(|member| (member, Some(&repository))));
+            match self.gateway.members_of(&repository).await {
+                Ok(members) if members.is_empty() => {}
+                _ if !self.may_pull(selection, &repository).await => {}
+                Ok(members) => holders.extend(members.into_iter().map(|member| (member, Some(&repository)))),
+                Err(problem) => gaps.extend([gap(&repository, &problem)]),
             }
             for (holder, through) in holders {
                 for stored in parts.get(holder.as_str()).into_iter().flatten() {
-                    let coverage = &self.coverage(stored, through).await?;
-                    let walk = Walk { guards: self, selection, stored, through, coverage };
-                    if let Err(problem) = walk.run(visit).await {
-                        let holder = holder.as_str().trim_start_matches("artifacts/");
-                        gaps.insert(format!("{holder} is not judged completely: {}", problem.detail()));
+                    let walked = match self.coverage(stored, through).await {
+                        Ok(ref coverage) => {
+                            Walk { guards: self, selection, stored, through, coverage }.run(visit).await
+                        }
+                        Err(problem) => Err(problem),
+                    };
+                    if let Err(problem) = walked
+                        && self.may_pull(selection, stored).await
+                    {
+                        gaps.insert(gap(&holder, &problem));
                     }
                 }
             }
@@ -89,12 +98,12 @@ impl Guards {
         Ok(gaps)
     }
 
-    async fn may_pull(&self, selection: &Selection<'_>, repository: &RepositoryName) -> bool {
+    pub(super) async fn may_pull(&self, selection: &Selection<'_>, repository: &RepositoryName) -> bool {
         let Some(user) = selection.user else { return true };
         self.gateway.access.may(user, Action::Pull, repository).await
     }
 
-    async fn parts(&self) -> Result<Parts, Problem> {
+    pub(super) async fn parts(&self) -> Result<Parts, Problem> {
         let mut parts = Parts::new();
         let mut after = String::new();
         loop {
@@ -119,7 +128,7 @@ impl Walk<'_> {
         let is_image = stored.plugin().is_none();
         let is_guarded = !coverage.guards.is_empty();
         let may_have_any = match selection.user {
-            None => is_guarded && !is_image,
+            None => coverage.can_refuse(stored) && !is_image,
             Some(_) if is_image => {
                 (is_guarded || coverage.scanners.has_keys()) && selection.package.is_none()
             }
@@ -145,7 +154,7 @@ impl Walk<'_> {
     /// Goes on after a version that cannot be judged, unless that took long: its format then hangs.
     async fn gather(&self, versions: &mut BTreeMap<(String, String), Entry>) -> Result<(), Problem> {
         let unavailable = |cause: String| Problem::new(StatusCode::SERVICE_UNAVAILABLE, cause);
-        let wants_flaws = self.selection.user.is_some() || self.coverage.refuses_flaws();
+        let wants_flaws = self.selection.user.is_some() || self.coverage.judges_flaws();
         let mut result = Ok(());
         let mut query = self.query();
         loop {
@@ -262,10 +271,18 @@ impl Walk<'_> {
         Entry {
             stored: self.stored.clone(),
             through: self.through.cloned(),
-            objections: objections(&self.coverage.guards, &evidence, OffsetDateTime::now_utc()),
+            objections: self.coverage.objections(&evidence),
             evidence,
             files: Vec::new(),
             tags,
         }
     }
+}
+
+fn gap(repository: &RepositoryName, problem: &Problem) -> String {
+    format!(
+        "{} is not judged completely: {}",
+        repository.as_str().trim_start_matches("artifacts/"),
+        problem.detail()
+    )
 }

@@ -36,7 +36,9 @@ impl<K: Eq + Hash, V: Clone, const BYTES_MAX: usize> Memo<K, V, BYTES_MAX> {
         if let Some((_, replaced)) = entries.all.insert(key, (value, ENTRY_BYTES + bytes)) {
             entries.bytes -= replaced;
         }
+        // One that is too large would otherwise be computed anew for each download.
         while entries.bytes > BYTES_MAX
+            && entries.all.len() > 1
             && let Some((_, (_, oldest))) = entries.all.pop_front()
         {
             entries.bytes -= oldest;

@@ -133,6 +133,26 @@ impl Sources {
         Ok(Some(distinct.map(|(advisory, _)| advisory.clone()).collect()))
     }
 
+    /// Whether any advisory is about this id. It may read all of them.
+    pub async fn mention(&self, edition: &Edition, id: &str) -> Result<bool, Problem> {
+        for loaded in edition.sources.values() {
+            for (name, shard) in &loaded.layers {
+                if name == NAMES {
+                    continue;
+                }
+                let (packed, id) = (self.read(shard).await?, id.to_owned());
+                if spawn_blocking(move || source::mentions(&packed, &id))
+                    .await
+                    .map_err(unusable)?
+                    .map_err(unusable)?
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
     /// What each source has.
     pub(super) async fn of_package(
         &self,
@@ -166,8 +186,10 @@ impl Sources {
             return Ok(known);
         }
         let found = Box::pin(self.search(layer, ecosystem.to_owned(), key.2.clone())).await?;
-        let texts: usize =
-            found.iter().map(|(it, _)| it.versions.bounds().count() + 2 * it.aliases.len()).sum();
+        let texts: usize = found
+            .iter()
+            .map(|(it, _)| it.versions.bounds().count() + 2 * it.aliases.len() + it.upstream.len())
+            .sum();
         self.found.insert(key, Arc::clone(&found), found.len() * ADVISORY_BYTES + texts * TEXT_BYTES);
         Ok(Some(found))
     }
@@ -181,8 +203,9 @@ impl Sources {
         let _turn = self.reading.acquire().await;
         let packed = self.read(shard).await?;
         let searching = spawn_blocking(move || {
-            let mut advisories = source::read_shard(&packed, package.as_deref()).map_err(unusable)?;
-            advisories.retain(|advisory| advisory.ecosystem == ecosystem);
+            let package = package.as_deref().map(|package| (ecosystem.as_str(), package));
+            let mut advisories = source::read_shard(&packed, package).map_err(unusable)?;
+            advisories.retain(|advisory| advisory.ecosystem == ecosystem && !advisory.package.is_empty());
             let fingerprints: Vec<_> =
                 advisories.iter().map(|advisory| fingerprint(&advisory.versions)).collect();
             Ok(Arc::new(advisories.into_iter().zip(fingerprints).collect()))
@@ -209,6 +232,12 @@ impl Edition {
     pub(super) fn may_name(&self, ecosystem: &str, package: &str) -> bool {
         let hash = name_hash(ecosystems::directory(ecosystem), &ecosystems::normalised(ecosystem, package));
         self.sources.values().any(|loaded| loaded.names.binary_search(&hash).is_ok())
+    }
+
+    pub(super) fn rates_any(&self, ecosystem: &str) -> bool {
+        let mut directories =
+            self.sources().filter_map(|(_, it)| it.directories.get(ecosystems::directory(ecosystem)));
+        directories.any(|directory| directory.unrated < directory.advisories)
     }
 
     pub(super) fn covers(&self, ecosystem: &str) -> bool {

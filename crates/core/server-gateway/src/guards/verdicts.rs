@@ -17,6 +17,8 @@ use super::memo::Memo;
 use crate::gateway::Gateway;
 
 const VERDICT_BYTES: usize = 160;
+/// Beyond it, a version's record begins anew, without the verdicts on sets that nobody asks for any more.
+const VERDICTS_MAX: usize = 20_000;
 
 pub(super) struct Verdicts {
     gateway: Arc<Gateway>,
@@ -109,7 +111,7 @@ impl Verdicts {
         let answer = self.ask(release.format, &query).await?;
         if answer.verdicts.len() != sets.len() {
             return Err(format!("the plugin {} has left out verdicts", release.format));
-        } else if record.judged_by.as_ref() != plugin {
+        } else if record.judged_by.as_ref() != plugin || record.verdicts.len() > VERDICTS_MAX + sets.len() {
             *record = Record { judged_by: plugin.cloned(), verdicts: BTreeMap::new() };
         }
         record.verdicts.extend(sets.iter().map(|(_, set)| *set).zip(answer.verdicts));

@@ -11,7 +11,7 @@ use gossamer_registry::clean_up;
 use gossamer_registry::clean_up::calls::CLEAN_UP_HEADER;
 use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
-use gossamer_server_gateway::admission::FillsSnapshot;
+use gossamer_server_gateway::admission::Unguarded;
 use gossamer_server_gateway::guards::Through;
 use http::StatusCode;
 
@@ -33,7 +33,7 @@ pub(super) async fn read(State(access): State<Arc<Access>>, mut request: Request
         };
         request.extensions_mut().insert(Through(delegation.repository().clone()));
         if delegation.purpose() == Some(Purpose::Snapshot) {
-            request.extensions_mut().insert(FillsSnapshot);
+            request.extensions_mut().insert(Unguarded);
         }
         request.extensions_mut().insert(Delegated::new(access, delegation));
     }

@@ -65,7 +65,7 @@ impl Caller<'_> {
     }
 
     /// Comes before anything tells whether the resource exists.
-    fn require_writer(&self, kind: Kind, name: &str) -> Result<(), Error> {
+    pub(super) fn require_writer(&self, kind: Kind, name: &str) -> Result<(), Error> {
         let (kind, name) = kind.owner(name);
         match (kind, name.split_once('/')) {
             (Kind::Guard, _) => {
@@ -159,7 +159,9 @@ impl<'a> Draft<'a> {
             Document::User(user) => self.put_user(user, passwords),
             Document::Team(team) => self.put_team(team, caller.is_administrator),
             Document::Rule(rule) => self.put_rule(rule),
-            Document::Repository(repository) => self.put_repository(caller, repository),
+            Document::Repository(repository) => self
+                .put_repository(caller, repository)
+                .and_then(|()| self.refuse_guard_named_like_cache(name)),
             Document::Webhook(webhook) => self.put_webhook(caller, webhook),
             Document::Guard(guard) => self.put_guard(caller, guard),
         };

@@ -20,9 +20,7 @@ impl State {
     pub(super) fn guard_set(&self) -> GuardSet {
         let guards: BTreeMap<_, _> =
             self.of_kind(Kind::Guard).map(|(name, _)| (name, self.guard(name))).collect();
-        let caches = self.caches().into_iter().chain(self.defined.caches.clone());
-        let caches: BTreeSet<_> = caches.map(|cache| cache.name).collect();
-        GuardSet::new(&guards, |name| caches.contains(name))
+        GuardSet::new(&guards)
     }
 }
 
@@ -32,6 +30,9 @@ impl Draft<'_> {
         let state = self.view().state;
         let present = state.guard(name).cloned().unwrap_or_else(|| Guard::empty(name));
         let mut guard = Guard { revision: None, warnings: Vec::new(), ..wanted.clone() };
+        if !present.ecosystems.is_subset(&guard.ecosystems) {
+            self.require_writer_of_wider_guards(caller, name)?;
+        }
         if guard == Guard::empty(name) {
             self.set(Kind::Guard, name, None);
             return Ok(());
@@ -60,6 +61,34 @@ impl Draft<'_> {
             self.grown.push(name.to_owned());
         }
         self.set(Kind::Guard, name, Some(record));
+        self.refuse_guard_named_like_cache(name)
+    }
+
+    /// It would cover none of the cache's images.
+    pub(super) fn refuse_guard_named_like_cache(&self, name: &str) -> Result<(), Error> {
+        let state = self.view().state;
+        let is_cache = || state.caches().iter().chain(&state.defined.caches).any(|cache| cache.name == name);
+        if state.guard(name).is_some() && is_cache() {
+            return Err(Error::invalid(format!(
+                "the guard of a cache must be named {name}/**: remove the one named {name}"
+            )));
+        }
+        Ok(())
+    }
+
+    /// They judge a repository by its ecosystem, so removing that would lift them.
+    fn require_writer_of_wider_guards(&self, caller: &Caller<'_>, repository: &str) -> Result<(), Error> {
+        let teams = self.view().state.shares();
+        let team = teams.owner(repository).map(|share| share.team.as_str());
+        let covering = self.view().state.guard_set().covering(repository, team);
+        for guard in covering.iter().map(|active| &active.guard).filter(|guard| guard.judges_flaws()) {
+            if caller.require_writer(Kind::Guard, &guard.name).is_err() {
+                caller.require_administrator(&format!(
+                    "remove an ecosystem that the guard of {} needs",
+                    guard.scope()
+                ))?;
+            }
+        }
         Ok(())
     }
 

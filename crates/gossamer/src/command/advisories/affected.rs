@@ -9,6 +9,7 @@ use crate::api::{Answer, Api};
 use crate::cli::{GuardScope, Output};
 use crate::command::guard;
 use crate::command::resource::{self, Resource};
+use crate::exit::{Class, Failure};
 use crate::{names, print};
 
 pub(super) async fn run(
@@ -26,6 +27,7 @@ pub(super) async fn run(
     let answer = ask(api, &query).await?;
     guard::warn(&answer.typed.warnings);
     answer.print(output, |affected| match affected.versions.as_slice() {
+        [] if affected.is_partial => {}
         [] => println!("Nothing that you may pull is known to be affected."),
         versions => {
             table(versions);
@@ -36,7 +38,9 @@ pub(super) async fn run(
                 );
             }
         }
-    })
+    })?;
+    anyhow::ensure!(!answer.typed.is_partial, Failure::new(Class::Unavailable, "the list is incomplete"));
+    Ok(())
 }
 
 /// Prints that a guard was changed, and what the stored versions of a package get now. That shows a name or a version
@@ -47,7 +51,7 @@ pub(in crate::command) async fn print_effect(
     (format, package): (&str, &str),
     done: &str,
     output: Output,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<AffectedVersion>> {
     let mut query = query_in(api, guard.scope()).await;
     if format == IMAGE {
         query.repository = Some(package.to_owned());
@@ -60,7 +64,7 @@ pub(in crate::command) async fn print_effect(
     let mut versions = answer?.typed.versions;
     versions.retain(|it| format == IMAGE || it.repository.starts_with(&format!("artifacts/{format}/")));
     if output == Output::Json {
-        return print::json(&json!({ "guard": guard, "versions": versions }));
+        return print::json(&json!({ "guard": guard, "versions": versions })).map(|()| versions);
     }
     println!("{}", print::visible(done));
     if versions.is_empty() {
@@ -68,7 +72,7 @@ pub(in crate::command) async fn print_effect(
     } else {
         table(&versions);
     }
-    Ok(())
+    Ok(versions)
 }
 
 async fn query_in(api: &Api, scope: Scope<'_>) -> AffectedQuery {
@@ -76,9 +80,6 @@ async fn query_in(api: &Api, scope: Scope<'_>) -> AffectedQuery {
     match scope {
         Scope::Team(team) => query.team = Some(team.to_owned()),
         Scope::Pattern(pattern) => query.repository = Some(pattern.to_owned()),
-        Scope::Repository(name) if guard::is_cache(api, name).await => {
-            query.repository = Some(format!("{name}/**"))
-        }
         Scope::Repository(name) => {
             names::warn_if_absent(api, name).await;
             query.repository = Some(name.to_owned());

@@ -34,12 +34,10 @@ pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Resu
         if !resource::is_stored(&resource) && !resource.contains_key("upstream") {
             names::warn_if_absent(api, given.trim_matches('/')).await;
         }
-        return print_answer(
-            json!({}),
-            Some(resource),
-            &guard::covering(api, given.trim_matches('/')).await?,
-            output,
-        );
+        // The guards of a cache are those of any image in it.
+        let below = if resource.contains_key("upstream") { "/0" } else { "" };
+        let guards = guard::covering(api, &format!("{}{below}", given.trim_matches('/'))).await?;
+        return print_answer(json!({}), Some(resource), &guards, output);
     }
     let repository = Managed::parse(api, given)?;
     let resource = find_resource(api, &repository.name).await?;
@@ -56,12 +54,16 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
     if change.guard.is_empty() {
         return set_others(api, change, &[], output).await;
     }
-    let name = guard::name_of(api, &change.repository).await?;
+    let mut name = guard::name_of(api, &change.repository).await?;
+    let becomes_cache = change.upstream.is_some() && !name.starts_with("artifacts/") && !name.contains('*');
+    if becomes_cache {
+        name += "/**";
+    }
     let guard = guard::set(api, &name, &change.guard, change.remove).await?;
     if !change.is_empty() {
         return set_others(api, change, &[guard], output).await.context("only the guard was saved");
     }
-    if !is_pattern && !guard::is_cache(api, &name).await {
+    if !name.contains('*') {
         names::warn_if_absent(api, &name).await;
         warn_if_only_own(api, &guard).await;
     }
@@ -69,7 +71,7 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
 }
 
 async fn warn_if_only_own(api: &Api, guard: &Guard) {
-    let is_due = !guard.refuse.is_empty() && guard.name.starts_with("artifacts/");
+    let is_due = guard.judges_flaws() && !guard.also_published && guard.name.starts_with("artifacts/");
     let Some(Ok(repository)) = is_due.then(|| Managed::parse(api, &guard.name)) else { return };
     let Ok(answer) = repository.settings().await else { return };
     if ["/settings/upstream", "/settings/includes/0"]
@@ -77,7 +79,7 @@ async fn warn_if_only_own(api: &Api, guard: &Guard) {
         .all(|key| answer.pointer(key).is_none_or(Value::is_null))
     {
         eprintln!(
-            "Warning: {} has no upstream, and advisories do not apply to what is published here.",
+            "Warning: {} has no upstream, and advisories apply to what is published here only with --also-published.",
             guard.scope()
         );
     }

@@ -51,7 +51,9 @@ async fn sources(
     }
     let edition = guards.sources.refresh().await?;
     let sources = edition.sources().map(|(name, source)| (name.to_string(), source.clone())).collect();
-    Ok(Json(Fields::<api::AdvisorySources> { sources, warnings: guards.staleness(&edition) }.build()))
+    let mut warnings = guards.staleness(&edition);
+    warnings.extend(guards.in_force().all().flat_map(|active| guards.lacks(&active.guard, &edition)));
+    Ok(Json(Fields::<api::AdvisorySources> { sources, warnings }.build()))
 }
 
 async fn affected(
@@ -75,6 +77,7 @@ async fn covering(
     let allowed = gateway.access.require_on_whole(&by, &[Action::Pull], &repository).await;
     allowed.map_err(|missing| Problem::lacking(&by, missing))?;
     let format = repository.plugin().map_or(IMAGE.to_owned(), |plugin| plugin.to_string());
+    let sees_all = gateway.access.may_observe(&by).await;
     let mut answer = api::Resources::default();
     for active in guards.covering(&repository).await? {
         let mut guard = active.guard.clone();
@@ -82,11 +85,23 @@ async fn covering(
         guard
             .waivers
             .retain(|it| it.format == format && (format != IMAGE || it.package == repository.as_str()));
+        if !sees_all && guard.name != repository.as_str() {
+            hide_packages(&mut guard);
+        }
         guard.signers.retain(|_| format == IMAGE);
+        guard.report_unsigned &= format == IMAGE;
         guard.scanners.retain(|_| format == IMAGE);
         answer.guards.extend(Some(guard).filter(|guard| *guard != Guard::empty(&guard.name)));
     }
     Ok(Json(answer))
+}
+
+/// A wider guard can name the private packages of others.
+fn hide_packages(guard: &mut Guard) {
+    let of_blocks = guard.blocks.iter_mut().flat_map(|it| [&mut it.package, &mut it.reason]);
+    let of_waivers =
+        guard.waivers.iter_mut().flat_map(|it| [&mut it.package, &mut it.reason, &mut it.advisory]);
+    of_blocks.chain(of_waivers).for_each(String::clear);
 }
 
 /// Which flaws a site has, and which it lets pass, is not for visitors.

@@ -54,7 +54,7 @@ pub(super) async fn answer(
         Route::Referrers(repository, subject) => match proxied.referrers(*subject).await {
             Ok(found) => Ok(found.map(referrers::index)),
             // A scanner would then try to push that tag.
-            Err(_) if pushes::is_scanner_of_cache(call, repository).await => Ok(None),
+            Err(_) if pushes::is_scanner(call, repository).await => Ok(None),
             Err(miss) => Err(failure(miss, ErrorCode::Unsupported)),
         },
         Route::Base | Route::Catalog | Route::Upload(..) | Route::Uploads(_) => Ok(None),

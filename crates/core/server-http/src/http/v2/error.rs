@@ -16,6 +16,7 @@ use gossamer_server_access::access::deferred::InvalidRequirement;
 use gossamer_server_access::access::{Missing, Principal};
 use gossamer_server_base::headers::{REFUSAL, escape};
 use gossamer_server_gateway::admission::Refusal;
+use gossamer_server_gateway::guards::HELD_BACK;
 use gossamer_server_routing::decisions::DecisionId;
 use http::header::{ALLOW, RANGE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};
@@ -146,6 +147,12 @@ impl Failure {
             Self::Denied { is_for_user: false, .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
             Self::Denied { missing, is_for_user: true } => {
                 response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, escape(missing))
+            }
+            // After 503, a plugin would blame the cores. The gateway gives that status to its user.
+            Self::NotAdmitted { refusal, is_for_user: true, .. }
+                if refusal.problem.detail().starts_with(HELD_BACK) =>
+            {
+                response(StatusCode::FORBIDDEN, ErrorCode::Denied)
             }
             Self::NotAdmitted { refusal, id, .. } => ErrorResponse {
                 header: id.map(|id| (DECISION, headers::value(id))),

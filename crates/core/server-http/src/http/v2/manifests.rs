@@ -10,7 +10,7 @@ use http::{HeaderMap, Method, StatusCode};
 
 use super::body::RequestBody;
 use super::error::Failure;
-use super::guards::pushes::{kept, not_stored, require_content, require_push};
+use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
 use super::guards::{deletes, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
 use super::{Call, conditions, downloads};
@@ -90,7 +90,7 @@ pub(super) async fn checked(
     reference: Reference,
     body: RequestBody,
 ) -> Result<PutManifest, Failure> {
-    require_push(call, &repository).await?;
+    let unless_report = require_push_or_scanner(call, &repository).await?;
     let content_type = content_type(call.headers())?;
     let tags = tags(call, &reference)?;
     let all: Vec<Tag> = reference.tag().into_iter().chain(&tags).cloned().collect();
@@ -110,6 +110,9 @@ pub(super) async fn checked(
         content,
         author: author(call),
     };
+    if let Some(refusal) = unless_report.filter(|_| !is_report(&put)) {
+        return Err(refusal);
+    }
     require_content(call, &mut put, None).await?;
     Ok(put)
 }

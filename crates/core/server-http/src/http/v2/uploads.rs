@@ -25,7 +25,7 @@ pub(super) async fn start(
     if *call.method() != Method::POST {
         return Err(Failure::MethodNotAllowed { allow: "POST" });
     }
-    pushes::require_push(call, repository).await?;
+    pushes::require_push_or_scanner(call, repository).await?;
     if let Some(digest) = call.query.get("mount") {
         let digest = digest.parse()?;
         if mount(call, repository, &digest).await? {

@@ -1,7 +1,7 @@
 //! Finds guards that lack their data, and advisories that are out of date.
 
 use gossamer_server_api::api::Finding;
-use gossamer_server_gateway::guards::Guards;
+use gossamer_server_gateway::guards::{Guards, Selection};
 
 use super::{Admin, finding_of};
 
@@ -15,11 +15,12 @@ pub(super) async fn examine(
     let in_force = guards.in_force();
     let mut lacking = Vec::from_iter(guards.unjudged());
     let mut stale = Vec::new();
+    let mut omitted = Vec::from_iter(guards.omissions(&Selection::ALL).await.unwrap_or_default());
     match guards.sources.refresh().await {
         Ok(edition) => {
             stale = guards.staleness(&edition);
             for active in in_force.all() {
-                let list = if active.guard.report_only { &mut stale } else { &mut lacking };
+                let list = if active.guard.refuse.is_empty() { &mut omitted } else { &mut lacking };
                 list.extend(guards.lacks(&active.guard, &edition));
             }
         }
@@ -31,6 +32,12 @@ pub(super) async fn examine(
         // Fault `guard-cannot-judge`: A guard lacks advisories, a scanner's key or a format's verdicts, and so holds
         // downloads back.
         faults.push(finding_of(&here, "guard-cannot-judge", &lacking, advice));
+    }
+    if !omitted.is_empty() {
+        let advice = "Name what is missing with `gossamer repo set`, or narrow the guard.";
+        // Warning `guard-incomplete`: A guard lets some of what it covers pass unjudged, for lack of an ecosystem or a
+        // scanner's key.
+        warnings.push(finding_of(&here, "guard-incomplete", &omitted, advice));
     }
     if !stale.is_empty() {
         let advice =

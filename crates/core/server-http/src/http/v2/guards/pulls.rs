@@ -6,7 +6,7 @@ use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::{Action, Purpose};
 use gossamer_server_cache::cache::{Caches, Proxied};
-use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question, Refusal};
+use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question, Refusal, Unguarded};
 use http::Method;
 use http::header::USER_AGENT;
 use serde_json::Value;
@@ -23,13 +23,15 @@ const TOOLS: [&str; 9] = [
     "Helm/",
     "go-containerregistry/",
     "oras-go",
-    "cosign/",
+    COSIGN,
     "crane/",
     "notation/",
     "oras/",
     "regclient/",
     SKOPEO,
 ];
+
+const COSIGN: &str = "cosign/";
 
 /// It does so only in order to delete, and older versions do not show why a blob is refused.
 const SKOPEO: &str = "skopeo/";
@@ -73,6 +75,14 @@ pub(in crate::http::v2) async fn manifest(
         && admission.check(call.parts, Question { tags: &[], ..question }).await.is_err_and(is_refused_too)
     {
         return Ok(());
+    }
+    // It must be able to give an image what a guard demands, also if every blob is shared with one that has it.
+    if tool(call) == Some(COSIGN) && !embeds_layers(manifest) && may_write(call, repository).await {
+        let mut unguarded = call.parts.clone();
+        unguarded.extensions.insert(Unguarded);
+        if admission.check(&unguarded, question).await.is_ok() {
+            return Ok(());
+        }
     }
     if refusal.is_denial() && may_need_manifest(call, repository).await {
         let search = Box::pin(has_refused_blob(call, admission, repository, manifest.digest));

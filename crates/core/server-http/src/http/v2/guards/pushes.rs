@@ -1,6 +1,6 @@
 //! The guards of a push.
 
-use gossamer_events::owner_key;
+use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::{Algorithm, Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::settings::Right;
@@ -20,10 +20,20 @@ pub(in crate::http::v2) async fn require_push(
 ) -> Result<(), Failure> {
     call.require(Action::Push, repository).await?;
     call.require_name(repository)?;
-    if !is_scanner_of_cache(call, repository).await {
-        require_hosted(call, repository)?;
-    }
+    require_hosted(call, repository)?;
     snapshots::require_mutable(call, repository).await
+}
+
+/// Like [`require_push`], but a scanner may attach reports also in a cache or a snapshot, whose guards need them there.
+/// It then returns the refusal for any manifest that is no [report](is_report).
+pub(in crate::http::v2) async fn require_push_or_scanner(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+) -> Result<Option<Failure>, Failure> {
+    match require_push(call, repository).await {
+        Err(refusal @ Failure::ReadOnly(_)) if is_scanner(call, repository).await => Ok(Some(refusal)),
+        checked => checked.map(|()| None),
+    }
 }
 
 /// Checks what depends on the manifest itself, which can add to the tags that it keeps. Its blobs may be mounted `from`
@@ -42,8 +52,6 @@ pub(super) async fn require_copied_content(
     put: &mut PutManifest,
     source: Source<'_>,
 ) -> Result<(), Failure> {
-    require_hosted(call, &put.repository)
-        .or_else(|refusal| if is_report(put) { Ok(()) } else { Err(refusal) })?;
     parts::require_push(call, put).await?;
     require_deferred(call, put).await?;
     require_admitted(call, put, source).await?;
@@ -158,15 +166,14 @@ fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Fa
     Ok(())
 }
 
-/// A guard that demands scans of a cache's images needs them attached there.
-pub(in crate::http::v2) async fn is_scanner_of_cache(call: &Call<'_>, repository: &RepositoryName) -> bool {
-    let admission = Admission::of(call.parts).filter(|_| require_hosted(call, repository).is_err());
+pub(in crate::http::v2) async fn is_scanner(call: &Call<'_>, repository: &RepositoryName) -> bool {
+    let admission = Admission::of(call.parts).filter(|_| !is_marks_of_images(repository));
     let Some(admission) = admission else { return false };
     Box::pin(admission.guards().expects_scans_from(call.user(), repository)).await
 }
 
-/// A referrer without a tag, which cannot take the place of anything that the upstream has.
-fn is_report(put: &PutManifest) -> bool {
+/// A referrer without a tag, which cannot take the place of any image.
+pub(in crate::http::v2) fn is_report(put: &PutManifest) -> bool {
     let manifest = Manifest::parse(&put.content, put.content_type.as_ref());
     let refers =
         manifest.is_ok_and(|manifest| manifest.subject().is_some() && manifest.children().is_empty());

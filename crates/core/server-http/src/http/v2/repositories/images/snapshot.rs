@@ -1,13 +1,13 @@
 //! Takes and deletes a snapshot of images. It has the same marks as a plugin's snapshot, so the same guards protect it.
 
 use bytes::Bytes;
-use gossamer_events::{Sequence, snapshot_marks_of_any};
+use gossamer_events::{Sequence, SnapshotMark, snapshot_marks_of_any};
 use gossamer_oci::files::check::Usage;
 use gossamer_oci::media_type::IMAGE_MANIFEST;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Condition, Error, Page, PutManifest};
 use gossamer_server_access::access::Action;
-use gossamer_server_gateway::admission::FillsSnapshot;
+use gossamer_server_gateway::admission::Unguarded;
 use http::request::Parts;
 use serde_json::json;
 
@@ -35,16 +35,17 @@ pub(super) async fn take(
     to: &RepositoryName,
 ) -> Result<Counts, Failure> {
     parts.extensions.insert(snapshots::OfImages);
-    parts.extensions.insert(FillsSnapshot);
+    parts.extensions.insert(Unguarded);
     let call = call_of(state, &parts)?;
     call.require(Action::Pull, from).await?;
     pushes::require_push(&call, to).await?;
     let marks = marks_of(to)?;
     call.require_name(&marks)?;
     let _turn = TURNS.acquire().await;
-    let mark = mark(from);
-    let begun = find(&call, &marks, Reference::Tag(BEGUN.parse()?)).await?;
-    let is_new = begun.is_none_or(|begun| begun.content != mark);
+    let begun = read_mark(&call, to).await?.filter(|begun| begun.from == from.as_str());
+    let is_new = begun.is_none();
+    let of_source = read_mark(&call, from).await?;
+    let mark = manifest(&begun.unwrap_or_else(|| SnapshotMark::new(from.as_str(), of_source)));
     if is_new {
         require_unused(&call, to).await?;
     }
@@ -98,14 +99,20 @@ fn marks_of(snapshot: &RepositoryName) -> Result<RepositoryName, Failure> {
     })
 }
 
-/// The manifest of both marks, which names the source.
-fn mark(from: &RepositoryName) -> Bytes {
+async fn read_mark(call: &Call<'_>, snapshot: &RepositoryName) -> Result<Option<SnapshotMark>, Failure> {
+    let Some(marks) = snapshot_marks_of_any(snapshot) else { return Ok(None) };
+    let begun = find(call, &marks, Reference::Tag(BEGUN.parse()?)).await?;
+    Ok(begun.and_then(|begun| SnapshotMark::of(&begun.manifest)))
+}
+
+/// That of both marks.
+fn manifest(mark: &SnapshotMark) -> Bytes {
     let manifest = json!({
         "schemaVersion": 2,
         "mediaType": IMAGE_MANIFEST,
         "config": { "mediaType": MARK_TYPE, "digest": Digest::sha256(b""), "size": 0 },
         "layers": [],
-        "annotations": { "dev.gossamer.snapshot": json!({ "from": from }).to_string() },
+        "annotations": { SnapshotMark::ANNOTATION: json!(mark).to_string() },
     });
     Bytes::from(manifest.to_string())
 }
