@@ -256,7 +256,7 @@ fn names_every_route(site: &Site, document: &Value) {
     let mut routes: Vec<_> =
         routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
     // One loop adds these.
-    for kind in ["users", "teams", "rules", "repository-settings", "webhooks"] {
+    for kind in ["users", "teams", "rules", "repository-settings", "webhooks", "guards"] {
         routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);
     }
     routes.sort();
@@ -302,6 +302,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("v1/search", "v1/search?words=hello")
             .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
             .replace("last-sync", "last-sync?repository=team/app")
+            .replace("covering-guards", "covering-guards?repository=team/app")
             .replace("diff", "diff?to=2.0.0")
             .replace("explain", "'explain?url=/artifacts/static/docs/file/x&why_not=yum'");
         if let Some(schema) = methods["get"]["responses"]["200"]["content"].get("application/json") {

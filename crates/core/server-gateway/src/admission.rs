@@ -1,21 +1,23 @@
 //! Admits or refuses pushes and pulls by what the registry knows of the artifact: by guards, and by an operator's policy.
 
 mod allowance;
-pub(crate) mod artifact;
+mod artifact;
 mod attachment;
 mod blobs;
 mod classifier;
 mod cosign;
 mod data;
+#[doc(hidden)]
+pub mod guards;
 mod inspector;
-pub(crate) mod keys;
+mod keys;
 pub(crate) mod package;
 mod rpm_header;
 mod rpms;
 mod runtimes;
 mod signers;
 mod source;
-pub(crate) mod verifier;
+mod verifier;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -37,13 +39,12 @@ use http::request::Parts;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::gateway::Gateway;
-use crate::guards::Guards;
 use crate::lookups::RegistryLookups;
 use crate::responses::problem::Problem;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 pub(crate) use blobs::UNNAMED_TYPE;
+use guards::Guards;
 pub(crate) use inspector::Inspector;
 use keys::Keys;
 #[doc(hidden)]
@@ -158,14 +159,19 @@ impl Config {
 // === impl Admission ===
 
 impl Admission {
-    pub fn new(policy: Option<Compiled>, guards: Arc<Guards>, gateway: &Gateway) -> Self {
+    pub fn new(
+        policy: Option<Compiled>,
+        guards: Arc<Guards>,
+        policies: &Policies,
+        decisions: &Arc<Decisions>,
+    ) -> Self {
         Self(Arc::new(Shared {
-            policies: gateway.policies.clone(),
+            policies: policies.clone(),
             compiled: ArcSwapOption::from_pointee(policy),
             expected: Expected::default(),
-            registry: gateway.registry.clone(),
-            lookups: Arc::new(RegistryLookups::new(gateway.registry.clone())),
-            decisions: Arc::clone(&gateway.decisions),
+            registry: guards.registry.clone(),
+            lookups: Arc::new(RegistryLookups::new(guards.registry.clone())),
+            decisions: Arc::clone(decisions),
             guards,
         }))
     }

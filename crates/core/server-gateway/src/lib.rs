@@ -4,8 +4,6 @@ pub mod admission;
 pub mod gateway;
 #[doc(hidden)]
 pub mod groups;
-#[doc(hidden)]
-pub mod guards;
 pub mod listeners;
 pub mod lookups;
 pub mod overlaps;

@@ -3,15 +3,33 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gossamer_guards::calls::{ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, VerdictQuery, Verdicts};
+use axum::extract::{DefaultBodyLimit, State};
+use axum::routing::post;
+use axum::{Json, Router};
+use gossamer_guards::calls::{
+    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, VERDICTS_PATH, VerdictQuery, Verdicts,
+};
 use gossamer_guards::{Advisory, ecosystems};
 
 use super::Shared;
+use super::api::Failure;
 use super::store::Repository;
 use crate::{Audited, Error, Result};
 
+/// Only cores reach it: its path is outside the plugin's.
+pub(super) fn router() -> Router<Arc<Shared>> {
+    Router::new().route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
+}
+
+async fn verdicts(
+    State(host): State<Arc<Shared>>,
+    Json(query): Json<VerdictQuery>,
+) -> Result<Json<Verdicts>, Failure> {
+    Ok(Json(host.verdicts(query).await?))
+}
+
 impl Shared {
-    pub(super) async fn verdicts(&self, query: VerdictQuery) -> Result<Verdicts> {
+    async fn verdicts(&self, query: VerdictQuery) -> Result<Verdicts> {
         self.call(move |format| Ok(query.answer(&*format.order(query.versions())?))).await
     }
 

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use axum::extract::{DefaultBodyLimit, State};
+use axum::Router;
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{delete, get, post};
-use axum::{Json, Router};
-use gossamer_guards::calls::{BYTES_MAX, VERDICTS_PATH, VerdictQuery, Verdicts};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
@@ -25,7 +24,7 @@ const PACKAGES_MAX: usize = 1000;
 type Host = State<Arc<Shared>>;
 
 /// Either is answered in the shape of the SDK's errors.
-enum Failure {
+pub(super) enum Failure {
     Host(Error),
     Sdk(ApiError),
 }
@@ -121,11 +120,7 @@ pub(super) fn package_router(format: &str) -> Router<Arc<Shared>> {
     Router::new()
         .route(&path("versions"), get(versions))
         .route(&path("about"), get(about))
-        .route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
-}
-
-async fn verdicts(State(host): Host, Json(query): Json<VerdictQuery>) -> Result<Json<Verdicts>, Failure> {
-    Ok(Json(host.verdicts(query).await?))
+        .merge(super::advisories::router())
 }
 
 async fn versions(State(host): Host, Parameters(call, _): Parameters<OfPackage>) -> Result<Answer, Failure> {

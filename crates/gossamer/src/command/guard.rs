@@ -101,7 +101,7 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             let Guard { blocks, waivers, revision, .. } = guard.clone();
             *guard = Guard { blocks, waivers, revision, ..Guard::empty(name) };
         }
-        let had_enforced_keys = !guard.report_unsigned && !guard.signers.is_subset(&signers);
+        let had_enforced_keys = !guard.report_unsigned && !guard.signers.is_empty();
         ensure!(
             !flags.report_only || signers.is_empty() || !had_enforced_keys,
             "the guard requires a signature already, and a further key refuses nothing: leave out --report-only"
@@ -114,8 +114,9 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
         if flags.also_published {
             guard.also_published = !remove;
         }
-        let is_for_all = flags.enforce || (flags.report_only && severities.is_empty() && signers.is_empty());
-        let named = if is_for_all { &all } else { &severities };
+        let is_for_all = flags.enforce || *flags == GuardFlags { report_only: true, ..GuardFlags::default() };
+        let not_enforced = &severities - &guard.refuse;
+        let named = if is_for_all { &all } else { &not_enforced };
         guard.report = if flags.report_only { &guard.report | named } else { &guard.report - named };
         guard.refuse = &all - &guard.report;
         if is_for_all || (!signers.is_empty() && !remove) {
@@ -124,11 +125,16 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
         guard.report_unsigned &= !guard.signers.is_empty();
         ensure!(
             !flags.report_only || guard.report_unsigned || !guard.report.is_empty(),
-            "--report-only needs --refuse or --require-signature; blocks always refuse"
+            "--report-only needs a --refuse or a --require-signature that is not in force yet; blocks always refuse"
         );
         Ok(())
     };
     let guard = change(api, name, edit).await?;
+    if flags.report_only && (flags.also_published || !flags.ecosystem.is_empty()) {
+        eprintln!(
+            "Warning: --ecosystem and --also-published hold at once, also for what wider guards refuse here."
+        );
+    }
     warn(&guard.warnings);
     Ok(guard)
 }

@@ -106,10 +106,7 @@ fn dnf_is_refused_malware_from_a_mirror() {
     world.sh("gossamer repo snapshot yum/far yum/middle; gossamer repo snapshot yum/middle yum/last; gossamer repo delete-snapshot yum/middle");
     assert_eq!(world.status("", &format!("/artifacts/yum/last/repo/{file}")), "403");
     as_admin(&world, "gossamer repo set '**' --refuse high");
-    world.refuses(
-        "gossamer repo set yum/public --no-guard",
-        "an ecosystem that the guard of the registry needs",
-    );
+    world.refuses("gossamer repo set yum/public --no-guard", "on which other guards may depend");
     assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
 }
 
@@ -207,7 +204,7 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
         ["403 200", "403 200", "200 200"]
     );
     // Trying a further severity leaves the others in force.
-    world.sh("gossamer repo set npm/far --also-published; gossamer repo set npm/far --refuse unrated --report-only");
+    world.sh("gossamer repo set npm/far --also-published; gossamer repo set npm/far --refuse low,unrated --report-only");
     assert_eq!(statuses(&world, "far"), "403 200");
     assert!(
         world
@@ -296,7 +293,7 @@ fn a_team_adds_to_what_the_registry_demands_and_lifts_none_of_it() {
     world.sh("owner block add npm 'left-pad@>=1.9' --team shop --reason 'see ticket 12'");
     assert_eq!(["shop", "public"].map(|name| statuses(&world, name)), ["403 403", "403 200"]);
     world.refuses(
-        "gossamer repo set npm/shop --merge left-pad; gossamer repo promote npm/far npm/shop left-pad",
+        "gossamer repo set npm/shop --merge left-pad --hiding-uploads warn; gossamer repo promote npm/far npm/shop left-pad",
         "see ticket 12",
     );
 

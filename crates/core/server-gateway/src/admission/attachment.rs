@@ -72,7 +72,10 @@ struct RootFs {
 }
 
 pub(super) fn has_document_type(layer: &Descriptor) -> bool {
-    let name = layer.media_type.as_str();
+    is_document_type(layer.media_type.as_str())
+}
+
+pub(super) fn is_document_type(name: &str) -> bool {
     DOCUMENT_TYPES.contains(&name) || DOCUMENT_TYPE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 

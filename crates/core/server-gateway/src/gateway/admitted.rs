@@ -10,8 +10,8 @@ use http::{Method, StatusCode};
 
 use super::Gateway;
 use super::record_builder::RecordBuilder;
+use crate::admission::guards::Through;
 use crate::admission::{Admission, BlobQuestion, Question};
-use crate::guards::Through;
 use crate::responses::problem::Problem;
 use crate::withholding::Withholding;
 

@@ -159,9 +159,9 @@ impl Gateway {
     /// What the registry has refused the plugin's user. After a 401, npm would blame the password for an admission policy.
     fn reported(&self, record: &RecordBuilder, principal: &Principal, reason: String) -> Problem {
         let is_by_policy = reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some();
-        if is_by_policy || reason.contains(crate::guards::REFUSED) {
+        if is_by_policy || reason.contains(crate::responses::problem::REFUSED_BY_GUARD) {
             return Problem::new(StatusCode::FORBIDDEN, reason);
-        } else if reason.contains(crate::guards::HELD_BACK) {
+        } else if reason.contains(admission::guards::HELD_BACK) {
             return Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason);
         }
         Problem::lacking(principal, reason)

@@ -132,7 +132,7 @@ impl Gateway {
     }
 
     /// All that a repository includes, also through other groups.
-    pub(crate) async fn members_of(
+    pub(super) async fn member_names(
         &self,
         repository: &RepositoryName,
     ) -> Result<Vec<RepositoryName>, Problem> {

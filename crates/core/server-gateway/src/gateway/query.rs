@@ -1,10 +1,14 @@
-//! The core's own questions to a plugin. No policy routes them, and no user is behind them.
+//! The guards' questions to formats. No policy routes them, and no user is behind them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::to_bytes;
 use bytes::Bytes;
-use gossamer_oci::PluginName;
+use futures::future::BoxFuture;
+use gossamer_guards::GuardSet;
+use gossamer_guards::calls::{BYTES_MAX, VERDICTS_PATH};
+use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::InstanceHealth;
 use http::header::CONTENT_TYPE;
@@ -12,20 +16,34 @@ use http::{Request, StatusCode, Version};
 use tokio::time::timeout;
 
 use super::Gateway;
+use crate::admission::guards::{Formats, Guards};
+use crate::responses::problem::Problem;
 
 /// A client waits meanwhile.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 const ATTEMPTS_MAX: usize = 3;
 
+impl Formats for Gateway {
+    fn members_of<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+    ) -> BoxFuture<'a, Result<Vec<RepositoryName>, Problem>> {
+        Box::pin(self.member_names(repository))
+    }
+
+    fn verdicts<'a>(&'a self, format: &'a PluginName, query: Bytes) -> BoxFuture<'a, Result<Bytes, String>> {
+        Box::pin(self.query_plugin(format, query))
+    }
+}
+
 impl Gateway {
-    /// Posts JSON that changes nothing. The error is the end of a sentence about the plugin.
-    pub(crate) async fn query_plugin(
-        &self,
-        plugin: &PluginName,
-        path: &str,
-        json: Bytes,
-        bytes_max: usize,
-    ) -> Result<Bytes, String> {
+    #[doc(hidden)]
+    pub fn guards(self: &Arc<Self>, in_force: impl Fn() -> Arc<GuardSet> + Send + Sync + 'static) -> Guards {
+        let formats: Arc<dyn Formats> = Arc::<Self>::clone(self);
+        Guards::new(&self.registry, &self.access, &self.directory, &formats, in_force)
+    }
+
+    async fn query_plugin(&self, plugin: &PluginName, json: Bytes) -> Result<Bytes, String> {
         let mut instances = self.directory.snapshot().instances(plugin).to_vec();
         // During an upgrade, only the newer ones may have the call.
         instances.sort_by_cached_key(|it| {
@@ -33,8 +51,7 @@ impl Gateway {
         });
         let mut failure = "it is not running".to_owned();
         for instance in instances.iter().rev().take(ATTEMPTS_MAX) {
-            let answer =
-                timeout(ANSWER_MAX, self.query_instance(instance, path, json.clone(), bytes_max)).await;
+            let answer = timeout(ANSWER_MAX, self.query_instance(instance, json.clone())).await;
             failure = match answer.ok().flatten() {
                 Some((StatusCode::OK, body)) => return Ok(body),
                 Some((StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _)) => {
@@ -49,17 +66,11 @@ impl Gateway {
         Err(failure)
     }
 
-    async fn query_instance(
-        &self,
-        instance: &Instance,
-        path: &str,
-        json: Bytes,
-        bytes_max: usize,
-    ) -> Option<(StatusCode, Bytes)> {
+    async fn query_instance(&self, instance: &Instance, json: Bytes) -> Option<(StatusCode, Bytes)> {
         let pass = self.proxy.enter(&instance.plugin).await.ok()?;
-        let request = Request::post(format!("https://core.invalid{path}")).version(Version::HTTP_2);
+        let request = Request::post(format!("https://core.invalid{VERDICTS_PATH}")).version(Version::HTTP_2);
         let request = request.header(CONTENT_TYPE, "application/json").body(json.into()).ok()?;
         let answer = self.proxy.stream(instance, request, &pass).await.ok()?;
-        Some((answer.status(), to_bytes(answer.into_body(), bytes_max).await.ok()?))
+        Some((answer.status(), to_bytes(answer.into_body(), BYTES_MAX).await.ok()?))
     }
 }

@@ -12,6 +12,9 @@ use http::{HeaderName, StatusCode};
 use hyper::ext::ReasonPhrase;
 use serde::Serialize;
 
+/// How the reason of a guard's denial begins.
+pub(crate) const REFUSED_BY_GUARD: &str = "refused by the guard of";
+
 /// The id of the routing decision, which `explain` accepts.
 pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
 
@@ -169,9 +172,7 @@ impl IntoResponse for Problem {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
         // pip shows only the status line, and its plugin declares no form of refusals.
-        if let Some(phrase) =
-            self.detail.contains(crate::guards::REFUSED).then(|| phrase(&self.detail)).flatten()
-        {
+        if let Some(phrase) = self.detail.contains(REFUSED_BY_GUARD).then(|| phrase(&self.detail)).flatten() {
             response.extensions_mut().insert(phrase);
         }
         response

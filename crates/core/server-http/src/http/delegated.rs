@@ -12,7 +12,7 @@ use gossamer_registry::clean_up::calls::CLEAN_UP_HEADER;
 use gossamer_server_access::access::{Access, Action, Delegation, Missing, Principal, Purpose};
 use gossamer_server_base::headers::DELEGATION;
 use gossamer_server_gateway::admission::Unguarded;
-use gossamer_server_gateway::guards::Through;
+use gossamer_server_gateway::admission::guards::Through;
 use http::StatusCode;
 
 use super::problem::Problem;

@@ -30,8 +30,10 @@ impl Draft<'_> {
         let state = self.view().state;
         let present = state.guard(name).cloned().unwrap_or_else(|| Guard::empty(name));
         let mut guard = Guard { revision: None, warnings: Vec::new(), ..wanted.clone() };
-        if !present.ecosystems.is_subset(&guard.ecosystems) {
-            self.require_writer_of_wider_guards(caller, name)?;
+        if !present.ecosystems.is_subset(&guard.ecosystems)
+            || (present.also_published && !guard.also_published)
+        {
+            self.require_writer_of_dependent_guards(caller, &present)?;
         }
         if guard == Guard::empty(name) {
             self.set(Kind::Guard, name, None);
@@ -76,20 +78,21 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// They judge a repository by its ecosystem, so removing that would lift them.
-    fn require_writer_of_wider_guards(&self, caller: &Caller<'_>, repository: &str) -> Result<(), Error> {
-        let teams = self.view().state.shares();
-        let team = teams.owner(repository).map(|share| share.team.as_str());
-        let covering = self.view().state.guard_set().covering(repository, team);
-        for guard in covering.iter().map(|active| &active.guard).filter(|guard| guard.judges_flaws()) {
-            if caller.require_writer(Kind::Guard, &guard.name).is_err() {
-                caller.require_administrator(&format!(
-                    "remove an ecosystem that the guard of {} needs",
-                    guard.scope()
-                ))?;
-            }
+    /// Wider guards, and those of groups and snapshots, apply the advisories that this one selects.
+    fn require_writer_of_dependent_guards(&self, caller: &Caller<'_>, present: &Guard) -> Result<(), Error> {
+        let may_depend = |other: &Guard| match (other.scope().reach(), present.scope().reach()) {
+            (Reach::Images, _) => false,
+            (Reach::Format(its), own) => own.includes(Some(its)),
+            (Reach::Formats | Reach::Everything, _) => true,
+        };
+        let state = self.view().state;
+        let guards = state.of_kind(Kind::Guard).filter_map(|(name, _)| state.guard(name));
+        let mut dependent = guards.filter(|other| other.judges_flaws() && may_depend(other));
+        if dependent.all(|other| caller.require_writer(Kind::Guard, &other.name).is_ok()) {
+            return Ok(());
         }
-        Ok(())
+        caller
+            .require_administrator("remove --ecosystem or --also-published, on which other guards may depend")
     }
 
     /// The team and the formats must exist. A format that has left does not keep the guard from changing.

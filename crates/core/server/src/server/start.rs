@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
-use gossamer_server_gateway::guards::Guards;
 use gossamer_server_http::activity::Activity;
 use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_http::search::Search;
@@ -166,9 +165,10 @@ fn start_subsystems(
     let caches = local.caches.get_or_init(|| LiveCaches::new(running, &local.resources)).clone();
     background.run(caches.clone().follow());
     let resources = Arc::clone(&local.resources);
-    let guards = Arc::new(Guards::new(&state.gateway, move || resources.in_force().guards()));
+    let guards = Arc::new(state.gateway.guards(move || resources.in_force().guards()));
     background.run(Arc::clone(&guards).follow());
-    let admission = Admission::new(local.admission.take(), guards, &state.gateway);
+    let admission =
+        Admission::new(local.admission.take(), guards, &state.gateway.policies, &state.gateway.decisions);
     http::Subsystems { admission, search, caches, resources: Arc::clone(&local.resources), activity }
 }
 

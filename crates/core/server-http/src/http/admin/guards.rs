@@ -10,8 +10,8 @@ use gossamer_guards::{Advisory, Guard, IMAGE};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_gateway::admission::guards::Guards;
 use gossamer_server_gateway::gateway::Gateway;
-use gossamer_server_gateway::guards::Guards;
 use http::StatusCode;
 
 use super::input::{BodyOf, QueryOf, body, query};

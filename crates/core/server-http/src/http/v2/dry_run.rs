@@ -16,7 +16,7 @@ pub(super) async fn write(call: &Call<'_>, route: Route, body: RequestBody) -> R
     let registry = call.registry();
     let status = match (route, call.method()) {
         (Route::Uploads(repository), &Method::POST) => {
-            pushes::require_push(call, &repository).await?;
+            pushes::require_push_or_scanner(call, &repository).await?;
             if call.query.get("digest").is_some() { StatusCode::CREATED } else { StatusCode::ACCEPTED }
         }
         (Route::Upload(repository, id), method @ (&Method::PATCH | &Method::PUT | &Method::DELETE)) => {

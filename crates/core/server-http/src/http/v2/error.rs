@@ -16,7 +16,7 @@ use gossamer_server_access::access::deferred::InvalidRequirement;
 use gossamer_server_access::access::{Missing, Principal};
 use gossamer_server_base::headers::{REFUSAL, escape};
 use gossamer_server_gateway::admission::Refusal;
-use gossamer_server_gateway::guards::HELD_BACK;
+use gossamer_server_gateway::admission::guards::HELD_BACK;
 use gossamer_server_routing::decisions::DecisionId;
 use http::header::{ALLOW, RANGE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};

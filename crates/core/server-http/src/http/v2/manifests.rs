@@ -110,7 +110,9 @@ pub(super) async fn checked(
         content,
         author: author(call),
     };
-    if let Some(refusal) = unless_report.filter(|_| !is_report(&put)) {
+    if let Some(refusal) = unless_report
+        && !is_report(call, &put).await
+    {
         return Err(refusal);
     }
     require_content(call, &mut put, None).await?;

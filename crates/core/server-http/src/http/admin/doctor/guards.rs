@@ -1,7 +1,7 @@
 //! Finds guards that lack their data, and advisories that are out of date.
 
 use gossamer_server_api::api::Finding;
-use gossamer_server_gateway::guards::{Guards, Selection};
+use gossamer_server_gateway::admission::guards::{Guards, Selection};
 
 use super::{Admin, finding_of};
 

@@ -172,12 +172,14 @@ pub(in crate::http::v2) async fn is_scanner(call: &Call<'_>, repository: &Reposi
     Box::pin(admission.guards().expects_scans_from(call.user(), repository)).await
 }
 
-/// A referrer without a tag, which cannot take the place of any image.
-pub(in crate::http::v2) fn is_report(put: &PutManifest) -> bool {
-    let manifest = Manifest::parse(&put.content, put.content_type.as_ref());
-    let refers =
-        manifest.is_ok_and(|manifest| manifest.subject().is_some() && manifest.children().is_empty());
-    refers && put.reference.tag().is_none() && put.tags.is_empty()
+/// An attachment without a tag, which cannot take the place of any image.
+pub(in crate::http::v2) async fn is_report(call: &Call<'_>, put: &PutManifest) -> bool {
+    let manifest = Manifest::parse(&put.content, put.content_type.as_ref()).ok();
+    let Some((admission, manifest)) = Admission::of(call.parts).zip(manifest) else { return false };
+    let stored = StoredManifest { digest: digest(put), content: put.content.clone(), manifest };
+    put.reference.tag().is_none()
+        && put.tags.is_empty()
+        && Box::pin(admission.guards().is_attached(&put.repository, &stored)).await
 }
 
 async fn require_admitted(call: &Call<'_>, put: &PutManifest, source: Source<'_>) -> Result<(), Failure> {

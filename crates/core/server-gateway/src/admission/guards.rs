@@ -13,24 +13,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use bytes::Bytes;
+use futures::future::BoxFuture;
 use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status};
-use gossamer_oci::RepositoryName;
-use gossamer_server_access::access::{Action, Principal};
+use gossamer_oci::{PluginName, RepositoryName};
+use gossamer_registry::Registry;
+use gossamer_server_access::access::{Access, Action, Principal};
 use gossamer_server_base::{info, warn};
+use gossamer_server_routing::directory::Directory;
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::admission::{Inspector, Question, Source};
-use crate::gateway::Gateway;
-use crate::responses::problem::Problem;
+use crate::responses::problem::{Problem, REFUSED_BY_GUARD};
 use coverage::{Coverage, Coverages};
 pub use inventory::{Entry, Selection};
 pub use sources::Sources;
 
-/// How the reason of a denial begins.
-pub(crate) const REFUSED: &str = "refused by the guard of";
 /// How the reason begins if a verdict is missing.
 pub const HELD_BACK: &str = "held back by the guard of";
 
@@ -48,8 +49,23 @@ const FLAWS_MAX: usize = 1000;
 #[derive(Clone, Debug)]
 pub struct Through(pub RepositoryName);
 
+/// What only the gateway can find out about formats.
+pub(crate) trait Formats: Send + Sync {
+    /// At any depth. Empty for a repository that is no group.
+    fn members_of<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+    ) -> BoxFuture<'a, Result<Vec<RepositoryName>, Problem>>;
+
+    /// The query and the answer are JSON. The error is the end of a sentence about the plugin.
+    fn verdicts<'a>(&'a self, format: &'a PluginName, query: Bytes) -> BoxFuture<'a, Result<Bytes, String>>;
+}
+
 pub struct Guards {
-    gateway: Arc<Gateway>,
+    pub(super) registry: Registry,
+    access: Arc<Access>,
+    directory: Directory,
+    formats: Arc<dyn Formats>,
     in_force: Box<dyn Fn() -> Arc<GuardSet> + Send + Sync>,
     pub(crate) inspector: Inspector,
     pub sources: Sources,
@@ -68,14 +84,23 @@ pub(crate) struct Passed {
 }
 
 impl Guards {
-    pub fn new(gateway: &Arc<Gateway>, in_force: impl Fn() -> Arc<GuardSet> + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        registry: &Registry,
+        access: &Arc<Access>,
+        directory: &Directory,
+        formats: &Arc<dyn Formats>,
+        in_force: impl Fn() -> Arc<GuardSet> + Send + Sync + 'static,
+    ) -> Self {
         Self {
-            gateway: Arc::clone(gateway),
+            registry: registry.clone(),
+            access: Arc::clone(access),
+            directory: directory.clone(),
+            formats: Arc::clone(formats),
             in_force: Box::new(in_force),
-            inspector: Inspector::new(&gateway.registry),
-            sources: Sources::new(gateway.registry.clone()),
+            inspector: Inspector::new(registry),
+            sources: Sources::new(registry.clone()),
             coverages: Coverages::default(),
-            verdicts: verdicts::Verdicts::new(Arc::clone(gateway)),
+            verdicts: verdicts::Verdicts::new(registry.clone(), directory.clone(), Arc::clone(formats)),
             images: images::Images::default(),
             unjudged: ArcSwapOption::empty(),
         }
@@ -203,7 +228,9 @@ fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'
         Status::Unjudged => {
             Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("{HELD_BACK} {scope}: {reason}")))
         }
-        Status::Refused => Err(Problem::new(StatusCode::FORBIDDEN, format!("{REFUSED} {scope}: {reason}"))),
+        Status::Refused => {
+            Err(Problem::new(StatusCode::FORBIDDEN, format!("{REFUSED_BY_GUARD} {scope}: {reason}")))
+        }
     }
 }
 

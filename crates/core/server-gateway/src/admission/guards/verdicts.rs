@@ -6,22 +6,26 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossamer_guards::calls::{self, BYTES_MAX, VERDICTS_PATH, VerdictQuery};
+use gossamer_guards::calls::{self, VerdictQuery};
 use gossamer_guards::{Verdict, Versions};
 use gossamer_oci::{Digest, PluginName};
+use gossamer_registry::Registry;
 use gossamer_server_base::debug;
+use gossamer_server_routing::directory::Directory;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::Formats;
 use super::memo::Memo;
-use crate::gateway::Gateway;
 
 const VERDICT_BYTES: usize = 160;
 /// Beyond it, a version's record begins anew, without the verdicts on sets that nobody asks for any more.
 const VERDICTS_MAX: usize = 20_000;
 
 pub(super) struct Verdicts {
-    gateway: Arc<Gateway>,
+    registry: Registry,
+    directory: Directory,
+    formats: Arc<dyn Formats>,
     known: Memo<String, Arc<Record>, { 8 << 20 }>,
 }
 
@@ -47,8 +51,8 @@ pub(super) fn fingerprint(versions: &Versions) -> Digest {
 }
 
 impl Verdicts {
-    pub(super) fn new(gateway: Arc<Gateway>) -> Self {
-        Self { gateway, known: Memo::default() }
+    pub(super) fn new(registry: Registry, directory: Directory, formats: Arc<dyn Formats>) -> Self {
+        Self { registry, directory, formats, known: Memo::default() }
     }
 
     /// For each set, which comes with its fingerprint, the verdict or the reason why there is none.
@@ -59,7 +63,7 @@ impl Verdicts {
     ) -> Vec<Result<Verdict, String>> {
         let Release { format, package, version } = release;
         let key = format!("{format}\n{package}\n{version}");
-        let snapshot = self.gateway.directory.snapshot();
+        let snapshot = self.directory.snapshot();
         let newest = snapshot.instances(format).iter().map(|instance| &instance.version).max();
         let suffices = |record: &Record| {
             (newest.is_none() || newest == record.judged_by.as_ref())
@@ -87,7 +91,7 @@ impl Verdicts {
 
     /// With what is only in memory, because the disk was full.
     async fn stored(&self, key: &str) -> Record {
-        let text = self.gateway.registry.verdicts(Digest::sha256(key.as_bytes()).hex()).await.ok().flatten();
+        let text = self.registry.verdicts(Digest::sha256(key.as_bytes()).hex()).await.ok().flatten();
         let stored: Option<Record> = text.and_then(|text| serde_json::from_str(&text).ok());
         let known = self.known.get(key).unwrap_or_default();
         let Some(mut record) = stored else { return Record::clone(&known) };
@@ -116,7 +120,7 @@ impl Verdicts {
         }
         record.verdicts.extend(sets.iter().map(|(_, set)| *set).zip(answer.verdicts));
         let key = Digest::sha256(key.as_bytes()).hex();
-        if let Err(error) = self.gateway.registry.put_verdicts(key, json!(record).to_string()).await {
+        if let Err(error) = self.registry.put_verdicts(key, json!(record).to_string()).await {
             debug!(%error, "Cannot store a verdict"); // a full disk still serves
         }
         Ok(())
@@ -127,10 +131,7 @@ impl Verdicts {
         format: &PluginName,
         query: &VerdictQuery,
     ) -> Result<calls::Verdicts, String> {
-        let answer = self
-            .gateway
-            .query_plugin(format, VERDICTS_PATH, json!(query).to_string().into(), BYTES_MAX)
-            .await;
+        let answer = self.formats.verdicts(format, json!(query).to_string().into()).await;
         let parsed = answer
             .and_then(|answer| serde_json::from_slice(&answer).map_err(|_| "it has no such call".to_owned()));
         parsed.map_err(|why| format!("the plugin {format} must compare the versions, and {why}"))

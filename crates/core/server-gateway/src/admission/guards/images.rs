@@ -12,7 +12,7 @@ use super::memo::Memo;
 use super::{Guards, unread};
 use crate::admission::keys::Keys;
 use crate::admission::verifier::{LAYER_BYTES_MAX, Verifier};
-use crate::admission::{UNNAMED_TYPE, artifact};
+use crate::admission::{UNNAMED_TYPE, artifact, attachment};
 use crate::responses::problem::Problem;
 
 const FLAW_BYTES: usize = 256;
@@ -54,6 +54,13 @@ impl Guards {
         coverage.map(|coverage| vec![coverage.signers.clone(), coverage.scanners.clone()]).unwrap_or_default()
     }
 
+    /// Whether this is an attachment of something that the repository has. In doubt, no.
+    pub async fn is_attached(&self, repository: &RepositoryName, stored: &StoredManifest) -> bool {
+        let Some(subject) = stored.manifest.subject() else { return false };
+        self.registry.manifest(repository, &subject.digest.into()).await.is_ok()
+            && self.inspector.is_attachment(repository, stored).await.unwrap_or(false)
+    }
+
     /// None for an attachment, which clients get in order to verify it.
     pub(super) async fn of_image(
         &self,
@@ -66,7 +73,7 @@ impl Guards {
         {
             return Ok(None);
         }
-        let registry = &self.gateway.registry;
+        let registry = &self.registry;
         let mut allowance = self.inspector.allowances.open().await?;
         let mut attached =
             artifact::Repository::stored(registry, repository, &coverage.signers, &mut allowance);
@@ -93,14 +100,15 @@ impl Guards {
         stored: &StoredManifest,
     ) -> Result<bool, Problem> {
         let children = stored.manifest.children();
-        if !(1..=LISTED_MAX).contains(&children.len())
-            || children.iter().any(|child| child.artifact_type.is_none())
-        {
+        // cosign lists a bundle by the type of its config.
+        let is_document = |name: &str| attachment::is_document_type(name) || name == media_type::EMPTY_JSON;
+        let seems_attached =
+            |child: &Descriptor| child.artifact_type.as_ref().is_some_and(|it| is_document(it.as_str()));
+        if !(1..=LISTED_MAX).contains(&children.len()) || !children.iter().all(seems_attached) {
             return Ok(false);
         }
         for child in children {
-            if let Some(child) =
-                artifact::find(&self.gateway.registry, repository, child.digest.into()).await?
+            if let Some(child) = artifact::find(&self.registry, repository, child.digest.into()).await?
                 && !self.inspector.is_attachment(repository, &child).await?
             {
                 return Ok(false);
@@ -124,10 +132,8 @@ impl Guards {
         let mut newest = Scans::new();
         let mut is_whole = true;
         for layer in &layers {
-            let verified = scanners
-                .verify_anew(&self.gateway.registry, repository, image, layer)
-                .await
-                .map_err(unread)?;
+            let verified =
+                scanners.verify_anew(&self.registry, repository, image, layer).await.map_err(unread)?;
             is_whole &= verified.is_some();
             for (signer, scan) in verified.into_iter().flat_map(|verified| verified.scans) {
                 let rank = |scan: &Scan| (scan.finished, scan.flaws.len());

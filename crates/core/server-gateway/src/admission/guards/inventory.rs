@@ -73,7 +73,7 @@ impl Guards {
         for name in parts.keys().filter(|name| (selection.includes)(name)) {
             let Ok(repository) = name.parse::<RepositoryName>() else { continue };
             let mut holders = vec![(repository.clone(), None)];
-            match self.gateway.members_of(&repository).await {
+            match self.formats.members_of(&repository).await {
                 Ok(members) if members.is_empty() => {}
                 _ if !self.may_pull(selection, &repository).await => {}
                 Ok(members) => holders.extend(members.into_iter().map(|member| (member, Some(&repository)))),
@@ -100,14 +100,14 @@ impl Guards {
 
     pub(super) async fn may_pull(&self, selection: &Selection<'_>, repository: &RepositoryName) -> bool {
         let Some(user) = selection.user else { return true };
-        self.gateway.access.may(user, Action::Pull, repository).await
+        self.access.may(user, Action::Pull, repository).await
     }
 
     pub(super) async fn parts(&self) -> Result<Parts, Problem> {
         let mut parts = Parts::new();
         let mut after = String::new();
         loop {
-            let rows = self.gateway.registry.repository_rows(String::new(), after).await.map_err(unread)?;
+            let rows = self.registry.repository_rows(String::new(), after).await.map_err(unread)?;
             let Some(last) = rows.last() else { return Ok(parts) };
             after = last.name.to_string();
             for row in rows {
@@ -158,7 +158,7 @@ impl Walk<'_> {
         let mut result = Ok(());
         let mut query = self.query();
         loop {
-            let list = self.guards.gateway.registry.files(self.stored, &query).await;
+            let list = self.guards.registry.files(self.stored, &query).await;
             let list = list.map_err(|_| unavailable("its files cannot be listed now".to_owned()))?;
             for file in list.files {
                 let Some(package) = self.package(&file).await? else { continue };
@@ -224,7 +224,7 @@ impl Walk<'_> {
             if !self.may_matter(file).await? {
                 return Ok(None);
             }
-            let Some(manifest) = find(&guards.gateway.registry, stored, file.manifest.into()).await? else {
+            let Some(manifest) = find(&guards.registry, stored, file.manifest.into()).await? else {
                 return Ok(None);
             };
             guards.inspector.stored_package(stored, stored, &manifest).await?
@@ -240,7 +240,7 @@ impl Walk<'_> {
 
     /// Those with a tag, and the platforms below them.
     async fn images(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
-        let registry = &self.guards.gateway.registry;
+        let registry = &self.guards.registry;
         let mut open = BTreeMap::from_iter(self.selection.image.map(|image| (image, Vec::new())));
         let mut after = self.selection.image.is_none().then(String::new);
         while let Some(last) = after {

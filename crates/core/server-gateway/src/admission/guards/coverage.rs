@@ -118,7 +118,7 @@ impl Guards {
 
     /// Whether a guard may refuse what a format fetches for this repository or a member of it. In doubt, yes.
     pub(crate) async fn apply_below(&self, repository: &RepositoryName) -> bool {
-        let Ok(members) = self.gateway.members_of(repository).await else { return true };
+        let Ok(members) = self.formats.members_of(repository).await else { return true };
         let format = repository.plugin();
         let is_relevant =
             |active: &Arc<ActiveGuard>| concerns(active, format.as_ref().map(|it| it.as_str()), true);
@@ -127,7 +127,7 @@ impl Guards {
     }
 
     pub(super) fn of_names(&self, set: &GuardSet, names: &[String]) -> Vec<Arc<ActiveGuard>> {
-        let teams = self.gateway.registry.team_shares();
+        let teams = self.registry.team_shares();
         let of_name = |name: &String| set.covering(name, teams.owner(name).map(|share| share.team.as_str()));
         let mut seen = BTreeSet::new();
         names.iter().flat_map(of_name).filter(|active| seen.insert(active.guard.name.clone())).collect()
@@ -172,8 +172,8 @@ impl Guards {
     ) -> Result<Vec<String>, Problem> {
         let mut names = vec![holder.to_owned()];
         let Some(group) = through else { return Ok(names) };
-        for inner in self.gateway.members_of(group).await? {
-            if self.gateway.members_of(&inner).await?.iter().any(|member| member.as_str() == holder) {
+        for inner in self.formats.members_of(group).await? {
+            if self.formats.members_of(&inner).await?.iter().any(|member| member.as_str() == holder) {
                 names.push(inner.to_string());
             }
         }
@@ -201,7 +201,7 @@ impl Guards {
     async fn mark_of(&self, repository: &str) -> Result<Option<SnapshotMark>, Problem> {
         let marks = format!("{repository}/gossamer.snapshot").parse();
         let (Ok(marks), Ok(tag)) = (marks, "begun".parse()) else { return Ok(None) };
-        let begun = find(&self.gateway.registry, &marks, Reference::Tag(tag)).await?;
+        let begun = find(&self.registry, &marks, Reference::Tag(tag)).await?;
         let damaged = || {
             Problem::new(
                 StatusCode::CONFLICT,

@@ -30,10 +30,8 @@ impl Guards {
         for block in &guard.blocks {
             let versions = block.parse_versions().map_err(invalid)?;
             let mut known = present.iter().flat_map(|present| present.blocks(&block.format, &block.package));
-            // A block of all versions needs no order, and so can be set while a bundled format is down.
-            let is_bundled = ecosystems::of_format(&block.format).is_some()
-                || ecosystems::WITHOUT.contains(&block.format.as_str());
-            let is_plain = versions.bounds().count() == 0 && is_bundled;
+            // A block of all versions needs no order, and so can be set while its format is down.
+            let is_plain = versions.bounds().count() == 0;
             if !is_plain && !known.any(|(_, known)| *known == versions) {
                 new.entry(&block.format).or_default().push(versions);
             }
@@ -162,7 +160,7 @@ impl Guards {
 
     /// Why the advisories may be out of date, with their age.
     pub fn staleness(&self, edition: &Edition) -> Vec<String> {
-        let snapshot = self.gateway.directory.snapshot();
+        let snapshot = self.directory.snapshot();
         let is_running = PLUGIN.parse().is_ok_and(|plugin| !snapshot.instances(&plugin).is_empty());
         let now = OffsetDateTime::now_utc().unix_timestamp().unsigned_abs();
         let mut reasons = Vec::new();
@@ -192,7 +190,7 @@ impl Guards {
             Reach::Images => BTreeSet::new(),
             Reach::Format(format) => [format.to_owned()].into(),
             Reach::Formats | Reach::Everything => {
-                self.gateway.directory.snapshot().plugins().keys().map(ToString::to_string).collect()
+                self.directory.snapshot().plugins().keys().map(ToString::to_string).collect()
             }
         }
     }
