@@ -88,3 +88,33 @@ fn an_image_waits_for_its_scan_also_in_a_cache_and_is_then_judged_by_it() {
     world.sh("admin waiver add image prod/app CVE-2026-0001 --reason unused --until 1d; pull prod/app:bad");
     world.refuses("pull old/app:bad", "the guard of old/**: the image has CVE-2026-0001");
 }
+
+#[test]
+fn cosign_signs_and_verifies_under_a_guard_and_a_scanner_adds_only_reports() {
+    let Some(world) = world(&["docker-registry", "oras"], &[]) else { return };
+    let _upstream = world.registry("");
+    // The key is saved as on Windows, and the second image has only blobs that the first has too.
+    world.sh(r"sed '1s/^/\xef\xbb\xbf/; s/$/\r/' release.pub >windows.pub; admin repo set '**' --scanner scanner.pub
+        admin repo set hub --upstream https://$THERE --upstream-allow 127.0.0.1 --require-signature windows.pub
+        build $THERE/app:1; signed sign release $THERE/app:1; build $THERE/app:unsigned
+        cosign verify --key release.pub --insecure-ignore-tlog --registry-username bob --registry-password a-long-password $HERE/hub/app:1
+        admin repo set prod/app --require-signature release.pub; build $HERE/prod/app:1; signed sign release $HERE/prod/app:1
+        inspect prod/app:1 | jq . >same.json
+        oras manifest push --media-type application/vnd.oci.image.manifest.v1+json --plain-http -u ada -p a-long-password $HERE/prod/app:2 same.json");
+    world.refuses("pull hub/app:unsigned", "the guard of hub/**");
+    world.refuses("pull prod/app:2", "not signed");
+    world.sh("signed sign release $HERE/prod/app:2; pull prod/app:2; gossamer repo snapshot prod/app old/app
+        admin repo set hub --remove --require-signature release.pub; pull hub/app:unsigned
+        echo a-long-password | gossamer user add scan --group scanners --accounts accounts --password-file -
+        admin rule set scans --principals group/scanners --repositories '**' --rights pull,create");
+
+    world.write("large.json", format!(r#"{{"scanner": {{"result": "{}"}}}}"#, "x".repeat(13 << 20)));
+    world.refuses(
+        "signed attest release --type vuln --predicate large.json $HERE/prod/app:1",
+        "16 MiB at most",
+    );
+    let attach =
+        "oras attach --plain-http -u scan -p a-long-password --artifact-type text/plain $HERE/old/app:1";
+    world.eventually(&format!("{attach} note"));
+    world.refuses(&format!("{attach} note.tar"), "is a snapshot");
+}
