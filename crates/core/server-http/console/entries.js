@@ -1,7 +1,7 @@
 // The tables of tags, packages, versions and files.
 
-import { badge, day, h, later, link, path, short, size, table, when } from "./dom.js";
-import { marksOf } from "./guards.js";
+import { badge, day, h, link, path, short, size, table, when } from "./dom.js";
+import { marksOnceKnown } from "./guards.js";
 import { placeOf } from "./listing.js";
 
 /** @import { Content, Json } from "./dom.js" */
@@ -43,7 +43,7 @@ export function entries(repository, query, all, boxes) {
       Versions: (one) => one.count,
     },
     version: {
-      Version: (one) => [open(one, { package: query.package, version: one.name }), marks(one), one.affected && later(one.affected.then((/** @type {Json} */ found) => found && marksOf(found)))],
+      Version: (one) => [open(one, { package: query.package, version: one.name }), marks(one), one.affected && marksOnceKnown(one.affected)],
       From: (one) => one.is_fetched && "upstream",
     },
     directory: { Name: file, Files: (one) => one.count && atLeast(one, one.count.toLocaleString()) },

@@ -27,7 +27,14 @@ async function ask(session, call, query) {
 const mark = (word, count) => [h("span", { class: `badge ${TONES[word] ?? ""}` }, count && `${count} `, WORDS[word] ?? word), " "];
 
 /** @param {Json} version */
-export const marksOf = ({ flaws, status }) => [" ", flaws.length > 0 && mark(flaws[0].severity), status !== "allowed" && mark(status)];
+const marksOf = ({ flaws, status }) => [" ", flaws.length > 0 && mark(flaws[0].severity), status !== "allowed" && mark(status)];
+
+/** In the line of a version, which takes no more room until then. @param {Promise<Json | undefined>} affected */
+export function marksOnceKnown(affected) {
+  const place = h("span", {});
+  affected.then((version) => version && place.replaceWith(h("span", {}, marksOf(version))));
+  return place;
+}
 
 /** The affected versions of a package, by their names. @param {Json} session @param {string} repository @param {string} name */
 export async function affectedVersions(session, repository, name) {
