@@ -140,7 +140,8 @@ impl Sources {
                 if name == NAMES {
                     continue;
                 }
-                let (packed, id) = (self.read(shard).await?, id.to_owned());
+                let packed = self.read(shard).await?;
+                let id = id.to_owned();
                 if spawn_blocking(move || source::mentions(&packed, &id))
                     .await
                     .map_err(unusable)?
