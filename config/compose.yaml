@@ -5,7 +5,7 @@
 name: gossamer
 
 x-plugin: &plugin
-  image: gossamer:0.3.0
+  image: gossamer:0.4.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 35s
@@ -19,7 +19,7 @@ x-plugin: &plugin
 
 services:
   core:
-    image: gossamer:0.3.0
+    image: gossamer:0.4.0
     build: { context: .., dockerfile: config/Containerfile }
     command: [core, --config, /etc/gossamer/core.toml]
     restart: unless-stopped
@@ -34,7 +34,7 @@ services:
 
   # Creates one token for all instances of each plugin, unless it has one. Delete the volume `tokens` for new ones.
   tokens:
-    image: gossamer:0.3.0
+    image: gossamer:0.4.0
     pull_policy: never
     depends_on:
       core: { condition: service_healthy }
@@ -65,6 +65,7 @@ configs:
       mesh = "gossamer"
       data = "/var/lib/gossamer/data"
       listen = "0.0.0.0:5000"
+      safe_defaults = true
       cluster.advertise = "core:5002"
 
 volumes:

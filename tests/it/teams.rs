@@ -1,6 +1,10 @@
 //! Users, teams and rules that are changed while the registry runs, through the command line.
 
+mod applying;
+mod defaults;
 mod exchange;
+mod namesakes;
+mod nested;
 mod repositories;
 mod upstreams;
 mod users;
@@ -102,6 +106,11 @@ impl<'a> Person<'a> {
         let request = self.request(Method::PUT, &format!("/v2/{repository}/manifests/{tag}"));
         request.header("content-type", index).body(body.to_string()).send().await.unwrap().status().as_u16()
     }
+}
+
+/// Each export has a stamp of its own.
+fn without_stamp(exported: &str) -> String {
+    exported.split_inclusive('\n').filter(|line| !line.starts_with("stamp = ")).collect()
 }
 
 /// The entries of `gossamer activity`, the oldest first, as `USER ACTION WHAT`.
@@ -285,7 +294,7 @@ async fn apply_makes_all_changes_or_none_and_nothing_the_second_time() {
     admin.is_refused("apply -f registry.toml --prune", "has no users");
     write(web);
     assert!(admin.run("apply -f registry.toml --dry-run").ends_with("Would make 2 changes.\n"));
-    assert_eq!(admin.run("export"), exported);
+    assert_eq!(without_stamp(&admin.run("export")), without_stamp(&exported));
 
     admin.run("apply -f registry.toml");
     assert_eq!(admin.run("apply -f registry.toml"), "Nothing to change.\n");

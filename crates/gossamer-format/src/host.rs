@@ -68,8 +68,8 @@ struct Shared {
     proxy: proxy::Proxy,
     signer: signer::Signer,
     findings: group::Findings,
-    /// For repositories that do not say.
-    hiding_uploads: HidingUploads,
+    /// For repositories that do not say. Without it, the registry's default holds.
+    hiding_uploads: Option<HidingUploads>,
     started: time::OffsetDateTime,
 }
 
@@ -90,7 +90,7 @@ impl Host {
     /// Reaches upstreams with this client, whatever the environment says.
     #[doc(hidden)]
     pub fn with_client(context: &Context, format: Arc<dyn Format>, client: Client) -> Self {
-        Self::of(Shared::new(context, format, Hosting::Host, client, HidingUploads::Warn))
+        Self::of(Shared::new(context, format, Hosting::Host, client, None))
     }
 
     fn of(shared: Arc<Shared>) -> Self {
@@ -107,7 +107,7 @@ impl Shared {
         format: Arc<dyn Format>,
         hosting: Hosting,
     ) -> Result<Arc<Self>, PluginError> {
-        Ok(Self::new(context, format, hosting, Client::from_env()?, HidingUploads::from_environment()?))
+        Ok(Self::new(context, format, hosting, Client::from_env()?, HidingUploads::of_variable()?))
     }
 
     fn new(
@@ -115,7 +115,7 @@ impl Shared {
         format: Arc<dyn Format>,
         hosting: Hosting,
         client: Client,
-        hiding_uploads: HidingUploads,
+        hiding_uploads: Option<HidingUploads>,
     ) -> Arc<Self> {
         let description = format.describe();
         let name = description.name.clone().leak();

@@ -28,7 +28,7 @@ const INSTALL_COMMAND: &str = r#"cargo install --locked --git "file://$PWD" goss
 /// Name of the mesh, which is part of every certificate.
 const MESH: &str = "dev";
 
-/// While this file is among the data, formats refuse an upload that would hide the versions of an upstream.
+/// The data of 0.3.0 have this file in place of the safe default `hiding-uploads`.
 const REFUSES_HIDING: &str = "plugins/refuse-hiding-uploads";
 
 /// How long the plugins' one-time tokens are valid.
@@ -53,7 +53,7 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
         programs.push(program);
     }
     let data = data.map_or_else(default_data, Ok)?;
-    mark_if_new(&data).with_context(|| format!("cannot write into {}", data.display()))?;
+    std::fs::create_dir_all(&data).with_context(|| format!("cannot write into {}", data.display()))?;
     let server = core(listen.resolve_first()?, &data, &programs).await?;
     record_paths(data.clone()).await?;
     let mut running = Plugins::default();
@@ -74,15 +74,6 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     running.stop().await;
     server.stop().await;
     ended
-}
-
-/// The data of an earlier release keep its defaults.
-fn mark_if_new(data: &Path) -> std::io::Result<()> {
-    if data.join("core").exists() {
-        return Ok(());
-    }
-    std::fs::create_dir_all(data.join("plugins"))?;
-    std::fs::write(data.join(REFUSES_HIDING), "")
 }
 
 /// Tells the jobs plugin what to keep from jobs. The directory itself may have other files of the user.

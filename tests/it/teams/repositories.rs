@@ -51,13 +51,13 @@ async fn export_and_apply_include_what_formats_keep() {
     admin.is_refused("apply -f registry.toml", "reserve");
     write(&format!("{team}{valid}"));
     assert!(admin.run("apply -f registry.toml --dry-run").contains("create repository npm/web"));
-    assert_eq!(admin.run("export"), exported);
+    assert_eq!(without_stamp(&admin.run("export")), without_stamp(&exported));
 
     assert!(admin.run("apply -f registry.toml --prune --yes").contains("reset repository npm/shop"));
     assert_eq!(admin.json("repo settings npm/shop")["settings"]["reserved"], json!([]));
     write(&exported);
     admin.run("apply -f registry.toml --prune --yes");
-    assert_eq!(admin.run("export"), exported);
+    assert_eq!(without_stamp(&admin.run("export")), without_stamp(&exported));
     assert!(!has_secret(&admin).await);
     assert!(mesh.api("/api/v1/doctor").await.to_string().contains("secret-missing"));
 }

@@ -10,6 +10,15 @@ use argon2::{Algorithm, Argon2, Block, Params, Version};
 /// Longer passwords are refused without hashing: nobody types them, and hashing them is expensive.
 pub const PASSWORD_BYTES_MAX: usize = 1024;
 
+/// The least that NIST SP 800-63B allows for a password that people choose.
+#[doc(hidden)]
+pub const CHARACTERS_MIN: usize = 8;
+
+#[doc(hidden)]
+pub fn is_short(password: &str) -> bool {
+    password.chars().count() < CHARACTERS_MIN
+}
+
 /// The length that bcrypt uses, without the NUL at the end. It would ignore the rest, so longer passwords get argon2id.
 const BCRYPT_BYTES_MAX: usize = 71;
 

@@ -13,6 +13,8 @@ pub mod compat;
 mod config;
 mod configure;
 mod credentials;
+#[doc(hidden)]
+pub mod defaults;
 pub mod deferred;
 mod delegation;
 mod index;
@@ -23,9 +25,11 @@ mod login;
 pub mod managed;
 mod memo;
 mod missing;
+mod names;
 mod parts;
 mod prefixes;
 mod principal;
+mod readers;
 mod restrictions;
 mod rules;
 mod sessions;
@@ -223,10 +227,14 @@ impl Access {
         Self { store: Store::of(registry), ..self }
     }
 
-    /// Records when access tokens were used, and asks providers about their users.
+    /// Records when access tokens were used, binds the names that older cores have left, and asks providers about users.
     #[doc(hidden)]
     pub async fn maintain(self: Arc<Self>, closing: CancellationToken) {
-        tokio::join!(closing.run_until_cancelled(self.record_uses()), self.recheck_users(&closing));
+        tokio::join!(
+            closing.run_until_cancelled(self.record_uses()),
+            closing.run_until_cancelled(self.adopt_names()),
+            self.recheck_users(&closing)
+        );
     }
 
     /// Decides by `rules` from now on, together with the resources of the catalog.

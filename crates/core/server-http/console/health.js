@@ -29,6 +29,12 @@ export async function certificates() {
   ];
 }
 
+/** @param {Record<string, string>} effects By the names of the defaults. */
+const missingDefaults = (effects) => h("section", {},
+  h("h2", {}, "Safe defaults that this registry lacks"),
+  h("ul", {}, Object.entries(effects).map(([name, effect]) => h("li", {}, code(name), `: ${effect}`))),
+  h("p", {}, "Adopt each with ", code("gossamer adopt default NAME"), "."));
+
 export async function doctor() {
   /** @param {"bad" | "warn"} tone */
   const finding = (tone) => (/** @type {Json} */ { cause, confidence, nodes, evidence, advice }) =>
@@ -37,10 +43,11 @@ export async function doctor() {
   // Nodes that are gone are waited for, so the page does not.
   const said = h("div", { "aria-live": "polite" }, empty("Asking all nodes …"));
   get("doctor").then(
-    ({ findings, warnings = [], heard, unheard }) => said.replaceChildren(
+    ({ findings, warnings = [], missing_defaults: missing = {}, heard, unheard }) => said.replaceChildren(
       h("p", { class: "faint" }, `Asked ${heard} nodes.`, unheard.length > 0 && ` No answer from ${unheard.join(", ")}.`),
       ...(findings.length > 0 ? findings.map(finding("bad")) : [card("good", warnings.length > 0 ? "Nothing was found besides these warnings." : "No problems found.")]),
-      ...warnings.map(finding("warn"))),
+      ...warnings.map(finding("warn")),
+      ...(Object.keys(missing).length > 0 ? [missingDefaults(missing)] : [])),
     (error) => said.replaceChildren(card("bad", error.message)),
   );
   return [h("h1", {}, "Doctor"), said];

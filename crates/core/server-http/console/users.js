@@ -10,7 +10,18 @@ import { counted } from "./listing.js";
 
 const SHOWN_MAX = 100;
 
-const passwordFields = () => [secret("Password", { name: "password", required: "" }), check("They must change it at their first login", "temporary", true)];
+const PASSWORD_CHARACTERS_MIN = 8;
+
+function passwordFields() {
+  const warning = h("span", { "aria-live": "polite" });
+  const field = secret("Password", { name: "password", required: "" }, warning);
+  field.addEventListener("input", () => {
+    const length = [...(field.querySelector("input")?.value ?? "")].length;
+    const isShort = length > 0 && length < PASSWORD_CHARACTERS_MIN;
+    warning.textContent = isShort ? `A password of fewer than ${PASSWORD_CHARACTERS_MIN} characters is easy to guess.` : "";
+  });
+  return [field, check("They must change it at their first login", "temporary", true)];
+}
 
 /** @param {URLSearchParams} values */
 const password = (values) => ({ password: values.get("password"), password_is_temporary: values.has("temporary") });

@@ -6,6 +6,7 @@ mod samples;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use gossamer_events::{
     Action, ContentKind, Event, EventLog as _, Found, Origin, Sequence, Summary, owner_key,
 };
@@ -16,6 +17,7 @@ use gossamer_server_api::{Fields, api};
 use gossamer_server_base::debug;
 use gossamer_server_delivery::fanout::summarise;
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_resources::resources::Recorder;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
@@ -159,6 +161,12 @@ impl Activity {
         let item = tag.as_ref().map_or_else(|| format!("{stored}@{digest}"), |tag| format!("{stored}:{tag}"));
         let record = serde_json::json!(entry.build()).to_string();
         Some(HistoryEntry { team, repository: Some(repository), item, record })
+    }
+}
+
+impl Recorder for Activity {
+    fn record_all(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.catch_up())
     }
 }
 

@@ -11,6 +11,7 @@ mod challenge;
 pub mod compat;
 mod console;
 mod contents;
+mod defaults;
 mod delegated;
 mod denied;
 mod feed;
@@ -74,6 +75,7 @@ pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: boo
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
         for_nodes(state.clone())
             .merge(upstreams::router(&subsystems.resources, &state.v2.registry))
+            .merge(defaults::router(&state.gateway.access))
             .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),
     ];
@@ -107,7 +109,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
         };
         api = api
             .route_layer(Extension(Arc::clone(resources)))
-            .merge(admin::resources::router(resources, &gateway, admission.guards()))
+            .merge(admin::resources::router(resources, &gateway, admission.guards(), caches, activity))
             .merge(admin::guards::for_users(&gateway, admission.guards()))
             .merge(admin::events::webhooks::for_users(&admin, resources))
             .merge(admin::try_upstream::router(&gateway, resources, caches))

@@ -1,21 +1,27 @@
 //! Reads and changes the resources of the catalog, and keeps this core's access control and quotas up to date with them.
 
+mod applying;
 mod calls;
 mod checks;
+mod defaults;
 mod draft;
 mod formats;
 mod guards;
 mod in_force;
 mod keep;
 mod keys;
+mod names;
 mod reading;
+mod release;
 mod repositories;
 mod rules;
 mod secrets;
+mod stamp;
 mod state;
 mod teams;
 #[cfg(test)]
 mod tests;
+mod undone;
 mod upstreams;
 mod users;
 mod view;
@@ -31,7 +37,7 @@ use gossamer_guards::Scope;
 use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
-use gossamer_server_access::access::{Access, Action, AuthzError, Principal};
+use gossamer_server_access::access::{Access, Action, AuthzError, Principal, StoreError};
 use gossamer_server_api::api;
 use gossamer_server_base::tracing::info;
 use gossamer_server_base::warn;
@@ -40,6 +46,8 @@ use tokio::sync::{Mutex, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+pub use applying::Recorder;
+pub use defaults::record_defaults;
 use draft::{Caller, Draft, Now, Outcome};
 pub use formats::{Client, FormatCall};
 pub use in_force::InForce;
@@ -95,6 +103,8 @@ pub enum Error {
     Outdated(String),
     #[error(transparent)]
     Registry(#[from] gossamer_registry::Error),
+    #[error(transparent)]
+    Credentials(#[from] StoreError),
     #[error("cannot compile the access policy with these resources")]
     Policy(#[from] AuthzError),
     /// A format has refused a call with this status, or was not reached.
@@ -117,11 +127,13 @@ struct Request<'a> {
     is_dry_run: bool,
     /// What it writes.
     wanted: &'a [Document],
+    /// What it was checked for. It changes nothing if it would now do anything else.
+    planned: Option<&'a [api::ResourceChange]>,
 }
 
 impl<'a> Request<'a> {
     fn of(principal: &'a Principal) -> Self {
-        Self { principal, is_dry_run: false, wanted: &[] }
+        Self { principal, is_dry_run: false, wanted: &[], planned: None }
     }
 }
 
@@ -273,7 +285,7 @@ impl Resources {
     /// Makes the edits as one change. When it returns, the change is durable, and in force at this core.
     async fn change(
         &self,
-        Request { principal, is_dry_run, wanted }: Request<'_>,
+        Request { principal, is_dry_run, wanted, planned }: Request<'_>,
         edit: &(dyn Fn(&mut Draft<'_>, &Caller<'_>) -> Result<(), Error> + Sync),
     ) -> Result<api::ResourceChanges, Error> {
         let _alone = self.changing.lock().await;
@@ -295,13 +307,17 @@ impl Resources {
             }
             let log_head = self.log_head(wanted).await?;
             let now = OffsetDateTime::now_utc();
-            let Outcome { state: next, writes, report, ends_this_second } = {
+            let Outcome { state: next, writes, report, ends_this_second, released } = {
                 let role_in = |team: &str| self.access.role_in(&principal, team);
                 let caller =
                     Caller { name: &principal.name(), is_administrator, role_in: &role_in, rights: &rights };
                 self.draft(&state, &caller, (now, log_head), edit)?
             };
-            if writes.is_empty() {
+            if planned.is_some_and(|planned| planned != report.changes) {
+                return Err(Error::Conflict(
+                    "somebody has just changed the same resources: try again".to_owned(),
+                ));
+            } else if writes.is_empty() {
                 return Ok(report);
             } else if is_administrator
                 && !self.access.would_administer(&principal, Arc::new(next.managed())).await
@@ -330,6 +346,7 @@ impl Resources {
                 if ends_this_second {
                     sleep(Duration::from_secs(1)).await;
                 }
+                self.release_names(&released).await?;
                 return Ok(report);
             }
         }

@@ -55,6 +55,10 @@ pub struct Settings {
     /// The directory for the registry, caches and keys, including the key of the certificate authority and
     /// `admin.token`. Each core needs a directory of its own. Example: `"/var/lib/gossamer"`.
     pub(crate) data: PathBuf,
+    /// With `true`, a core that creates its catalog records the safe defaults of its release there. A registry that
+    /// exists keeps the defaults that it has, and `gossamer doctor` lists those that it lacks.
+    #[serde(default)]
+    pub(crate) safe_defaults: bool,
     /// A file with the token from `gossamer token create --core`, which an additional core needs at its first start.
     /// Without a token, a core starts a new mesh and holds its root key. Example: `"/run/secrets/join"`.
     pub(crate) join_file: Option<PathBuf>,
@@ -300,6 +304,7 @@ impl Settings {
         Self {
             mesh,
             data,
+            safe_defaults: false,
             join_file: None,
             ca: None,
             join: Join::default(),

@@ -86,7 +86,7 @@ pub(crate) struct Repair {
     /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE", requires = "from")]
     pub options_file: Option<PathBuf>,
-    /// First hash all blobs of the core with this configuration file. Default: go by what the cores have noticed.
+    /// First hash all blobs of the core with this configuration file. Default: only check that they exist.
     #[arg(long)]
     pub config: Option<PathBuf>,
     /// Only name what is lost.
@@ -101,6 +101,12 @@ pub(crate) enum Adopt {
     Store(AdoptTarget),
     /// Bind the configured catalog to this core's mesh. Starts a new mesh if the data directory has none.
     Catalog(AdoptTarget),
+    /// Give a running registry safe defaults that a new one has. `gossamer doctor` lists those that it lacks.
+    Default {
+        /// Their names, such as `passwords`.
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
 }
 
 #[derive(Debug, Args)]

@@ -147,7 +147,8 @@ pub(crate) struct Apply {
     /// Only show what would change.
     #[arg(long)]
     pub dry_run: bool,
-    /// Do not ask for confirmation. Needed without a terminal if anything would be deleted.
+    /// Do not ask for confirmation. Needed without a terminal if anything would be deleted, or if a change would be
+    /// undone that was made since the file was exported or last applied.
     #[arg(long, short)]
     pub yes: bool,
 }

@@ -1,5 +1,6 @@
 //! `gossamer export` and `apply`: the resources of a registry as a file.
 
+use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
@@ -13,8 +14,12 @@ use crate::cli::{Apply, Output};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
+const WOULD_UNDO: &str = "This would undo changes that were made by other means:";
+const HAS_UNDONE: &str = "This has undone changes that were made by other means:";
+
 pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
-    let mut exported = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await?.json;
+    let request = api.request(Method::GET, "/api/v1/export?stamp=true");
+    let mut exported = resource::call::<Value>(api, request).await?.json;
     let stored = names::all_parts(api).await?;
     for kind in ["teams", "rules", "webhooks"] {
         for pattern in items_mut(&mut exported, kind).flat_map(|resource| items_mut(resource, "repositories"))
@@ -31,10 +36,11 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     for repository in &mut resources.repositories {
         repository.name = names::short(&repository.name).to_owned();
     }
-    print!(
-        "# For `gossamer apply -f FILE`. It has no passwords or other secrets.\n\n{}",
-        toml::to_string(&resources)?
-    );
+    println!("# For `gossamer apply -f FILE`. It has no passwords or other secrets.");
+    if resources.stamp.is_some() {
+        println!("# Leave the stamp as it is: by it, `apply` knows what was changed since this export.");
+    }
+    print!("\n{}", toml::to_string(&resources)?);
     Ok(())
 }
 
@@ -48,6 +54,7 @@ pub(super) async fn apply(
     output: Output,
 ) -> anyhow::Result<()> {
     let mut resources = read(&file).with_context(|| format!("cannot use {}", file.display()))?;
+    let stamp = resources.stamp.take();
     // A failed `export` leaves an empty file.
     ensure!(
         resources != Resources::default(),
@@ -57,13 +64,34 @@ pub(super) async fn apply(
     expand(api, &mut resources).await?;
     let mut call = ApplyResources::default();
     call.resources = resources;
+    call.resources.stamp = stamp;
     call.prune = prune;
-    if !dry_run && !yes {
+    let has_stamp = call.resources.stamp.is_some();
+    if !dry_run && (has_stamp || !yes) {
         call.dry_run = true;
-        confirm_losses(&send(api, &call).await?.typed)?;
+        let plan = send(api, &call).await?.typed;
+        // Nothing tells since when a file without a stamp is out of date, so it only reports what it has undone.
+        if has_stamp {
+            call.undo.clone_from(&plan.undone);
+        }
+        if !yes {
+            confirm(&plan, &call.undo)?;
+        }
     }
     call.dry_run = dry_run;
-    resource::print_changes(&send(api, &call).await?, dry_run, output)
+    let answer = send(api, &call).await?;
+    resource::print_changes(&answer, dry_run, output)?;
+    if output == Output::Text {
+        list_undone(if dry_run { WOULD_UNDO } else { HAS_UNDONE }, &answer.typed.undone);
+    }
+    Ok(())
+}
+
+fn list_undone(heading: &str, undone: &[String]) {
+    if !undone.is_empty() {
+        eprintln!("{heading}");
+    }
+    undone.iter().for_each(|line| eprintln!("  {}", print::visible(line)));
 }
 
 async fn send(api: &Api, call: &ApplyResources) -> anyhow::Result<Answer<ResourceChanges>> {
@@ -75,17 +103,26 @@ async fn send(api: &Api, call: &ApplyResources) -> anyhow::Result<Answer<Resourc
     })
 }
 
-fn confirm_losses(ResourceChanges { changes, notes, .. }: &ResourceChanges) -> anyhow::Result<()> {
+fn confirm(
+    ResourceChanges { changes, notes, .. }: &ResourceChanges,
+    undone: &[String],
+) -> anyhow::Result<()> {
     let deleted = changes.iter().filter(|change| change.action == "delete");
     let deleted = deleted.map(|it| {
         format!("{} {} {}", resource::shown_action(&it.action, &it.kind), it.kind, names::short(&it.name))
     });
     let cleaned = notes.iter().filter(|note| note.starts_with("the clean-up of ")).cloned();
     let losses: Vec<_> = deleted.chain(cleaned).collect();
-    if losses.is_empty() {
+    if losses.is_empty() && undone.is_empty() {
         return Ok(());
     }
     losses.iter().for_each(|loss| eprintln!("{}", print::visible(loss)));
+    list_undone(WOULD_UNDO, undone);
+    if !undone.is_empty() && !std::io::stdin().is_terminal() {
+        let failure = Failure::new(Class::Failed, "the file is out of date, and nothing was changed");
+        let advice = "Export again and repeat your edits, or add --yes to undo these changes.";
+        return Err(failure.advise(advice).into());
+    }
     super::repo::catalog::confirm("these", "Apply the file, and lose these?")
 }
 

@@ -7,7 +7,7 @@ use std::fmt::Display;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_access::accounts::{Account, Accounts, AccountsFile, Name};
-use gossamer_access::password::{HashedPassword, Scheme};
+use gossamer_access::password::{CHARACTERS_MIN, HashedPassword, Scheme, is_short};
 use serde_json::json;
 
 use crate::api::Api;
@@ -30,7 +30,10 @@ pub(super) async fn run(user: User, address: &str, output: Output) -> anyhow::Re
         UserCommand::Groups(options) => groups(&file, options, output),
         UserCommand::Remove { name } => remove(&file, &name, output),
         UserCommand::List => list(&file, output),
-        UserCommand::Disable { .. } | UserCommand::Enable { .. } | UserCommand::Import { .. } => {
+        UserCommand::Disable { .. }
+        | UserCommand::Enable { .. }
+        | UserCommand::Rebind { .. }
+        | UserCommand::Import { .. } => {
             bail!(ONLY_AT_CORE)
         }
     }
@@ -88,7 +91,10 @@ fn remove(file: &AccountsFile, name: &str, output: Output) -> anyhow::Result<()>
         Ok(())
     })?;
     if output == Output::Text {
-        eprintln!("If you have run `gossamer user import`, also remove {name} without --accounts.");
+        eprintln!(
+            "Also run `gossamer user delete {name}` without --accounts, if you have imported {name} or given them roles. \
+             Otherwise a later {name} can get those."
+        );
     }
     say(&name, "removed", output)
 }
@@ -128,7 +134,12 @@ pub(super) fn hash(password: cli::Password) -> anyhow::Result<HashedPassword> {
         cli::Scheme::Bcrypt => Scheme::Bcrypt,
     };
     let text = password::read(password.password_file.as_deref())?;
-    Ok(HashedPassword::of(&text, scheme).map_err(|error| Failure::new(Class::Failed, error.to_string()))?)
+    let hash =
+        HashedPassword::of(&text, scheme).map_err(|error| Failure::new(Class::Failed, error.to_string()))?;
+    if is_short(&text) {
+        eprintln!("Warning: a password of fewer than {CHARACTERS_MIN} characters is easy to guess.");
+    }
+    Ok(hash)
 }
 
 pub(super) fn parse(name: &str) -> Result<Name, Failure> {

@@ -9,6 +9,10 @@ use super::sql::{self, Batch, Connection, Optional, ValueRef, params};
 /// Entries about content are dropped once this many have followed. They take about half a gigabyte.
 const KEPT: i64 = 1_000_000;
 
+/// Releases have stored no column that tells these entries from those about content.
+const OF_SETTINGS: &str = r#"AND (h.repository IS NULL OR h.record LIKE '%"resource":%'
+    OR h.record LIKE '%"action":"configure"%' OR h.record LIKE '%"file":"settings"%')"#;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryEntry {
     pub team: Option<String>,
@@ -22,6 +26,7 @@ pub struct HistoryEntry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryRow {
     pub id: u64,
+    pub item: String,
     pub record: String,
     /// That of the previous entry about the same item.
     pub previous: Option<String>,
@@ -33,6 +38,8 @@ pub enum HistoryOf {
     All,
     Team(String),
     Repository(String),
+    /// Leaves out most entries about content, and none about resources or the settings that formats keep.
+    Settings,
 }
 
 /// The entries for the events after `after` and up to `through`.
@@ -60,9 +67,10 @@ pub(super) fn read(
         HistoryOf::All => ("", None),
         HistoryOf::Team(team) => ("AND h.team = ?3", Some(team)),
         HistoryOf::Repository(repository) => ("AND h.repository = ?3", Some(repository)),
+        HistoryOf::Settings => (OF_SETTINGS, None),
     };
     let sql = format!(
-        "SELECT h.id, h.record,
+        "SELECT h.id, h.item, h.record,
             (SELECT p.record FROM history p WHERE p.item = h.item AND p.id < h.id ORDER BY p.id DESC LIMIT 1) AS previous
         FROM history h WHERE h.id < ?1 {filter} ORDER BY h.id DESC LIMIT ?2"
     );
@@ -72,6 +80,7 @@ pub(super) fn read(
     let rows = statement.query_map(parameters.as_slice(), |row| {
         Ok(HistoryRow {
             id: unsigned(row, "id")?,
+            item: row.get("item")?,
             record: row.get("record")?,
             previous: row.get("previous")?,
         })

@@ -57,6 +57,30 @@ async fn events_are_recorded_once_and_read_with_what_came_before() {
 }
 
 #[tokio::test]
+async fn the_entries_about_settings_are_read_without_those_about_content() {
+    let fixture = Fixture::new().await;
+    let registry = &fixture.registry;
+    let of_settings = [
+        r#"{"action":"change","resource":"repository/a/web"}"#,
+        r#"{"action":"configure"}"#,
+        r#"{"action":"delete","file":"settings"}"#,
+    ];
+    let mut entries: Vec<_> = of_settings.iter().map(|record| entry("a", "settings", record)).collect();
+    entries.push(entry("a", "v1", r#"{"action":"publish","file":"a.tgz"}"#));
+    entries.push(HistoryEntry { repository: None, ..entry("a", "team/a", "{}") });
+    assert!(
+        registry
+            .record_events(RecordedEvents { after: None, through: Sequence::new(1), entries })
+            .await
+            .unwrap()
+    );
+
+    let rows = registry.history_rows(HistoryOf::Settings, u64::MAX, 10).await.unwrap();
+    let items: Vec<_> = rows.iter().map(|row| row.item.as_str()).collect();
+    assert_eq!(items, ["team/a", "settings", "settings", "settings"]);
+}
+
+#[tokio::test]
 async fn a_teams_quota_counts_its_images_and_its_repositories_of_every_format() {
     let fixture = Fixture::new().await;
     let share = |quota_bytes| {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use gossamer_events::owner_key;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::{
     Decision, Input, InvalidSource, Policies, Policy, PolicySource, ReadError, Refused, Trail,
@@ -15,6 +16,7 @@ use tokio::sync::Semaphore;
 
 use super::blobs::BlobsOnly;
 use super::index::RuleIndex;
+use super::readers::Readers;
 use super::settings::{Right, Rule, Settings};
 use super::teams::RoleRule;
 use super::{Action, Mode, Principal};
@@ -41,6 +43,16 @@ pub(super) struct Question<'a> {
     pub(super) is_included: bool,
     /// Whether `repository` means a part of a plugin's repository, and could also mean a nested one.
     pub(super) is_part: bool,
+    /// Whether `repository` means the OCI repository of that name, and not a plugin's repository as a whole.
+    pub(super) is_stored: bool,
+}
+
+/// What the policy reads as `data.rules`, in this order.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Grants<'a> {
+    pub(super) rules: &'a [Rule],
+    pub(super) readers: &'a [Rule],
+    pub(super) roles: &'a [RoleRule],
 }
 
 /// Why `authz.rego` could not be loaded.
@@ -64,6 +76,9 @@ pub(super) struct Authz {
     pub(super) lookups: Arc<BlobsOnly>,
     /// Only for the built-in policy: an operator's may read the rules in any way.
     index: Option<RuleIndex>,
+    readers: Readers,
+    /// An operator's policy cannot be told which rules to read, so it is also compiled without those for readers.
+    without_readers: Option<Arc<Policy>>,
     evaluations: Semaphore,
 }
 
@@ -85,17 +100,12 @@ impl Authz {
             Some(path) => read_policy(path)?,
             None => MODULE.to_owned(),
         };
-        Self::compile(policies, module, settings, (&settings.rules, &[]))
+        Self::compile(policies, module, settings, Grants { rules: &settings.rules, ..Grants::default() })
     }
 
     /// The same policy with other rules. It reads no file.
-    pub(super) fn with_rules(
-        &self,
-        settings: &Settings,
-        rules: &[Rule],
-        roles: &[RoleRule],
-    ) -> Result<Self, AuthzError> {
-        let compiled = Self::compile(self.policies.clone(), self.module.clone(), settings, (rules, roles))?;
+    pub(super) fn with_rules(&self, settings: &Settings, grants: Grants<'_>) -> Result<Self, AuthzError> {
+        let compiled = Self::compile(self.policies.clone(), self.module.clone(), settings, grants)?;
         Ok(Self { lookups: Arc::clone(&self.lookups), ..compiled })
     }
 
@@ -103,20 +113,19 @@ impl Authz {
         policies: Policies,
         module: String,
         settings: &Settings,
-        (rules, roles): (&[Rule], &[RoleRule]),
+        grants: Grants<'_>,
     ) -> Result<Self, AuthzError> {
-        let of_role = |role: &RoleRule| {
-            if settings.policy.is_some() { json!(role.for_own_policy()) } else { json!(role) }
+        let Grants { rules, readers, roles } = grants;
+        let trust = |grants: Grants<'_>| -> Result<Arc<Policy>, AuthzError> {
+            let data = grants.data(settings);
+            let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
+            Ok(policies.trust(&PolicySource::new(digest, &module, data)?)?)
         };
-        let written = rules.iter().map(|rule| json!(rule)).chain(roles.iter().map(of_role));
-        let data = json!({
-            "open": settings.mode == Mode::Open,
-            "anonymous_pull": settings.anonymous_pull,
-            "rules": written.collect::<Vec<_>>(),
-        });
-        let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
-        let policy = policies.trust(&PolicySource::new(digest, &module, data)?)?;
-        let all: Vec<Rule> = rules.iter().chain(roles.iter().map(|role| &role.rule)).cloned().collect();
+        let policy = trust(grants)?;
+        let needs_second = settings.policy.is_some() && !readers.is_empty();
+        let without_readers = needs_second.then(|| trust(Grants { readers: &[], ..grants })).transpose()?;
+        let of_roles = roles.iter().map(|role| &role.rule);
+        let all: Vec<Rule> = rules.iter().chain(readers).chain(of_roles).cloned().collect();
         let is_opt_in = |line: &str| line.split_whitespace().eq(["gossamer_configure", ":=", "true"]);
         Ok(Self {
             policies,
@@ -125,6 +134,8 @@ impl Authz {
             policy,
             lookups: Arc::default(),
             index: settings.policy.is_none().then(|| RuleIndex::new(&all)),
+            readers: Readers::new(rules.len(), readers),
+            without_readers,
             evaluations: Semaphore::new(EVALUATIONS_MAX),
         })
     }
@@ -146,7 +157,8 @@ impl Authz {
         }
         let Some(index) = &self.index else { return self.decide(question, None).await };
         // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
-        let mut candidates = index.candidates(question);
+        let mut candidates =
+            index.candidates(question).filter(|place| !self.readers.is_of_other(*place, question));
         loop {
             let places: Vec<usize> = candidates.by_ref().take(CANDIDATES_MAX).collect();
             let trail = self.decide(question, Some(&places)).await?;
@@ -166,8 +178,10 @@ impl Authz {
         Box::pin(async move {
             let _turn = self.evaluations.acquire().await.ok()?;
             let input = question.input(candidates);
-            let decided =
-                self.policies.decide(&self.policy, input, Arc::<BlobsOnly>::clone(&self.lookups)).await;
+            let without_readers =
+                self.without_readers.as_ref().filter(|_| self.readers.would_overreach(question));
+            let policy = without_readers.unwrap_or(&self.policy);
+            let decided = self.policies.decide(policy, input, Arc::<BlobsOnly>::clone(&self.lookups)).await;
             let log = |error: &_| error!(%error, ?question, "authz.rego failed, so the request is refused");
             decided.inspect_err(log).ok().map(|(_, trail)| trail)
         })
@@ -184,6 +198,23 @@ impl std::fmt::Debug for Authz {
     }
 }
 
+// === impl Grants ===
+
+impl Grants<'_> {
+    fn data(&self, settings: &Settings) -> Value {
+        let of_role = |role: &RoleRule| {
+            if settings.policy.is_some() { json!(role.for_own_policy()) } else { json!(role) }
+        };
+        let rules = self.rules.iter().chain(self.readers).map(|rule| json!(rule));
+        let written = rules.chain(self.roles.iter().map(of_role));
+        json!({
+            "open": settings.mode == Mode::Open,
+            "anonymous_pull": settings.anonymous_pull,
+            "rules": written.collect::<Vec<_>>(),
+        })
+    }
+}
+
 // === impl Question ===
 
 impl<'a> Question<'a> {
@@ -197,7 +228,13 @@ impl<'a> Question<'a> {
             right: None,
             is_included: false,
             is_part: false,
+            is_stored: false,
         }
+    }
+
+    /// The repository that is asked about, or that the part which is asked about belongs to.
+    pub(super) fn whole_repository(&self) -> Option<&'a str> {
+        self.repository.map(|name| if self.is_stored { owner_key(name) } else { name.as_str() })
     }
 
     /// Whether a rule or an access token with this right allows what is asked.

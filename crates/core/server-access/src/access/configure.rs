@@ -63,7 +63,7 @@ impl Access {
     }
 
     fn configuring<'a>(&self, question: Question<'a>) -> Question<'a> {
-        let is_included = self.rules.load().settings.update_includes_configure.0;
+        let is_included = self.update_includes_configure();
         Question { right: Some(Right::Configure), is_included, ..question }
     }
 

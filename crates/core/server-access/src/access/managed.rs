@@ -7,6 +7,7 @@ use gossamer_access::accounts::Account;
 use serde::{Deserialize, Serialize};
 
 use super::authz::{self, Question};
+use super::defaults::SafeDefault;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
 use super::{Access, Action, AuthzError, Principal, Refusal, UserKind, lint, user};
@@ -29,6 +30,9 @@ pub struct Managed {
     /// For each principal that is or was disabled, the last second in which the ended sessions and tokens were issued.
     pub ended: HashMap<String, u64>,
     pub rules: Vec<Rule>,
+    /// A rule for each repository of a plugin that has readers, with the one pattern `NAME/**`.
+    pub readers: Vec<Rule>,
+    pub defaults: BTreeSet<SafeDefault>,
     pub teams: Teams,
     /// The resources that cannot be read, one sentence each.
     pub unreadable: Vec<String>,
@@ -191,8 +195,7 @@ impl Access {
     /// Whether an operator's policy would let a developer change settings, because it does not know that right.
     pub fn lets_developers_configure(&self) -> bool {
         let rules = self.rules.load();
-        let is_needed =
-            !rules.managed.teams.rules().is_empty() || !rules.settings.update_includes_configure.0;
+        let is_needed = !rules.managed.teams.rules().is_empty() || !self.update_includes_configure();
         is_needed && !rules.authz.knows_configure
     }
 

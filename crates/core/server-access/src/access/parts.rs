@@ -70,7 +70,7 @@ impl Access {
         stored: Option<&'a RepositoryName>,
     ) -> Question<'a> {
         let is_part = stored.and_then(|stored| self.part(stored)).is_some_and(|part| part.is_ambiguous);
-        Question { is_part, ..Question::of(principal, action, stored) }
+        Question { is_part, is_stored: true, ..Question::of(principal, action, stored) }
     }
 }
 

@@ -8,7 +8,7 @@ use gossamer_access::{KnownUser, Logins};
 use gossamer_policy::Policies;
 use gossamer_server_base::warn;
 
-use super::authz::Authz;
+use super::authz::{Authz, Grants};
 use super::managed::Managed;
 use super::memo::Memo;
 use super::settings::{Right, Settings, oidc_issuers, token_files};
@@ -72,15 +72,20 @@ impl Rules {
 
     /// The same files with other resources. The policy is compiled again only if its rules differ.
     pub(super) fn with_managed(&self, managed: Arc<Managed>) -> Result<Self, AuthzError> {
-        if managed.rules == self.managed.rules && managed.teams.rules() == self.managed.teams.rules() {
+        let has_same_rules = managed.rules == self.managed.rules
+            && managed.readers == self.managed.readers
+            && managed.teams.rules() == self.managed.teams.rules();
+        if has_same_rules {
             return Ok(Self { managed, ..self.clone() });
         }
         let rules = [self.settings.rules.as_slice(), &managed.rules].concat();
+        let grants = Grants { rules: &rules, readers: &managed.readers, roles: managed.teams.rules() };
         Ok(Self {
-            authz: Arc::new(self.authz.with_rules(&self.settings, &rules, managed.teams.rules())?),
+            authz: Arc::new(self.authz.with_rules(&self.settings, grants)?),
             memo: Arc::default(),
             has_observers: rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
-            is_partly_public: self.settings.is_partly_public(&rules),
+            is_partly_public: self.settings.is_partly_public(&rules)
+                || self.settings.is_partly_public(&managed.readers),
             managed,
             ..self.clone()
         })

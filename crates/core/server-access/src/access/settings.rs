@@ -37,9 +37,10 @@ pub struct Settings {
     #[doc(hidden)]
     pub first_hash_end: Option<String>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
-    /// takes the right `configure`. A team's role never gets settings through `update`.
+    /// takes the right `configure`. A team's role never gets settings through `update`. Without this key, it is `false`
+    /// in a registry that has the safe default `configure`, and `true` in any other. Example: `false`.
     #[doc(hidden)]
-    pub update_includes_configure: OnByDefault,
+    pub update_includes_configure: Option<bool>,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
     /// A file or a directory of Rego that replaces the built-in access policy. That policy is `policies/authz.rego`,
@@ -66,17 +67,6 @@ pub struct TokenDays(pub u16);
 impl Default for TokenDays {
     fn default() -> Self {
         Self(366)
-    }
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(transparent)]
-#[doc(hidden)]
-pub struct OnByDefault(pub bool);
-
-impl Default for OnByDefault {
-    fn default() -> Self {
-        Self(true)
     }
 }
 

@@ -43,7 +43,14 @@ const OPERATIONS: &[Operation] = &[
     plain::<Resources>("get users 200", "The users of the catalog and of the accounts file"),
     plain::<UserResource>("get users/{name} 200", "One user"),
     with::<UserResource, UserResource>("put users/{name} 200", "Creates or replaces a user"),
-    plain::<ResourceChanges>("delete users/{name} 200", "Deletes a user, who leaves all teams"),
+    plain::<ResourceChanges>(
+        "delete users/{name} 200",
+        "Deletes a user, who leaves teams, rules and readers",
+    ),
+    with::<RebindUsers, ResourceChanges>(
+        "post rebind-users 200",
+        "Gives names of single sign-on, with their roles, to whoever signs in with them next",
+    ),
     with::<ImportUsers, ResourceChanges>(
         "post import-users 200",
         "Moves the users of a file into the catalog",
@@ -84,6 +91,10 @@ const OPERATIONS: &[Operation] = &[
         "get covering-guards 200",
         "The guards of one repository. Open to its users",
     ),
+    with::<GuardWarningsQuery, GuardWarnings>(
+        "get guard-warnings 200",
+        "Where clients can get around a guard: at a group's members, or a mirror's upstream. Open to users",
+    ),
     plain::<AdvisorySources>("get advisories 200", "The sources of advisories, and their state"),
     with::<AffectedQuery, Affected>(
         "get affected 200",
@@ -94,7 +105,8 @@ const OPERATIONS: &[Operation] = &[
     with::<WebhookResource, WebhookResource>("put webhooks/{name} 200", "Creates or replaces a webhook"),
     plain::<ResourceChanges>("delete webhooks/{name} 200", "Deletes a webhook"),
     plain::<WebhookStatus>("get webhook-status/{name} 200", "Whether its deliveries fail, and why"),
-    plain::<Resources>(
+    plain::<ResourceChanges>("put defaults/{name} 200", "Adopts one of the safe defaults of a new registry"),
+    with::<ExportQuery, Resources>(
         "get export 200",
         "What the catalog defines, without secrets. Members get their teams",
     ),
@@ -190,6 +202,7 @@ const OPERATIONS: &[Operation] = &[
     plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
     plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),
     with::<LostQuery, LostBlobs>("get scrub/lost 200", "The next lost blobs, with what needs them"),
+    with::<LostQuery, CheckedBlobs>("post scrub/check 200", "Checks that the next blobs exist"),
     plain::<LostBlobs>("post scrub/blobs/{digest} 200", "Hashes a blob, and lists it if it is lost"),
     plain::<LostBlobs>("put scrub/blobs/{digest} 200", "Stores the body as the content of a lost blob"),
 ];

@@ -84,6 +84,9 @@ requests! {
 
     #[serde(default)]
     struct Resources {
+        /// Says when they were exported, so that `apply` knows what has changed since.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        stamp: Option<String>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         users: Vec<UserResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -99,11 +102,20 @@ requests! {
     }
 
     #[serde(default)]
+    struct ExportQuery {
+        /// Whether the answer has a `stamp`.
+        stamp: bool,
+    }
+
+    #[serde(default)]
     struct ApplyResources {
         resources: Resources,
         /// Also deletes the catalog's resources that are not named.
         prune: bool,
         dry_run: bool,
+        /// The lines of a dry run's `undone` to which the caller agrees. With a stamp, the call undoes nothing else.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        undo: Vec<String>,
     }
 
     #[serde(default)]
@@ -112,6 +124,11 @@ requests! {
         #[serde(skip_serializing_if = "Option::is_none")]
         accounts: Option<String>,
         dry_run: bool,
+    }
+
+    struct RebindUsers {
+        /// `oidc/ISSUER/SUBJECT`, or `oidc/ISSUER/*` for all names of an issuer with single sign-on.
+        name: String,
     }
 
     struct ChangePassword {
@@ -163,10 +180,13 @@ answers! {
         changes: Vec<ResourceChange>,
         /// What the caller should know besides.
         notes: Vec<String>,
+        /// For `apply`: the changes by other means that it undoes, one line each.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        undone: Vec<String>,
     }
 
     struct ResourceChange {
-        /// `create`, `change` or `delete`.
+        /// `create`, `change` or `delete`, and for a user also `rebind`.
         action: String,
         /// `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
         kind: String,

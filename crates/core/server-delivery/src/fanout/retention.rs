@@ -19,7 +19,12 @@ use gossamer_node::Chain;
 /// How often the log is checked for events that may be dropped.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// The `[retention]` table: what the event log keeps. Nothing is dropped unless a limit is set.
+/// The limits of a registry that has the safe default `event-log`.
+const DEFAULT_EVENTS: u64 = 1_000_000;
+const DEFAULT_BYTES: u64 = 1 << 30;
+
+/// The `[retention]` table: what the event log keeps. If it sets no limit, a registry with the safe default `event-log`
+/// keeps a million events or 1 GiB, and any other keeps everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
@@ -51,6 +56,7 @@ pub struct Log {
 pub struct Trimmer {
     registry: Registry,
     config: Config,
+    has_default_limits: Arc<dyn Fn() -> bool + Send + Sync>,
     state: watch::Sender<Arc<Log>>,
 }
 
@@ -63,12 +69,35 @@ struct Plan {
     held_by: Option<(SubscriberName, Sequence)>,
 }
 
+// === impl Config ===
+
+impl Config {
+    #[doc(hidden)]
+    pub fn has_limit(&self) -> bool {
+        self.age_seconds.is_some() || self.bytes.is_some() || self.events.is_some()
+    }
+
+    fn in_force(&self, has_default_limits: bool) -> Self {
+        if self.has_limit() || !has_default_limits {
+            return self.clone();
+        }
+        Self { events: Some(DEFAULT_EVENTS), bytes: Some(DEFAULT_BYTES), ..self.clone() }
+    }
+}
+
 // === impl Trimmer ===
 
 impl Trimmer {
     pub fn new(registry: Registry, config: Config) -> (Self, watch::Receiver<Arc<Log>>) {
         let (state, seen) = watch::channel(Arc::default());
-        (Self { registry, config, state }, seen)
+        (Self { registry, config, has_default_limits: Arc::new(|| false), state }, seen)
+    }
+
+    /// Applies the default limits while `applies` says so, unless the configuration has a limit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_default_limits(self, applies: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        Self { has_default_limits: Arc::new(applies), ..self }
     }
 
     pub async fn run(self, closing: CancellationToken) {
@@ -83,7 +112,8 @@ impl Trimmer {
     }
 
     async fn look(&self) -> Result<(), gossamer_registry::Error> {
-        let Config { age_seconds, bytes, events, unpassed_events } = self.config;
+        let Config { age_seconds, bytes, events, unpassed_events } =
+            self.config.in_force((self.has_default_limits)());
         let now = OffsetDateTime::now_utc();
         let since = age_seconds.map(|age| now - Duration::from_secs(age));
         let extent = self.registry.log_extent().await?;
@@ -194,6 +224,16 @@ mod tests {
 
     fn extent(head: u64) -> Extent {
         Extent { head: Sequence::new(head), ..Extent::default() }
+    }
+
+    #[test]
+    fn the_default_limits_apply_only_where_the_configuration_has_none() {
+        let unlimited = Config { unpassed_events: Some(5), ..Config::default() };
+        assert_eq!(unlimited.in_force(false), unlimited);
+        let limited = Config { events: Some(1_000_000), bytes: Some(1 << 30), ..unlimited.clone() };
+        assert_eq!(unlimited.in_force(true), limited);
+        let by_age = Config { age_seconds: Some(60), ..Config::default() };
+        assert_eq!(by_age.in_force(true), by_age);
     }
 
     #[test]

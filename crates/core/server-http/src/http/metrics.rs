@@ -1,16 +1,20 @@
 //! `GET /metrics`: the metrics of this process in the Prometheus text format.
 
+mod teams;
+
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
+use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_base::warn;
 use gossamer_server_routing::agents::Agents;
 use http::{StatusCode, header};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use tokio_util::sync::CancellationToken;
 
+use super::authenticate;
 use super::problem::Problem;
 
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -57,17 +61,34 @@ pub(super) fn rendered() -> Option<String> {
 
 /// Renders the metrics recorded so far, and the agents' reports on their drivers.
 pub async fn show(State(agents): State<Agents>) -> Response {
+    answer(&agents, |text| text)
+}
+
+fn answer(agents: &Agents, select: impl FnOnce(String) -> String) -> Response {
     match RECORDER.get().and_then(Option::as_ref) {
         Some(handle) => {
             handle.run_upkeep();
-            ([(header::CONTENT_TYPE, TEXT)], handle.render() + &agents.metrics()).into_response()
+            ([(header::CONTENT_TYPE, TEXT)], select(handle.render()) + &agents.metrics()).into_response()
         }
         None => Problem::new(StatusCode::NOT_FOUND, "this process does not record metrics").into_response(),
     }
 }
 
 /// Like [`show`], with the core's health as it is now.
-pub(super) async fn show_current(State(state): State<super::AppState>) -> Response {
+pub(super) async fn show_current(State(state): State<super::AppState>, request: Request) -> Response {
+    let access = &state.gateway.access;
+    let (head, _) = request.into_parts();
+    let mut sees_teams = !access.has_default(SafeDefault::Metrics);
+    if !sees_teams {
+        match authenticate::who(access, &head.headers, &head.extensions).await {
+            Ok(login) => sees_teams = access.may_observe(&login.principal).await,
+            Err(refused) => {
+                return Problem::new(authenticate::status(&refused), refused.detail()).into_response();
+            }
+        }
+    }
     state.health.update_metrics(super::admin::of_plugins_and_agents(state.admin.cluster.clone())).await;
-    show(State(state.admin.agents.clone())).await
+    let shares = state.gateway.registry.team_shares();
+    let is_owned = |prefix: &str| shares.owner(prefix).is_some();
+    answer(&state.admin.agents, |text| if sees_teams { text } else { teams::leave_out(&text, &is_owned) })
 }

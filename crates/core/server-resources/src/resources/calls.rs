@@ -2,9 +2,10 @@
 
 use gossamer_access::KnownUser;
 use gossamer_access::accounts::{Account, Accounts};
-use gossamer_access::password::{HashedPassword, Scheme};
+use gossamer_access::password::{CHARACTERS_MIN, HashedPassword, Scheme, is_short};
 use gossamer_node::Chain;
 use gossamer_registry::management::{HistoryEntry, ResourceChange};
+use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Principal};
@@ -49,7 +50,9 @@ impl Resources {
         kind: Kind,
         name: &str,
     ) -> Result<api::ResourceChanges, Error> {
-        if kind == Kind::Repository {
+        if kind == Kind::User {
+            return self.delete_user(client.principal(), name).await;
+        } else if kind == Kind::Repository {
             return self.write(client, &[Repository::unset(name)], Writing::Put).await;
         } else if kind == Kind::Guard {
             return self
@@ -57,41 +60,6 @@ impl Resources {
                 .await;
         }
         self.change(Request::of(client.principal()), &|draft, caller| draft.delete(caller, kind, name)).await
-    }
-
-    /// Changes nothing if a part is invalid.
-    pub async fn apply(
-        &self,
-        client: &dyn Client,
-        call: api::ApplyResources,
-    ) -> Result<api::ResourceChanges, Error> {
-        let mut wanted = Document::all(call.resources);
-        for kind in Kind::ALL {
-            if wanted.iter().filter(|document| document.kind() == kind).count() > kind.count_max() {
-                return Err(Error::too_many(kind));
-            }
-        }
-        if let Some(document) = wanted.iter().find(|document| document.has_secret()) {
-            let advice = match document.kind() {
-                Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",
-                Kind::Webhook => "keep secrets out of files: set it with `gossamer webhook set` afterwards",
-                Kind::User | Kind::Team | Kind::Rule | Kind::Guard => {
-                    "keep passwords out of files: give password_hash, or use `gossamer user passwd` afterwards"
-                }
-            };
-            return Err(Error::invalid(advice).about(document.kind(), document.name()));
-        }
-        if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
-            let mut unnamed = self.set_in_formats().await?;
-            // A rule of the configuration may take the place of theirs, and the plan must say so.
-            let rules = self.latest().await?.keep_rules();
-            unnamed.extend(rules.by_name.into_keys().filter(|name| !rules.caches.contains(name)));
-            for named in wanted.iter().filter_map(Document::as_repository) {
-                unnamed.remove(&named.name);
-            }
-            wanted.extend(unnamed.iter().map(|name| Repository::unset(name)));
-        }
-        self.write(client, &wanted, Writing::Apply { prune: call.prune, is_dry_run: call.dry_run }).await
     }
 
     /// Moves the users of the core's accounts file into the catalog, or copies those of another file.
@@ -136,6 +104,8 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         if call.new_password == call.password {
             return Err(Error::invalid("the new password is the old one"));
+        } else if is_short(&call.new_password) && self.access.has_default(SafeDefault::Passwords) {
+            return Err(Error::invalid(format!("choose a password of at least {CHARACTERS_MIN} characters")));
         }
         let hash = self.hash(call.new_password).await?;
         let principal =
@@ -183,7 +153,7 @@ impl Resources {
         }
     }
 
-    async fn append(&self, entry: HistoryEntry) -> Result<(), Error> {
+    pub(super) async fn append(&self, entry: HistoryEntry) -> Result<(), Error> {
         for _ in 0..ATTEMPTS_MAX {
             let expected = self.registry.resources_version().await?;
             let change = ResourceChange { expected, writes: Vec::new(), history: vec![entry.clone()] };

@@ -45,6 +45,10 @@ pub(super) struct Draft<'a> {
     pub(super) notes: Vec<String>,
     /// The repositories whose settings somebody has enlarged who is no administrator.
     pub(super) grown: Vec<String>,
+    /// Whether somebody has signed in with the name of the user that the change deletes.
+    pub(super) is_name_bound: bool,
+    /// The deleted users whose names another person can get.
+    released: BTreeSet<String>,
     before: &'a State,
     after: State,
     edited: BTreeSet<Key>,
@@ -57,6 +61,8 @@ pub(super) struct Outcome {
     pub(super) report: api::ResourceChanges,
     /// Whether it ends what was issued to a user up to and including this very second.
     pub(super) ends_this_second: bool,
+    /// The deleted users whose names another person can get.
+    pub(super) released: BTreeSet<String>,
 }
 
 impl Caller<'_> {
@@ -110,6 +116,8 @@ impl<'a> Draft<'a> {
             log_head: 0,
             notes: Vec::new(),
             grown: Vec::new(),
+            is_name_bound: false,
+            released: BTreeSet::new(),
             before,
             after: before.clone(),
             edited: BTreeSet::new(),
@@ -127,6 +135,16 @@ impl<'a> Draft<'a> {
 
     pub(super) fn is_edited(&self, kind: Kind, name: &str) -> bool {
         self.edited.contains(&(kind, name.to_owned()))
+    }
+
+    pub(super) fn has_edits(&self) -> bool {
+        !self.edited.is_empty()
+    }
+
+    /// It counts as a deletion also if the catalog has no record of the user.
+    pub(super) fn mark_released(&mut self, name: &str) {
+        self.edited.insert((Kind::User, name.to_owned()));
+        self.released.insert(name.to_owned());
     }
 
     pub(super) fn set(&mut self, kind: Kind, name: &str, record: Option<Record>) {
@@ -184,7 +202,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// A user stops being a member or a reader. A team's webhooks and its guard go with it, and its repositories stay.
+    /// A person's name is released. A team's webhooks and its guard go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
         if kind == Kind::Webhook {
             caller.require_writer(kind, name)?;
@@ -195,11 +213,11 @@ impl<'a> Draft<'a> {
             // Deleting the catalog's record would enable the user.
             return Err(users::defined_by_file().about(kind, name));
         }
+        if kind == Kind::User && self.is_of_person(name) {
+            return self.release(name);
+        }
         self.remove(kind, name)?;
-        if kind == Kind::User && !name.contains('/') {
-            self.remove_from_teams(&users::principal(name));
-            self.remove_from_readers(&users::principal(name));
-        } else if kind == Kind::Team {
+        if kind == Kind::Team {
             self.remove_webhooks_of(name);
             self.set(Kind::Guard, &gossamer_guards::Scope::Team(name).name(), None);
         }
@@ -271,8 +289,14 @@ impl<'a> Draft<'a> {
         let changes = self.edited.iter().filter_map(|(kind, name)| self.change(*kind, name)).collect();
         let mut users = self.edited.iter().filter_map(|(_, name)| self.after.user(name));
         let ends_this_second = users.any(|user| user.enabled_at == Some(self.now.seconds));
-        let report = Fields::<api::ResourceChanges> { changes, notes: self.notes }.build();
-        Ok(Outcome { state: self.after, writes, report, ends_this_second })
+        let left: Vec<_> = self.released.iter().flat_map(|name| self.left_to(name)).collect();
+        let report = Fields::<api::ResourceChanges> {
+            changes,
+            notes: [self.notes, left].concat(),
+            undone: Vec::new(),
+        }
+        .build();
+        Ok(Outcome { state: self.after, writes, report, ends_this_second, released: self.released })
     }
 
     /// None if only the record differs, and nothing that it means.
@@ -295,6 +319,7 @@ impl<'a> Draft<'a> {
             fields.extend(is_set.then(|| ("secret".to_owned(), "(set)".into())));
         }
         let action = match (&before, &after) {
+            (_, _) if kind == Kind::User && self.released.contains(name) => "delete",
             (None, Some(_)) => "create",
             (Some(_), None) => "delete",
             (None, None)

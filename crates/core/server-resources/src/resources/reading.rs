@@ -91,10 +91,10 @@ impl Resources {
     }
 
     /// What no file defines and the caller may see, in the form that [`apply`](Self::apply) takes.
-    pub async fn export(&self, client: &dyn Client) -> Result<Value, Error> {
+    pub async fn export(&self, client: &dyn Client, stamp: Option<String>) -> Result<Value, Error> {
         self.require_reader(client.principal(), Kind::Team).await?;
         let all = self.read(|view| Kind::ALL.map(|kind| (kind, view.catalog_documents(kind)))).await?;
-        let mut exported = Map::new();
+        let mut exported = Map::from_iter(stamp.map(|stamp| ("stamp".to_owned(), stamp.into())));
         for (kind, documents) in all {
             let mut documents = self.visible(client.principal(), documents).await;
             if kind == Kind::Repository {

@@ -1,15 +1,17 @@
 //! All resources at one moment, as the catalog stores them. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_guards::{Guard, GuardSet, Scope};
 use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares};
+use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::teams::Teams;
 use gossamer_server_api::api;
 
-use super::repositories::Repository;
+use super::defaults;
+use super::repositories::{Repository, is_of_format};
 use super::rules::Rule;
 use super::secrets::{self, Keyring, Sealed, Wrapped};
 use super::teams::Team;
@@ -50,6 +52,7 @@ pub(super) struct Entry {
 pub(super) struct State {
     pub(super) version: ResourcesVersion,
     pub(super) entries: BTreeMap<Key, Entry>,
+    pub(super) defaults: BTreeSet<SafeDefault>,
     pub(super) wrapped: Wrapped,
     /// Those of `wrapped` that this core has.
     pub(super) keys: Keyring,
@@ -66,6 +69,8 @@ pub struct Defined {
     pub other_sinks: Vec<String>,
     /// The opposite of `registry.deletes`.
     pub forbids_deletes: bool,
+    /// Whether `[retention]` has a limit.
+    pub limits_event_log: bool,
 }
 
 // === impl Kind ===
@@ -163,11 +168,19 @@ impl State {
         let version = ResourcesVersion::of(&rows);
         let key = |row: &ResourceRow| Some((row.name.clone(), serde_json::from_str(&row.record).ok()?));
         let wrapped = Wrapped(rows.iter().filter(|row| row.kind == secrets::KIND).filter_map(key).collect());
+        let of_defaults = rows.iter().filter(|row| row.kind == defaults::KIND);
+        let defaults = of_defaults.filter_map(|row| SafeDefault::named(&row.name)).collect();
         let entry = |ResourceRow { kind, name, revision, record }| {
             let kind = Kind::ALL.into_iter().find(|known| known.word() == kind)?;
             Some(((kind, name), Entry { revision, record: Arc::new(Record::read(kind, &record)) }))
         };
-        Self { version, entries: rows.into_iter().filter_map(entry).collect(), wrapped, ..Self::default() }
+        Self {
+            version,
+            entries: rows.into_iter().filter_map(entry).collect(),
+            defaults,
+            wrapped,
+            ..Self::default()
+        }
     }
 
     pub(super) fn entry(&self, kind: Kind, name: &str) -> Option<&Entry> {
@@ -213,10 +226,14 @@ impl State {
     pub(super) fn managed(&self) -> Managed {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
         let mut managed = Managed { teams, is_in_use: !self.entries.is_empty(), ..Managed::default() };
+        managed.defaults.clone_from(&self.defaults);
         for ((kind, name), entry) in &self.entries {
             match &*entry.record {
                 Record::User(user) => user.add_to(name, &mut managed),
                 Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
+                Record::Repository(repository) if is_of_format(name) => {
+                    managed.readers.extend(repository.for_access(name));
+                }
                 Record::Repository(repository) => managed.rules.extend(repository.for_access(name)),
                 Record::Team(_) | Record::Webhook(_) | Record::Guard(_) => {}
                 Record::Unreadable => {

@@ -2,6 +2,7 @@
 
 use gossamer_server_api::api;
 
+use super::applying::Applying;
 use super::draft::{Caller, Draft};
 use super::formats::{Client, FormatChange, FormatPart};
 use super::repositories::{is_of_format, parse_name};
@@ -9,9 +10,9 @@ use super::users::Passwords;
 use super::{Document, Error, Kind, Request, Resources};
 
 #[derive(Clone, Copy)]
-pub(super) enum Writing {
+pub(super) enum Writing<'a> {
     Put,
-    Apply { prune: bool, is_dry_run: bool },
+    Apply(&'a Applying<'a>),
 }
 
 impl Resources {
@@ -19,20 +20,22 @@ impl Resources {
         &self,
         client: &dyn Client,
         wanted: &[Document],
-        writing: Writing,
+        writing: Writing<'_>,
     ) -> Result<api::ResourceChanges, Error> {
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| match writing {
             Writing::Put => wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace)),
-            Writing::Apply { prune, .. } => draft.apply(caller, wanted, prune),
+            Writing::Apply(applying) => draft.apply(caller, wanted, applying.prune),
         };
-        let is_dry_run = matches!(writing, Writing::Apply { is_dry_run: true, .. });
-        let request = Request { principal: client.principal(), is_dry_run, wanted };
+        let applying = if let Writing::Apply(applying) = writing { Some(applying) } else { None };
+        let is_dry_run = applying.is_some_and(|applying| applying.is_dry_run);
+        let mut request = Request { is_dry_run, wanted, ..Request::of(client.principal()) };
         let repositories: Vec<_> = wanted.iter().filter_map(Document::as_repository).collect();
         let guards: Vec<_> = wanted.iter().filter_map(Document::as_guard).collect();
-        if !repositories.is_empty() || !guards.is_empty() {
+        let mut tried = api::ResourceChanges::default();
+        if !repositories.is_empty() || !guards.is_empty() || applying.is_some() {
             repositories.iter().try_for_each(|it| self.check_repository_name(&it.name))?;
             // No format is asked for a caller who lacks a right.
-            self.change(Request { is_dry_run: true, ..request }, &edit).await?;
+            tried = self.change(Request { is_dry_run: true, ..request }, &edit).await?;
         }
         for guard in &guards {
             client.check_guard(guard).await.map_err(|error| error.about(Kind::Guard, &guard.name))?;
@@ -42,6 +45,13 @@ impl Resources {
         for repository in repositories {
             let plan = self.plan(client, repository, &mut notes).await;
             planned.extend(plan.map_err(|error| error.about(Kind::Repository, &repository.name))?);
+        }
+        let mut checked = None;
+        if let Some(applying) = applying {
+            let mut whole = tried.clone();
+            planned.iter().for_each(|(_, described)| add_to_report(&mut whole, described.clone()));
+            checked = Some(self.check_undoing(applying, wanted, &whole.changes).await?);
+            request.planned = applying.stamp.as_ref().map(|_| tried.changes.as_slice());
         }
         // The catalog comes first, because a format needs the leave to reach its upstream.
         let mut report = self.change(request, &edit).await?;
@@ -57,6 +67,12 @@ impl Resources {
             }
             add_to_report(&mut report, described);
             report.notes.extend(change.notes);
+        }
+        if let Some((applying, checked)) = applying.zip(checked) {
+            if !is_dry_run {
+                self.record_applied(applying, &checked, &client.principal().name()).await;
+            }
+            report.undone = checked.undone;
         }
         Ok(report)
     }

@@ -146,6 +146,7 @@ async fn open_resources(
         webhooks: settings.defined_webhooks(),
         other_sinks: settings.other_sinks(),
         forbids_deletes: !settings.registry.deletes,
+        limits_event_log: settings.retention.has_limit(),
     };
     let wrapping_keys = Box::new(move || issuer.wrapping_keys());
     let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined };

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_node::Presence;
+use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_delivery::fanout::{self, Fanout, retention};
 use tokio::sync::watch;
@@ -150,6 +151,7 @@ impl Routing {
         let (directory, mut follower) =
             config.open().map_err(|source| StartError::Data { path: cache, source })?;
         follower.limit_subscriptions(settings.gateway.subscriptions.clone());
+        follower.imply_media_types(settings.program.bundled.clone());
         follower.mount_repositories(
             mounts.filter_map(|mount| Some((mount.base.clone(), mount.extra.repository.clone()?))).collect(),
         );
@@ -220,6 +222,8 @@ impl Delivery {
         drop(local.fanout.set(fanout.clone())); // set only here
         let (trimmer, log) =
             retention::Trimmer::new(local.registry.clone(), local.settings.retention.clone());
+        let access = Arc::clone(&local.access);
+        let trimmer = trimmer.with_default_limits(move || access.has_default(SafeDefault::EventLog));
         background.tasks().spawn(trimmer.run(background.closing()));
         Self { fanout, log }
     }

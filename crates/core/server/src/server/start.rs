@@ -62,9 +62,11 @@ impl Setup {
                 if token.is_some() {
                     warn!("The join token is not used, because there is `ca`");
                 }
-                settings.enter_below(root).await?;
+                settings.enter_below(root, &registry).await?;
             }
-            None => settings.enter(entering::token(token, settings.join_file.as_deref())?, own).await?,
+            None => {
+                settings.enter(entering::token(token, settings.join_file.as_deref())?, own, &registry).await?
+            }
         }
         let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
             .await
@@ -207,6 +209,7 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));
     tasks.spawn(maintenance::flush_downloads(registry.clone(), background.closing()));
+    tasks.spawn(maintenance::check_presence(registry.clone(), background.closing()));
     maintenance::warn_of_rules(registry);
     if settings.collect_seconds > 0 {
         let pause = Duration::from_secs(settings.collect_seconds);

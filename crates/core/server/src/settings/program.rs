@@ -41,6 +41,7 @@ impl Settings {
         settings.mesh_listen = any_port.into();
         settings.cluster.listen = any_port.into();
         settings.access.mode = Mode::Open;
+        settings.safe_defaults = true;
         settings.program.awaited = awaited;
         settings
     }
@@ -75,7 +76,7 @@ impl Settings {
         self.policies.trusted.push(policy);
     }
 
-    /// Sets what a plugin is granted where an operator names no media types.
+    /// Sets the media types that a plugin is granted by its name.
     pub fn set_default_grant(&mut self, plugin: PluginName, media_types: Vec<GrantPattern>) {
         self.program.bundled.insert(plugin, media_types);
     }

@@ -19,6 +19,8 @@ use crate::{Error, Result, rules};
 
 /// The header in which a core names the group that has passed an upload on.
 pub const GROUP: &str = "gossamer-group";
+/// Where a core lists the registry's safe defaults. Cores before 0.4.0 have none.
+const DEFAULTS_PATH: &str = "/gossamer/v1/defaults";
 const READS_AT_ONCE: usize = 8;
 /// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.
 const KEPT_FACTOR: u32 = 20;
@@ -46,12 +48,17 @@ pub(super) struct Loss {
 impl HidingUploads {
     /// For repositories that are no groups, and do not say.
     pub fn from_environment() -> Result<Self, PluginError> {
+        Ok(Self::of_variable()?.unwrap_or(Self::Warn))
+    }
+
+    pub(in crate::host) fn of_variable() -> Result<Option<Self>, PluginError> {
         // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
-        // served from an upstream, unless the repository says otherwise: `warn`, which is the default, or `refuse`.
-        // `gossamer init` sets `refuse`, and so does `gossamer dev` with a new data directory.
+        // served from an upstream, unless the repository says otherwise: `warn` or `refuse`. Without the variable, a
+        // registry with the safe default `hiding-uploads` refuses it, and any other warns.
         match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
-            "" | "warn" => Ok(Self::Warn),
-            "refuse" => Ok(Self::Refuse),
+            "" => Ok(None),
+            "warn" => Ok(Some(Self::Warn)),
+            "refuse" => Ok(Some(Self::Refuse)),
             other => Err(format!("GOSSAMER_HIDING_UPLOADS is {other:?}, but must be warn or refuse").into()),
         }
     }
@@ -129,7 +136,7 @@ impl Shared {
         if let Some(remote) = self.sole_upstream(repository, package).await?
             && !remote.is_exclusive(package)
         {
-            merged.push((remote, settings.hiding_uploads.unwrap_or(self.hiding_uploads)));
+            merged.push((remote, self.hiding_rule(&settings).await?));
         }
         for group in groups {
             let ways = group
@@ -143,6 +150,20 @@ impl Shared {
             }
         }
         Ok(merged)
+    }
+
+    /// The rule of a repository that is no group. Few uploads need it, so the core is asked each time.
+    async fn hiding_rule(&self, settings: &Settings) -> Result<HidingUploads> {
+        if let Some(rule) = settings.hiding_uploads.or(self.hiding_uploads) {
+            return Ok(rule);
+        }
+        let unknown =
+            |reason: String| Error::new(503, format!("cannot read the registry's defaults: {reason}"));
+        let answer = self.as_plugin.reader()(DEFAULTS_PATH.to_owned()).await.map_err(unknown)?;
+        let defaults = answer.map(|answer| serde_json::from_slice::<Vec<String>>(&answer)).transpose();
+        let defaults = defaults.map_err(|error| unknown(error.to_string()))?.unwrap_or_default();
+        let refuses = defaults.iter().any(|name| name == "hiding-uploads");
+        Ok(if refuses { HidingUploads::Refuse } else { HidingUploads::Warn })
     }
 
     /// The upstream of a repository that is no group, unless the name is reserved.
@@ -236,10 +257,7 @@ impl Shared {
             && remote.is_exclusive(package)
             && remote.has_served(package).await?
         {
-            losses.push(Loss {
-                repository: repository.clone(),
-                rule: settings.hiding_uploads.unwrap_or(self.hiding_uploads),
-            });
+            losses.push(Loss { repository: repository.clone(), rule: self.hiding_rule(&settings).await? });
         }
         for group in groups {
             if group.loses(repository, package).await? {

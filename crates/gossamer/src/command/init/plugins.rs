@@ -13,10 +13,9 @@ use crate::bundled::Bundled;
 /// The formats in which a published name hides the upstream's.
 const WITH_UPSTREAMS: [&str; 8] = ["cargo", "gems", "go", "helm", "maven", "npm", "nuget", "pypi"];
 
-/// What the agent's token needs for them.
+/// What the agent's token needs for them. Their names imply their media types.
 pub(in crate::command) fn grant(plugins: &[&Bundled]) -> impl Iterator<Item = GrantPattern> {
-    let names = plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok());
-    names.chain(plugins.iter().flat_map(|plugin| plugin.grant()))
+    plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok())
 }
 
 pub(in crate::command) fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
@@ -28,7 +27,7 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
         ("name", json!(plugin.name)),
         ("command", json!([layout.program()?, "plugin", "run", plugin.name])),
     ];
-    if WITH_UPSTREAMS.contains(&plugin.name) {
+    if WITH_UPSTREAMS.contains(&plugin.name) && is_of_earlier_release(&layout.directory) {
         document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
     }
     let document = serde_json::Value::from_iter(document);
@@ -37,6 +36,13 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
         format!("{document:#}\n").as_bytes(),
         Readers::Everybody,
     )
+}
+
+/// Before 0.4.0, `init` gave its safe defaults to each plugin, and not to the registry.
+fn is_of_earlier_release(directory: &Path) -> bool {
+    let core = gossamer_disk::text::read(&directory.join("core.toml")).ok();
+    let core = core.and_then(|text| text.parse::<toml::Table>().ok());
+    core.is_some_and(|core| !core.contains_key("safe_defaults"))
 }
 
 /// Its entry in `agent.toml`.

@@ -7,7 +7,7 @@ use gossamer_server::api::TriedUpstream;
 use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
 
-use super::settings::{changed, changed_list};
+use super::settings::{changed, changed_list, find_resource};
 use crate::api::Api;
 use crate::cli::RepoSet;
 use crate::command::resource::{Fields, Resource};
@@ -143,6 +143,32 @@ pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
             None
         }
     }
+}
+
+/// The cache whose prefix covers this repository of images, if the caller may see its settings.
+pub(super) async fn cache_above(api: &Api, name: &str) -> anyhow::Result<Option<Fields>> {
+    for (end, _) in name.rmatch_indices('/') {
+        let found = find_resource(api, name.get(..end).unwrap_or_default()).await?;
+        if let Some(cache) = found.filter(|found| found.contains_key("upstream")) {
+            return Ok(Some(cache));
+        }
+    }
+    Ok(None)
+}
+
+/// The settings of a cache of images are the only ones that reach other names. These rows say so, at both ends.
+pub(super) fn reach(resource: &Fields, cache_above: Option<&Value>) -> Fields {
+    let mut rows = Fields::new();
+    let name = resource.get("name").and_then(Value::as_str).unwrap_or_default();
+    if resource.contains_key("upstream") && !name.starts_with("artifacts/") {
+        rows.insert("covers".to_owned(), format!("{name}/**").into());
+    }
+    for (key, row) in [("name", "cache"), ("readers", "cache_readers"), ("keep", "cache_keep")] {
+        rows.extend(
+            cache_above.and_then(|cache| cache.get(key)).map(|value| (row.to_owned(), value.clone())),
+        );
+    }
+    rows
 }
 
 /// What a format's own answer lacks, as settings for people.

@@ -37,7 +37,9 @@ pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Resu
         // The guards of a cache are those of any image in it.
         let below = if resource.contains_key("upstream") { "/0" } else { "" };
         let guards = guard::covering(api, &format!("{}{below}", given.trim_matches('/'))).await?;
-        return print_answer(json!({}), Some(resource), &guards, output);
+        let cache = resource::cache_above(api, given.trim_matches('/')).await?;
+        let answer = cache.map_or(json!({}), |cache| json!({ "cache": cache }));
+        return print_answer(answer, Some(resource), &guards, output);
     }
     let repository = Managed::parse(api, given)?;
     let resource = find_resource(api, &repository.name).await?;
@@ -47,8 +49,18 @@ pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Resu
     print_answer(answer, resource, &guards, output)
 }
 
-/// The guard comes first, so that a new upstream is never without it.
 pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
+    save(api, change, output).await?;
+    let has_new_source = change.upstream.is_some() || !change.include.is_empty();
+    let may_open_detour = has_new_source || !change.option.is_empty() || !change.guard.is_empty();
+    if may_open_detour && let Ok(name) = guard::name_of(api, &change.repository).await {
+        guard::warn_of_detours(api, &name).await;
+    }
+    Ok(())
+}
+
+/// The guard comes first, so that a new upstream is never without it.
+async fn save(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
     let is_pattern = change.repository.contains('*');
     ensure!(!is_pattern || change.is_empty(), "a pattern can have only a guard, such as --refuse");
     if change.guard.is_empty() {
@@ -280,6 +292,7 @@ fn print_answer(
     let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
     if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
         settings.extend(resource::rows(&resource));
+        settings.extend(resource::reach(&resource, fields.get("cache")));
         fields.insert("resource".to_owned(), resource.into());
     }
     if let Some(fields) = answer.as_object_mut().filter(|_| !guards.is_empty()) {

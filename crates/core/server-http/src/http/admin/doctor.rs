@@ -36,15 +36,17 @@ pub(super) async fn examine(
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let health = health.as_deref().map(Arc::as_ref);
-    let (observations, of_plugins, providers, mut warnings, of_tokens, of_cores, of_resources) = tokio::join!(
+    let (observations, of_plugins, providers, of_members, of_tokens, of_cores, of_resources) = tokio::join!(
         consult(&admin.cluster, examiner),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
-        members::warnings(&admin, caches.as_deref(), health),
+        members::reports(&admin, caches.as_deref(), health),
         tokens::warnings(&admin),
         async { cores::finding(&admin.cluster, Arc::clone(&health?.configuration)).await },
         resources::faults(&admin),
     );
+    let starved = observations.starved();
+    let mut warnings = members::warnings(of_members, &starved);
     let mut findings: Vec<_> = warnings.extract_if(.., |warning| members::is_fault(warning)).collect();
     findings.extend(of_cores.into_iter().chain(of_resources));
     warnings.extend(resources::warnings(&admin, resources.as_deref().map(Arc::as_ref)));
@@ -55,6 +57,7 @@ pub(super) async fn examine(
     findings.extend(of_plugins);
     if let Some(admission) = admission {
         guards::examine(&admin, admission.guards(), &mut findings, &mut warnings).await;
+        warnings.extend(guards::detours(&admin, admission.guards(), caches.as_deref().cloned()).await);
     }
     for (sink, reason) in super::events::webhooks::outages(&admin).await {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
@@ -79,12 +82,23 @@ pub(super) async fn examine(
         )
     }));
     findings.extend(diagnose(&observations).iter().map(api::Finding::from));
-    reach::add_unreachable(&admin, &observations.unheard, &mut findings);
+    plugins::leave_out_starved(&admin, &starved, &mut findings);
+    let explained: Vec<_> = observations.unheard.iter().copied().chain(starved).collect();
+    reach::add_unreachable(&admin, &explained, &mut findings);
+    let missing = resources.iter().flat_map(|resources| resources.missing_defaults());
+    let missing_defaults = missing.map(|it| (it.name().to_owned(), it.effect().to_owned())).collect();
     let heard = observations.reports.len();
     let unheard = texts(&observations.unheard);
     Ok(Json(
-        Fields::<api::Diagnosis> { findings, warnings, heard, unheard, observations: json(&observations) }
-            .build(),
+        Fields::<api::Diagnosis> {
+            findings,
+            warnings,
+            missing_defaults,
+            heard,
+            unheard,
+            observations: json(&observations),
+        }
+        .build(),
     ))
 }
 

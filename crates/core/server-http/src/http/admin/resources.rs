@@ -19,7 +19,9 @@ use serde_json::{Value, json};
 
 use super::access_tokens;
 use super::formats::Formats;
-use super::input::{BodyOf, body};
+use super::input::{BodyOf, QueryOf, body, query};
+use crate::activity::Activity;
+use crate::http::caches::LiveCaches;
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
 use crate::http::problem::Problem;
@@ -32,15 +34,18 @@ const OPEN_BYTES_MAX: usize = 64 << 10;
 
 type Changes = Result<Json<api::ResourceChanges>, Problem>;
 type OfKind = State<(Arc<Resources>, Formats, Kind)>;
-type WithFormats = State<(Arc<Resources>, Formats)>;
+type WithFormats = State<(Arc<Resources>, Formats, Arc<Activity>)>;
 type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
 
 pub(in crate::http) fn router(
     resources: &Arc<Resources>,
     gateway: &Arc<Gateway>,
     guards: &Arc<Guards>,
+    caches: &LiveCaches,
+    activity: &Arc<Activity>,
 ) -> Router {
-    let formats = Formats { gateway: Arc::clone(gateway), guards: Arc::clone(guards) };
+    let formats =
+        Formats { gateway: Arc::clone(gateway), guards: Arc::clone(guards), caches: caches.clone() };
     let access = &gateway.access;
     let mut router = Router::new();
     for kind in Kind::ALL {
@@ -54,12 +59,14 @@ pub(in crate::http) fn router(
     }
     let large = DefaultBodyLimit::max(FILE_BYTES_MAX);
     let small = DefaultBodyLimit::max(OPEN_BYTES_MAX);
-    let with_formats = (Arc::clone(resources), formats.clone());
+    let with_formats = (Arc::clone(resources), formats.clone(), Arc::clone(activity));
     let both = (Arc::clone(resources), Arc::clone(access));
     router
         .route("/api/v1/export", get(boxed(&with_formats, export)))
         .route("/api/v1/apply", post(boxed(&with_formats, apply)).layer(large))
+        .route("/api/v1/defaults/{name}", axum::routing::put(boxed(resources, adopt_default)))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
+        .route("/api/v1/rebind-users", post(boxed(resources, rebind)))
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
         .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
         .route("/api/v1/exchange", post(boxed(&both, exchange)).layer(small))
@@ -117,20 +124,40 @@ async fn delete(
 }
 
 async fn export(
-    State((resources, formats)): WithFormats,
+    State((resources, formats, activity)): WithFormats,
     Extension(by): Extension<Principal>,
+    asked: QueryOf<api::ExportQuery>,
 ) -> Result<Json<Value>, Problem> {
+    // Only on request, because the program of 0.3.0 refuses an export with a key that it does not know.
+    let mut stamp = None;
+    if query(asked)?.stamp {
+        stamp = Some(resources.stamp(&*activity).await.map_err(|error| problem(&by, error))?);
+    }
     let client = formats.client(by.clone());
-    resources.export(&client).await.map(Json).map_err(|error| problem(&by, error))
+    resources.export(&client, stamp).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+async fn adopt_default(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+    Path(name): Path<String>,
+) -> Changes {
+    resources.adopt_default(&by, &name).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn apply(
-    State((resources, formats)): WithFormats,
+    State((resources, formats, activity)): WithFormats,
     Extension(by): Extension<Principal>,
     call: BodyOf<api::ApplyResources>,
 ) -> Changes {
-    let client = formats.client(by.clone());
-    resources.apply(&client, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
+    let client = formats.clone().client(by.clone());
+    let call = body(call)?;
+    let is_dry_run = call.dry_run;
+    let mut report = resources.apply(&client, &*activity, call).await.map_err(|error| problem(&by, error))?;
+    if !is_dry_run {
+        formats.note_detours(&by, &mut report).await;
+    }
+    Ok(Json(report))
 }
 
 async fn import(
@@ -139,6 +166,15 @@ async fn import(
     call: BodyOf<api::ImportUsers>,
 ) -> Changes {
     resources.import(&by, body(call)?).await.map(Json).map_err(|error| problem(&by, error))
+}
+
+async fn rebind(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+    call: BodyOf<api::RebindUsers>,
+) -> Changes {
+    let call = body(call)?;
+    resources.rebind(&by, &call.name).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 /// It needs no login, because a temporary password gives none.
@@ -198,7 +234,9 @@ pub(super) fn problem(principal: &Principal, error: Error) -> Problem {
         Error::ShortName(_) => StatusCode::UNPROCESSABLE_ENTITY,
         Error::Format(status @ 400.., _) => StatusCode::from_u16(*status).unwrap_or(StatusCode::BAD_GATEWAY),
         Error::Format(..) | Error::Partial(_) => StatusCode::BAD_GATEWAY,
-        Error::Sealing | Error::Policy(_) | Error::Stopping => StatusCode::SERVICE_UNAVAILABLE,
+        Error::Sealing | Error::Credentials(_) | Error::Policy(_) | Error::Stopping => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
     };
     Problem::new(status, Chain(&error).to_string())
 }

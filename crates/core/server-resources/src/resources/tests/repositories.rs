@@ -105,8 +105,9 @@ fn a_reader_is_no_pattern_and_ends_with_the_user() {
     );
     world.put(Kind::User, "bob", json!({})).unwrap();
     world.put(Kind::Repository, SHOP, json!({ "readers": ["user/bob"] })).unwrap();
+    assert_eq!(world.state().managed().readers.len(), 1);
     world.delete(Kind::User, "bob").unwrap();
-    assert!(world.state().managed().rules.is_empty());
+    assert!(world.state().managed().readers.is_empty());
 }
 
 #[test]

@@ -1,0 +1,129 @@
+//! What `apply` does about the changes that were made since a file was exported.
+
+use super::*;
+
+fn edit(person: &Person<'_>, from: &str, to: &str) {
+    let path = person.mesh.path("registry.toml");
+    let text = std::fs::read_to_string(&path).unwrap();
+    assert!(text.contains(from), "{from} in {text}");
+    std::fs::write(path, text.replace(from, to)).unwrap();
+}
+
+fn export(person: &Person<'_>) {
+    std::fs::write(person.mesh.path("registry.toml"), person.run("export")).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_undoes_the_changes_of_others_only_when_asked_to() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await.plugin("pypi").await;
+    let admin = Person::admin(&mesh);
+    let olga = admin.add_user("olga");
+    admin.run("team create shop --quota 1MB");
+    admin.run("team add shop user/olga --role owner");
+    olga.run("block add npm left-pad --team shop --reason old");
+    olga.run("repo set npm/shop --readers anonymous --reserve first");
+    olga.run("repo set pypi/shop --reserve first");
+    export(&admin);
+
+    // Its own edits, however many follow each other, undo nothing.
+    for (from, to) in [
+        ("1000000", "2000000"),
+        ("2000000", "4000000"),
+        ("\"first\"", "\"second\""),
+        ("\"second\"", "\"third\""),
+    ] {
+        edit(&admin, from, to);
+        let applied = admin.output("apply -f registry.toml");
+        assert!(applied.status.success() && applied.stderr.is_empty(), "{to}: {applied:?}");
+    }
+
+    let robot = olga.token("access-token create builds --robot ci --team shop --rights pull");
+    olga.run("block add npm ui@1.0.0 --team shop --reason malware");
+    olga.run("repo set npm/shop --readers anonymous --remove");
+    olga.run("repo set npm/shop --minimum-age 3d");
+    olga.run("repo set pypi/shop --reserve more");
+    olga.run("repo keep npm/shop 3");
+    edit(&admin, "4000000", "8000000");
+    let plan = admin.json("apply -f registry.toml --dry-run");
+    let undone: Vec<_> = plan["undone"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
+    let expected =
+        ["robot/shop/ci", "malware", "readers: add anonymous", "minimum_age", "remove more", "keep versions"];
+    assert_eq!(undone.len(), expected.len(), "{undone:#?}");
+    for part in expected {
+        let is_listed = |line: &&str| line.contains(part) && line.contains("changed by user/olga");
+        assert!(undone.iter().any(is_listed), "{part} in {undone:#?}");
+    }
+    let before = without_stamp(&admin.run("export"));
+    admin.is_refused("apply -f registry.toml", "robot/shop/ci");
+
+    // The core refuses it too, and takes an agreement only for the lines that it names.
+    let stamp = std::fs::read_to_string(mesh.path("registry.toml")).unwrap().parse::<toml::Table>().unwrap();
+    let team = json!({ "name": "shop", "members": { "user/olga": "owner" } });
+    let call =
+        json!({ "resources": { "stamp": stamp["stamp"], "teams": [team] }, "undo": ["something else"] });
+    let answer = admin.request(Method::POST, "/api/v1/apply").json(&call).send().await.unwrap();
+    assert_eq!(answer.status(), 409);
+    assert_eq!(without_stamp(&admin.run("export")), before);
+    assert!(robot.may_log_in().await);
+
+    admin.run("apply -f registry.toml --yes");
+    assert!(!robot.may_log_in().await);
+    edit(&admin, "\"third\"", "\"fourth\"");
+    admin.run("apply -f registry.toml");
+    assert!(activity(&admin, "--limit 1000").iter().all(|entry| !entry.contains("applied")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() {
+    let mesh = TestMesh::start_private(PROGRAMS, "safe_defaults = true\n", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop --quota 1KiB");
+    assert!(mesh.api("/api/v1/export").await.get("stamp").is_none());
+    std::fs::write(mesh.path("registry.toml"), without_stamp(&admin.run("export"))).unwrap();
+    admin.run("apply -f registry.toml");
+    admin.run("team add shop robot/shop/ci --role reader");
+    edit(&admin, "1024", "2048");
+
+    let applied = admin.output("apply -f registry.toml --prune");
+    let said = String::from_utf8_lossy(&applied.stderr);
+    assert!(applied.status.success(), "{applied:?}");
+    assert!(
+        said.contains("has undone") && said.contains("robot/shop/ci") && !said.contains("quota"),
+        "{said}"
+    );
+    assert_eq!(admin.json("doctor")["missing_defaults"], json!({}));
+}
+
+/// A file leaves alone what its release could not export. That holds by itself as long as exports have these keys.
+#[test]
+fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
+    let released = [
+        ("Resources", "guards repositories rules stamp teams users webhooks"),
+        (
+            "UserResource",
+            "disabled groups has_password name password password_hash password_is_temporary revision source",
+        ),
+        ("TeamResource", "bindings members name quota_bytes repositories revision source"),
+        ("RuleResource", "actions name principals repositories revision source"),
+        ("RepositoryResource", "keep name readers revision settings source upstream"),
+        (
+            "WebhookResource",
+            "allow authority backfill derived manifest_bytes_max media_types mode name repositories retry revision secret source timeout_ms unsigned url",
+        ),
+        (
+            "GuardResource",
+            "also_published blocks ecosystems name refuse report report_unsigned revision scanners signers waivers warnings",
+        ),
+    ];
+    let api = gossamer_server::api::openapi();
+    for (name, keys) in released {
+        let properties = api["components"]["schemas"][name]["properties"].as_object().expect(name);
+        let mut present: Vec<_> = properties.keys().map(String::as_str).collect();
+        present.sort_unstable();
+        assert_eq!(
+            present.join(" "),
+            keys,
+            "`apply` must keep a new key of {name} for the files of earlier releases"
+        );
+    }
+}
