@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use gossamer_format::Format;
-use gossamer_identity::GrantPattern;
+use gossamer_identity::{Grant, GrantPattern};
 use gossamer_plugin_advisories::Advisories;
 use gossamer_plugin_jobs::Jobs;
 use gossamer_plugin_mirror::Mirror;
@@ -79,6 +79,11 @@ pub(crate) fn reserves(name: &str) -> bool {
     !["advisories", "helm"].contains(&name) && find(name).is_ok()
 }
 
+/// The bundled plugins that an agent with this grant may run.
+pub(crate) fn named_by(agent: &Grant) -> impl Iterator<Item = &'static Bundled> {
+    PLUGINS.iter().filter(|plugin| plugin.name.parse().is_ok_and(|name| agent.covers(&name, &[]).is_ok()))
+}
+
 /// Tells a core what it may assume of the bundled plugins. Their policies, and that of sidecars, ship with this program,
 /// so they are as trusted as it is.
 pub(crate) fn introduce(settings: &mut Settings) {
@@ -107,7 +112,7 @@ impl Bundled {
         }
     }
 
-    /// The media types that it is granted unless an operator names others.
+    /// The media types that its name implies.
     pub(crate) fn grant(&self) -> Vec<GrantPattern> {
         self.grant.iter().filter_map(|pattern| pattern.parse().ok()).collect()
     }

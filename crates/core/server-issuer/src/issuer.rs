@@ -5,6 +5,7 @@ mod enrolling;
 pub mod entering;
 mod error;
 pub mod evicting;
+mod implied;
 mod lifetimes;
 pub mod own;
 mod relaying;

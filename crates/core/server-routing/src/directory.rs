@@ -24,6 +24,7 @@ use std::time::{Instant as StdInstant, SystemTime, UNIX_EPOCH};
 use futures::FutureExt as _;
 use gossamer_cluster::View;
 use gossamer_events::subscription::Limits;
+use gossamer_identity::GrantPattern;
 use gossamer_node::Chain;
 use gossamer_node::Presence;
 use gossamer_oci::{Digest, PluginName};
@@ -125,6 +126,7 @@ pub struct Follower {
     pulls: Arc<Semaphore>,
     unreachable: watch::Sender<Unreachable>,
     subscription_limits: Limits,
+    implied: Arc<pull::Implied>,
     repository_mounts: Vec<snapshot::RepositoryMount>,
     work: JoinSet<Input<Arc<Policy>>>,
 }
@@ -155,6 +157,7 @@ impl Config {
             pulls: Arc::new(Semaphore::new(PULLS_MAX)),
             unreachable: watch::Sender::default(),
             subscription_limits: Limits::default(),
+            implied: Arc::default(),
             repository_mounts: Vec::new(),
             work: JoinSet::new(),
             config: self,
@@ -233,6 +236,12 @@ impl Follower {
     #[doc(hidden)]
     pub fn limit_subscriptions(&mut self, limits: Limits) {
         self.subscription_limits = limits;
+    }
+
+    /// Sets the media types that a plugin may claim by its name, whatever its certificate lists.
+    #[doc(hidden)]
+    pub fn imply_media_types(&mut self, implied: BTreeMap<PluginName, Vec<GrantPattern>>) {
+        self.implied = Arc::new(implied);
     }
 
     #[doc(hidden)]
@@ -385,10 +394,10 @@ impl Follower {
         }
         let cluster = self.config.presence.cluster().clone();
         let proxy = self.config.proxy.clone();
-        let pulls = Arc::clone(&self.pulls);
+        let (pulls, implied) = (Arc::clone(&self.pulls), Arc::clone(&self.implied));
         self.spawn(async move {
             let _permit = pulls.acquire().await;
-            let result = pull::pull(&cluster, &proxy, &hint).await;
+            let result = pull::pull(&cluster, &proxy, &implied, &hint).await;
             if let Err(failure) = &result {
                 debug!(node = %hint.node, plugin = %hint.plugin, ?failure, "Announcement was not accepted");
             }

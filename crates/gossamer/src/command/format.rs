@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use gossamer_agent::Config;
 use gossamer_disk::{Readers, ReplaceOptions};
-use gossamer_identity::{GrantPattern, Identity};
+use gossamer_identity::{Grant, GrantPattern, Identity};
 use serde_json::json;
 use toml_edit::{DocumentMut, Item};
 
@@ -120,6 +120,16 @@ async fn remove(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Re
     Ok(agent)
 }
 
+/// Releases listed the media types of bundled plugins beside their names. These give way when a grant is too long.
+fn with_room(media_types: Vec<GrantPattern>) -> Vec<GrantPattern> {
+    let mut grant = Grant { role: gossamer_wire::Role::Agent, media_types };
+    if grant.media_types.len() > Grant::MEDIA_TYPES_MAX {
+        let implied: Vec<_> = bundled::named_by(&grant).flat_map(Bundled::grant).collect();
+        grant.media_types.retain(|pattern| !implied.contains(pattern));
+    }
+    grant.media_types
+}
+
 impl Agent {
     async fn of(file: PathBuf) -> anyhow::Result<Self> {
         let config = Config::read(&file)?;
@@ -163,7 +173,7 @@ impl Agent {
                 grant.push(wanted);
             }
         }
-        let token = core.token_for_agent(grant).await?;
+        let token = core.token_for_agent(with_room(grant)).await?;
         ReplaceOptions::new(Readers::Owner).keep_owner().replace(file, token.as_bytes())?;
         let deadline = tokio::time::Instant::now() + JOINING_MAX;
         while self.client.is_some() && !is_granted() && tokio::time::Instant::now() < deadline {
@@ -182,5 +192,23 @@ impl Agent {
             Some(client) => upgrade::quietly(client, START_MAX).await,
             None => Ok(()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_media_types_that_a_release_has_listed_give_way_only_in_a_full_grant() {
+        let grant = |own: usize| -> Vec<GrantPattern> {
+            let listed = ["plugin/npm", "application/vnd.gossamer.npm.*", "application/vnd.gossamer.go.*"];
+            let own = (0..own).map(|number| format!("own/t{number}"));
+            listed.map(str::to_owned).into_iter().chain(own).map(|text| text.parse().unwrap()).collect()
+        };
+        assert_eq!(with_room(grant(29)), grant(29));
+        let mut without_npm = grant(30);
+        without_npm.remove(1);
+        assert_eq!(with_room(grant(30)), without_npm);
     }
 }

@@ -55,10 +55,10 @@ fn the_page_and_the_commands_work_and_rights_and_quotas_hold() {
 
     rights_and_quotas_hold(&world);
     a_repository_is_promoted_and_restored(&world);
-    // The most that fitted beside the plugins of 0.1.0.
+    // The media types of bundled plugins take no room.
     let agent = |own: u8| format!("admin token create --agent '*' --media-types $(seq -s, -f a/b%g {own})");
-    world.sh(&agent(22));
-    world.refuses(&agent(23), "at most 32");
+    world.sh(&agent(31));
+    world.refuses(&agent(32), "at most 32");
 }
 
 fn rights_and_quotas_hold(world: &World) {

@@ -28,17 +28,15 @@ impl Issuer {
         if peer.id.role != Role::Agent {
             return Err(Refusal::new(RefusalKind::Forbidden, "only agents may request tokens for others"));
         }
-        if let Err(missing) = peer.grant.covers(&plugin, &media_types) {
+        if let Err(missing) = self.check_agent(&peer.grant, &plugin, &media_types) {
             let reason = format!(
                 "the agent was not granted {missing}; give it a new token that includes it, from `gossamer token create --agent`, in its join_file"
             );
             return Err(Refusal::new(RefusalKind::Forbidden, reason));
         }
         info!(agent = %peer.id.node, %plugin, "An agent enrols a process");
-        let asked = Grant { role: Role::Plugin(plugin.clone()), media_types };
-        let completed = self.completed(asked.clone());
-        let grant =
-            if peer.grant.covers(&plugin, &completed.media_types).is_ok() { completed } else { asked };
+        let asked = Grant { role: Role::Plugin(plugin), media_types };
+        let grant = self.completed_for_node(asked).map_err(invalid)?;
         let token = self.create_token(grant, TTL).await.map_err(|error| refusal(&error))?;
         Ok(EnrolResponse { token: token.reveal() }.encode())
     }

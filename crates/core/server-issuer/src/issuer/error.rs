@@ -29,7 +29,11 @@ pub enum OpenError {
 pub enum TokenError {
     #[error("a token is valid for at most {} days", TOKEN_LIFETIME_MAX.as_secs() / 86_400)]
     TooLong,
-    #[error("a token grants at most {} media types", Grant::MEDIA_TYPES_MAX)]
+    #[error(
+        "a token grants at most {} media types and plugin names in all. Bundled plugins need no media types, and a \
+         trailing `*` covers several types or names",
+        Grant::MEDIA_TYPES_MAX
+    )]
     TooBroad,
     /// An intermediate can certify nodes, but no authorities below itself.
     #[error("only the core that holds the root can create tokens for additional cores")]

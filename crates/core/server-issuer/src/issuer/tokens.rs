@@ -10,11 +10,6 @@ use time::OffsetDateTime;
 
 use super::{Issuer, IssuerState, TOKEN_LIFETIME_MAX, TokenError};
 
-/// Other plugins get only the room that is left in a grant, so that one which was valid stays so.
-const BUNDLED_IN_0_1: [&str; 6] = ["jobs", "mirror", "ostree", "pypi", "static", "yum"];
-/// These get that room first.
-const BUNDLED_IN_0_2: [&str; 5] = ["apt", "cargo", "go", "maven", "npm"];
-
 /// How long a token is valid, for how many nodes, and whether it has the DNS names of the cores.
 #[derive(Clone, Copy, Debug)]
 pub struct Terms {
@@ -59,31 +54,6 @@ impl Issuer {
             move |state: &IssuerState| state.ledger(|file| file.update(|ledger| Ok(ledger.revoke(id))));
         let revoked: Result<bool, TokenError> = self.run_blocking(revoke).await.ok_or(TokenError::Stopped)?;
         revoked.inspect(|is_known| info!(token = %id, is_known, "Token revoked"))
-    }
-
-    /// Adds the media types of bundled plugins: to a plugin's grant that has none, and to that of their agent.
-    #[doc(hidden)]
-    pub fn completed(&self, mut grant: Grant) -> Grant {
-        let is_newer = |plugin: &str| !BUNDLED_IN_0_1.contains(&plugin);
-        let mut bundled = Vec::from_iter(&self.state.settings.bundled);
-        bundled.sort_by_key(|(plugin, _)| {
-            (is_newer(plugin.as_str()), !BUNDLED_IN_0_2.contains(&plugin.as_str()))
-        });
-        for (plugin, patterns) in bundled {
-            if is_newer(plugin.as_str()) && grant.media_types.len() + patterns.len() > Grant::MEDIA_TYPES_MAX
-            {
-                continue;
-            }
-            let is_wanted = match &grant.role {
-                Role::Plugin(name) => name == plugin && grant.media_types.is_empty(),
-                Role::Agent => grant.covers(plugin, &[]).is_ok() && grant.covers(plugin, patterns).is_err(),
-                Role::Core => false,
-            };
-            if is_wanted {
-                grant.media_types.extend(patterns.iter().cloned());
-            }
-        }
-        grant
     }
 }
 

@@ -106,7 +106,13 @@ impl Issuer {
             metrics::counter!("gossamer_identity_refused_total").increment(1);
             warn!(%refusal, "No certificate issued");
         })?;
-        let grant = self.completed(grant);
+        let grant = self.completed_for_node(grant).map_err(|reason| {
+            warn!(reason, "No certificate issued, because an entry of join.rules grants too much");
+            Refusal::new(
+                RefusalKind::Forbidden,
+                format!("correct the workload's entry of join.rules: {reason}"),
+            )
+        })?;
         self.answer(move |state| {
             let request = SigningRequest::parse(&csr)?;
             state.admit(request.node())?;

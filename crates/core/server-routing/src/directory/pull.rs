@@ -1,13 +1,14 @@
 //! Pulls an announcement from the node that made it, and accepts only what can be verified.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_events::subscription::Subscription;
-use gossamer_identity::Peer;
+use gossamer_identity::{Grant, GrantPattern};
 use gossamer_node::Chain;
-use gossamer_oci::Digest;
-use gossamer_wire::{Announcement, PullRequest, PullResponse, method};
+use gossamer_oci::{Digest, MediaType, PluginName};
+use gossamer_wire::{Announcement, PullRequest, PullResponse, Role, method};
 use tokio::time::timeout;
 
 use super::roster::{Hint, PullFailure};
@@ -17,9 +18,17 @@ use crate::proxy::Pool;
 /// An announcement is at most a few megabytes, and its node is known to be alive.
 const PULL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The media types that the name of each bundled plugin grants.
+pub(super) type Implied = BTreeMap<PluginName, Vec<GrantPattern>>;
+
 /// Asks the announcing node itself, by digest, then checks the certificate of the address that it announces: it must be
 /// that node's, for that plugin, and grant every media type claimed.
-pub(super) async fn pull(cluster: &Cluster, proxy: &Pool, hint: &Hint) -> Result<Announcement, PullFailure> {
+pub(super) async fn pull(
+    cluster: &Cluster,
+    proxy: &Pool,
+    implied: &Implied,
+    hint: &Hint,
+) -> Result<Announcement, PullFailure> {
     let request = PullRequest { digest: hint.announcement }.encode();
     let answer = timeout(PULL_TIMEOUT, cluster.call(hint.node, method::PULL, request))
         .await
@@ -33,7 +42,7 @@ pub(super) async fn pull(cluster: &Cluster, proxy: &Pool, hint: &Hint) -> Result
         .peer(&Instance::of(&announcement, hint.announcement))
         .await
         .map_err(|error| unanswered(Chain(&error)))?;
-    check_grant(&announcement, &peer).map_err(unacceptable)?;
+    check_grant(&announcement.media_types, &peer.grant, implied).map_err(unacceptable)?;
     Ok(announcement)
 }
 
@@ -54,9 +63,16 @@ pub(super) fn read(hint: &Hint, content: &[u8]) -> Result<Announcement, String> 
     Ok(announcement)
 }
 
-/// Checks that the certificate grants every media type claimed.
-pub(super) fn check_grant(announcement: &Announcement, peer: &Peer) -> Result<(), String> {
-    match announcement.media_types.iter().find(|media_type| !peer.grant.allows(media_type)) {
+/// Checks that the certificate grants every media type claimed, by listing it or by the plugin's name.
+fn check_grant(claimed: &[MediaType], grant: &Grant, implied: &Implied) -> Result<(), String> {
+    let by_name = match &grant.role {
+        Role::Plugin(name) => implied.get(name).map(Vec::as_slice).unwrap_or_default(),
+        Role::Agent | Role::Core => &[],
+    };
+    let is_granted = |media_type: &MediaType| {
+        grant.allows(media_type) || by_name.iter().any(|pattern| pattern.matches(media_type))
+    };
+    match claimed.iter().find(|media_type| !is_granted(media_type)) {
         Some(media_type) => Err(format!("its certificate does not grant {media_type}")),
         None => Ok(()),
     }
@@ -68,4 +84,23 @@ fn unanswered(reason: impl ToString) -> PullFailure {
 
 fn unacceptable(reason: impl ToString) -> PullFailure {
     PullFailure::Unacceptable(reason.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Releases have issued such certificates where an agent's token had no room.
+    #[test]
+    fn a_certificate_without_media_types_grants_those_of_its_own_name() {
+        let bundled = |name: &str| (name.parse().unwrap(), vec![format!("{name}/*").parse().unwrap()]);
+        let implied = Implied::from(["helm", "npm"].map(bundled));
+        let may_claim = |plugin: &str, media_type: &str| {
+            let grant = Grant::role(Role::Plugin(plugin.parse().unwrap()));
+            check_grant(&[media_type.parse().unwrap()], &grant, &implied).is_ok()
+        };
+        assert!(may_claim("helm", "helm/chart"));
+        assert!(!may_claim("helm", "npm/package"));
+        assert!(!may_claim("notes", "helm/chart"));
+    }
 }

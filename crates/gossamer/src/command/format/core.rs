@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use gossamer_identity::{Grant, GrantPattern};
-use gossamer_server::api::{CreatedToken, NewToken, RemovedPlugin};
+use gossamer_server::api::{NewToken, RemovedPlugin};
 use gossamer_server::{Config, ConfigFile};
 use reqwest::{Method, StatusCode};
 use tokio::time::Instant;
 
 use crate::api::Api;
 use crate::command::serve::core_config;
+use crate::command::token;
 use crate::exit::Failure;
 use crate::logins::Login;
 
@@ -81,11 +82,7 @@ impl Core {
         wanted.agent = Some(Vec::new());
         wanted.media_types = media_types.iter().map(ToString::to_string).collect();
         wanted.ttl_seconds = Some(WEEK_SECONDS);
-        Ok(api
-            .call::<CreatedToken>(api.request(Method::POST, "/api/v1/tokens").json(&wanted))
-            .await?
-            .typed
-            .token)
+        Ok(token::ask(api, &wanted).await?.typed.token)
     }
 
     /// Otherwise its routes would answer 503, and the event log would wait for it.

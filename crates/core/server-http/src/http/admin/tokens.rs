@@ -60,7 +60,8 @@ pub(super) async fn create(
     }
     let grant = tokens::grant(role.clone(), &agent.unwrap_or_default(), &media_types).map_err(refuse)?;
     let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: no_names != Some(true) };
-    let token = admin.issuer.create_token_with(admin.issuer.completed(grant), terms).await;
+    let grant = admin.issuer.completed(grant).map_err(refuse)?;
+    let token = admin.issuer.create_token_with(grant, terms).await;
     let token = token.map_err(|error| refusal(&error))?;
     let change = Change(format!("token {} for {role}", token.id()));
     let (token, id, plugin, role) = (token.reveal(), token.id().to_string(), text(plugin), role.to_string());
