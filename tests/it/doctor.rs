@@ -78,7 +78,14 @@ async fn a_process_that_gets_no_processor_is_a_starved_observer() {
     mesh.process("static-1").signal(Signal::STOP);
     tokio::time::sleep(PAUSE).await; // the pause is the fault
     mesh.process("static-1").signal(Signal::CONT);
-    until_named(&mesh, "starved-observer", &node).await;
+    // All starved nodes are in one finding, and a busy machine may add others.
+    mesh.until("the doctor reports it as starved", async || {
+        let answer = mesh.api("/api/v1/doctor").await;
+        let mut findings = answer["findings"].as_array().unwrap().iter();
+        let starved = findings.find(|finding| finding["cause"] == "starved-observer");
+        starved.is_some_and(|finding| finding["nodes"].as_array().unwrap().iter().any(|one| *one == *node))
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 mod chronicle;
 mod links;
 mod nodes;
+mod starvation;
 #[cfg(test)]
 mod tests;
 
@@ -127,8 +128,8 @@ pub enum Cause {
     /// Fault `one-way-link`: Two nodes do not reach each other in at least one direction, although other nodes reach
     /// both.
     OneWayLink,
-    /// Fault `starved-observer`: A node gets too little processor time. It handles answers too late, and wrongly
-    /// suspects other nodes.
+    /// Fault `starved-observer`: Nodes get too little processor time. They answer too late, and wrongly suspect other
+    /// nodes.
     StarvedObserver,
     /// Fault `mtu`: The network between two nodes drops the large packets of a handshake.
     Mtu,
@@ -152,6 +153,12 @@ pub enum Cause {
 // === impl Observations ===
 
 impl Observations {
+    /// The nodes whose silence says nothing about the network, because they or their hosts lack processor time.
+    #[doc(hidden)]
+    pub fn starved(&self) -> BTreeSet<NodeId> {
+        starvation::silenced(self)
+    }
+
     fn report(&self, node: NodeId) -> Option<&Report> {
         self.reports.iter().find(|report| report.node == node)
     }
@@ -252,10 +259,11 @@ impl fmt::Display for Cause {
 /// look like a flapping link is not reported a second time.
 pub fn diagnose(observations: &Observations) -> Vec<Finding> {
     let mut findings = nodes::duplicates(observations);
-    findings.extend(nodes::starved(observations));
+    findings.extend(starvation::finding(observations));
     findings.extend(nodes::skewed(observations));
     findings.extend(links::untrusted(observations));
     findings.extend(links::narrow(observations));
+    let observations = &starvation::without_its_effects(observations);
     let explained = nodes_of(&findings);
     findings.extend(nodes::dead(observations, &explained));
     let explained = nodes_of(&findings);

@@ -122,6 +122,18 @@ impl Drivers {
         (Self(Arc::new(known)), failures)
     }
 
+    /// Returns the same drivers, whose processes get the share of the agent with this data directory. Call it before any
+    /// task is started.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_agent(self, data: &std::path::Path, executor: exec::Config) -> Self {
+        let mut known = Arc::unwrap_or_clone(self.0);
+        for driver in [exec::Exec::new(executor.clone()), build_steps::driver(executor)] {
+            known.insert(driver.name().to_owned(), Arc::new(driver.of_agent(data)));
+        }
+        Self(Arc::new(known))
+    }
+
     /// Returns the same drivers, which pass every task to `check` before they start it. That gets the driver's name, may
     /// change or refuse the task, and may block.
     pub fn checked_by(

@@ -5,7 +5,7 @@ mod options;
 mod stdio;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,6 +77,13 @@ impl Exec {
         });
         Self { recipe, parents, tasks: Tasks::new(config), fingerprint: watch::Sender::new(fingerprint) }
     }
+
+    /// Gives the tasks the share of the processors that belongs to the agent with this data directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_agent(self, data: &Path) -> Self {
+        Self { parents: Parents::of_agent(data), ..self }
+    }
 }
 
 /// Returns how tasks are limited on this machine.
@@ -130,7 +137,8 @@ impl Driver for Exec {
     }
 
     async fn recover(&self, handle: &Handle) -> Result<(), Error> {
-        self.tasks.recover(handle)
+        let shared = self.parents.cpu.as_ref().ok().and_then(Parent::shared);
+        self.tasks.recover_into(handle, shared.as_ref())
     }
 
     async fn wait(&self, task: &TaskId) -> Result<Exit, Error> {

@@ -40,7 +40,9 @@ fn main() {
         trial("a_task_outlives_a_killed_agent_if_it_is_to", survival),
         trial("a_task_that_nobody_fetches_in_time_is_killed", unfetched),
         trial("a_task_that_is_found_again_has_its_limits", limits),
-        trial("tasks_without_limits_count_as_one_where_processors_are_scarce", shared),
+        trial("tasks_without_limits_share_a_group", shared),
+        trial("the_tasks_of_an_agent_weigh_as_much_as_their_processes_up_to_eight", weights),
+        trial("an_agent_takes_over_the_tasks_of_an_older_one_and_leaves_no_group_behind", homes),
         trial("what_an_earlier_agent_has_left_keeps_no_command_from_running_beside_a_task", beside),
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit();
@@ -246,11 +248,18 @@ async fn limits() {
     next.destroy(&handle.task, true).await.unwrap();
 }
 
-async fn shared() {
+fn has_groups() -> bool {
     let how = driver().fingerprint().borrow().attributes["driver.exec.vcpu"].clone();
     if !how.starts_with("cgroup") {
         assert!(std::env::var_os("GOSSAMER_NO_SKIP").is_none(), "limits for processors are {how}");
-        return eprintln!("skipped: limits for processors are {how}");
+        eprintln!("skipped: limits for processors are {how}");
+    }
+    how.starts_with("cgroup")
+}
+
+async fn shared() {
+    if !has_groups() {
+        return;
     }
     let groups = async |attributes| run(directory().path(), "cat /proc/self/cgroup", attributes).await.1;
     let (first, second) = (groups(json!({})).await, groups(json!({})).await);
@@ -258,6 +267,98 @@ async fn shared() {
     assert!(first.contains("/gossamer.tasks\n"), "{first}");
     let limited = groups(json!({ "compute_environment": { "vcpu": 1 } })).await;
     assert!(!limited.contains("gossamer.tasks"), "{limited}");
+}
+
+/// A task of one process.
+async fn sleeper(driver: &Exec, attributes: serde_json::Value) -> (Handle, TempDir) {
+    let directory = directory();
+    let task = shell(directory.path(), "exec sleep 1000", attributes);
+    (driver.start(Task { survival: Survival::Forever, ..task }).await.unwrap(), directory)
+}
+
+/// The group in which the kernel schedules a task, as a directory.
+async fn group_of(driver: &Exec, handle: &Handle) -> PathBuf {
+    let pid = driver.inspect(&handle.task).await.unwrap().pid.unwrap();
+    let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap();
+    let path_of = |controller: &str| {
+        let mut lines = groups.lines().map(|line| line.splitn(3, ':').collect::<Vec<_>>());
+        lines.find(|line| line[1].split(',').any(|one| one == controller)).map(|line| line[2].to_owned())
+    };
+    let of_version_1 = path_of("cpu").map(|path| format!("/sys/fs/cgroup/cpu{path}"));
+    of_version_1.unwrap_or_else(|| format!("/sys/fs/cgroup{}", path_of("").unwrap())).into()
+}
+
+/// As how many processes the kernel counts a group.
+fn weight(group: &Path) -> usize {
+    let read = |file: &str| fs::read_to_string(group.join(file)).ok()?.trim().parse::<usize>().ok();
+    read("cpu.shares").map_or_else(|| read("cpu.weight").unwrap() / 100, |shares| shares / 1_024)
+}
+
+/// The agent's own group around a shared one. A delegated group of version 2 needs none.
+fn home(shared: &Path) -> Option<&Path> {
+    let above = shared.parent().unwrap();
+    let is_delegated = above.join("gossamer-agent").exists();
+    assert!(is_delegated || above.to_string_lossy().contains("/gossamer.agent-"), "{}", shared.display());
+    Some(above).filter(|_| !is_delegated)
+}
+
+async fn weights() {
+    if !has_groups() {
+        return;
+    }
+    let (data, other_data) = (directory(), directory());
+    let (agent, other) = (driver().of_agent(data.path()), driver().of_agent(other_data.path()));
+    let mut tasks = vec![sleeper(&agent, json!({})).await];
+    let shared = group_of(&agent, &tasks[0].0).await;
+    for count in 2..=10 {
+        tasks.push(sleeper(&agent, json!({})).await);
+        assert_eq!(weight(&shared), count.min(8));
+        assert_eq!(weight(home(&shared).unwrap_or(&shared)), count.min(8));
+    }
+    for (handle, _directory) in tasks.split_off(2) {
+        agent.destroy(&handle.task, true).await.unwrap();
+    }
+    assert_eq!(weight(&shared), 2);
+
+    if let Some(home) = home(&shared) {
+        tasks.push(sleeper(&agent, json!({ "compute_environment": { "vcpu": 1 } })).await);
+        assert_eq!(group_of(&agent, &tasks[2].0).await.parent(), Some(home));
+        let (handle, _directory) = sleeper(&other, json!({})).await;
+        let of_other = group_of(&other, &handle).await;
+        assert_eq!((weight(home), weight(of_other.parent().unwrap())), (3, 1));
+        other.destroy(&handle.task, true).await.unwrap();
+    }
+    for (handle, _directory) in tasks {
+        agent.destroy(&handle.task, true).await.unwrap();
+    }
+}
+
+async fn homes() {
+    if !has_groups() {
+        return;
+    }
+    let (data, other_data) = (directory(), directory());
+    // Like an agent of a release, this driver has no group of its own.
+    let (handle, _directory) = sleeper(&driver(), json!({})).await;
+    let first = driver().of_agent(data.path());
+    first.recover(&handle).await.unwrap();
+    let shared = group_of(&first, &handle).await;
+    let Some(home) = home(&shared) else { return first.destroy(&handle.task, true).await.unwrap() };
+
+    drop(first);
+    let next = driver().of_agent(data.path());
+    next.recover(&handle).await.unwrap();
+    assert_eq!(group_of(&next, &handle).await, shared);
+    next.destroy(&handle.task, true).await.unwrap();
+
+    let left = home.with_file_name(format!("gossamer.agent-{}", handle.task));
+    // Agents of other tests may remove it at any time.
+    drop(fs::create_dir_all(left.join("gossamer.tasks")));
+    drop(driver().of_agent(other_data.path()));
+    assert!(!left.exists(), "what a killed agent has left is removed");
+    assert!(shared.exists(), "an agent that runs keeps its groups, also without tasks");
+    drop(next);
+    assert!(!home.exists());
 }
 
 async fn beside() {

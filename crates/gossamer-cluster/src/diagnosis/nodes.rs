@@ -7,13 +7,7 @@ use std::{
 
 use gossamer_wire::NodeId;
 
-use super::{Accusation, Cause, Finding, Handshake, Life, Observations, Port, Verdict, names, short};
-
-/// How late timers may run, in milliseconds: half of a probe's period. Beyond that, answers are processed too late.
-const LATE_MS_MAX: u64 = 250;
-
-/// How many nodes a node must have accused wrongly to count as the slow one.
-const ACCUSED_IN_VAIN_MIN: usize = 3;
+use super::{Cause, Finding, Handshake, Life, Observations, Port, Verdict, names, short};
 
 /// How far a clock may be off, in milliseconds: far less than certificates and tokens tolerate.
 const SKEW_MS_MAX: i64 = 5_000;
@@ -50,56 +44,6 @@ pub(super) fn duplicates(observations: &Observations) -> Vec<Finding> {
                 .to_owned(),
     };
     doubled.map(finding).collect()
-}
-
-/// A node without enough processor time processes answers too late, and suspects nodes that answered in time.
-pub(super) fn starved(observations: &Observations) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for report in observations.reports.iter().filter(|report| report.late_ms >= LATE_MS_MAX) {
-        let vain = accused_in_vain(observations, report.node);
-        let mut evidence = vec![format!(
-            "timers of {} ran up to {} ms late in the last minute",
-            short(report.node),
-            report.late_ms
-        )];
-        if !vain.is_empty() {
-            evidence.push(format!("it accused {}, which answered others", names(vain.iter().copied())));
-        }
-        findings.push(starvation(report.node, if vain.is_empty() { 75 } else { 95 }, evidence));
-    }
-    let accusers: BTreeSet<NodeId> =
-        observations.suspicions().into_values().flatten().map(|accusation| accusation.accuser).collect();
-    for accuser in accusers {
-        let known = findings.iter().any(|finding| finding.nodes.contains(&accuser));
-        let vain = accused_in_vain(observations, accuser);
-        // A node that is accused as well is cut off at times, not slow: if it were slow, its timers would run late.
-        let accused = observations.suspicions().get(&accuser).map_or(0, Vec::len);
-        if !known && accused < FLAPS_MIN && vain.len() >= ACCUSED_IN_VAIN_MIN {
-            let said = format!("{} wrongly accused {}", short(accuser), names(vain.iter().copied()));
-            findings.push(starvation(accuser, 70, vec![said]));
-        }
-    }
-    findings
-}
-
-fn starvation(node: NodeId, confidence: u8, evidence: Vec<String>) -> Finding {
-    Finding {
-        cause: Cause::StarvedObserver,
-        confidence,
-        nodes: vec![node],
-        evidence,
-        advice: "The process does not get enough processor time, or was paused. Give its host or its cgroup more, \
-                 and check what else runs there."
-            .to_owned(),
-    }
-}
-
-/// The nodes that this node accused and that then proved to be alive.
-fn accused_in_vain(observations: &Observations, accuser: NodeId) -> BTreeSet<NodeId> {
-    let suspicions = observations.suspicions().into_values().flatten();
-    let refuted =
-        |accusation: &&Accusation| accusation.accuser == accuser && accusation.outcome == Verdict::Refuted;
-    suspicions.filter(refuted).map(|accusation| accusation.accused).collect()
 }
 
 /// Clocks that differ, by measurement or according to a certificate that seems to be from another time.

@@ -130,6 +130,61 @@ fn whoever_accuses_everybody_in_vain_is_a_starved_observer() {
     assert_eq!(found(&observations), [(Cause::StarvedObserver, node(5))]);
 }
 
+/// Puts these nodes on the host of the first of them.
+fn on_one_host(observations: &mut Observations, numbers: &[u8]) {
+    let host = address(numbers[0]).ip();
+    for contact in observations.reports.iter_mut().flat_map(|report| &mut report.contacts) {
+        if numbers.iter().any(|number| contact.node == Some(node(*number))) {
+            contact.address.set_ip(host);
+            contact.service.iter_mut().for_each(|(service, _)| service.set_ip(host));
+        }
+    }
+}
+
+#[test]
+fn a_starved_host_is_one_finding_and_blames_no_network() {
+    let mut observations = well(9);
+    cut(&mut observations, 4, Port::Open);
+    cut(&mut observations, 5, Port::Silent);
+    meets(&mut observations, 1, silent(6, Port::Open));
+    meets(&mut observations, 2, silent(1, Port::Open));
+    meets(&mut observations, 1, Contact { handshake: Handshake::Answered, ..silent(7, Port::Silent) });
+    report(&mut observations, 1).lives = vec![Life { deaths: 4, dead_seconds: Some(3), ..life(4) }];
+    report(&mut observations, 1).suspicions = vec![refuted(8, 1, 90), refuted(8, 1, 60), refuted(8, 1, 30)];
+    on_one_host(&mut observations, &[2, 3, 4, 5, 6, 7, 8]);
+    report(&mut observations, 2).late_ms = 1_500;
+    report(&mut observations, 3).late_ms = 12_000;
+    assert_eq!(found(&observations), [(Cause::StarvedObserver, node(3))]);
+    assert_eq!(diagnose(&observations)[0].nodes, [3, 2, 4, 5].map(node));
+    assert_eq!(observations.starved(), (2..=8).map(node).collect());
+}
+
+#[test]
+fn silence_within_one_host_is_starvation_even_if_no_timer_is_known_to_be_late() {
+    let mut observations = well(3);
+    cut(&mut observations, 3, Port::Open);
+    on_one_host(&mut observations, &[1, 2, 3]);
+    assert_eq!(found(&observations), [(Cause::StarvedObserver, node(3))]);
+
+    let mut observations = well(3);
+    report(&mut observations, 1).suspicions =
+        vec![refuted(3, 2, 400), refuted(3, 2, 300), refuted(3, 2, 200)];
+    on_one_host(&mut observations, &[1, 2, 3]);
+    assert_eq!(found(&observations), [(Cause::StarvedObserver, node(3))]);
+}
+
+#[test]
+fn starvation_hides_neither_a_dead_process_nor_the_firewall_of_another_host() {
+    let mut observations = well(5);
+    cut(&mut observations, 3, Port::Refused);
+    cut(&mut observations, 5, Port::Open);
+    on_one_host(&mut observations, &[2, 3]);
+    report(&mut observations, 2).late_ms = 12_000;
+    let expected =
+        [(Cause::DeadProcess, node(3)), (Cause::BlockedUdp, node(5)), (Cause::StarvedObserver, node(2))];
+    assert_eq!(found(&observations), expected);
+}
+
 #[test]
 fn suspicions_count_for_ten_minutes() {
     for (cause, pairs) in [

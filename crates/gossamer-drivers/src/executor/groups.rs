@@ -3,14 +3,19 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustix::fs::{Access, XattrFlags, access, getxattr, setxattr};
 use serde::{Deserialize, Serialize};
 
 use crate::manifest::{Memory, Vcpu};
 
+mod home;
+mod share;
 #[cfg(test)]
 mod tests;
+
+use home::Home;
 
 /// A group that is created for one task and removed with it, or the one that tasks without limits share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,13 +44,15 @@ pub(crate) enum Parent {
 pub(crate) struct Parents {
     pub(crate) cpu: Result<Parent, String>,
     pub(crate) memory: Result<Parent, String>,
+    /// Keeps the agent's group while a driver may start tasks in it.
+    _home: Option<Arc<Home>>,
 }
 
 /// The version 2 group into which the driver moves its own process, because a group that enables controllers for others
 /// must not contain processes. systemd's `DelegateSubgroup=` may have put it there already.
 const LEAF: &str = "gossamer-agent";
 
-/// The weight of [`LEAF`] among the groups of tasks, which have 100 each: the highest there is. A supervisor needs little
+/// The weight of [`LEAF`] among the groups of tasks, which have a few hundred at most: the highest there is. A supervisor needs little
 /// processor time, but needs it at once.
 const LEAF_WEIGHT: &str = "10000";
 
@@ -73,7 +80,19 @@ impl Parents {
             Some(path) => writable(&path).map(|()| Parent::V1(path)),
             None => unified.clone().map(Parent::V2),
         };
-        Self { cpu: either(own.cpu), memory: either(own.memory) }
+        Self { cpu: either(own.cpu), memory: either(own.memory), _home: None }
+    }
+
+    /// Like [`find`](Self::find), for the agent with this data directory. Where other agents and services may share the
+    /// parent, its tasks get a group of their own in between. If that cannot be made, they run without it.
+    pub(crate) fn of_agent(data: &Path) -> Self {
+        let found = Self::find();
+        let Ok(parent) = &found.cpu else { return found };
+        let Some(home) = Home::enter(parent, data) else { return found };
+        let cpu = Ok(home.as_parent());
+        // Controllers of one hierarchy must agree on the group of a task.
+        let memory = if found.memory == found.cpu { cpu.clone() } else { found.memory };
+        Self { cpu, memory, _home: Some(Arc::new(home)) }
     }
 }
 
@@ -87,8 +106,8 @@ impl Parent {
         }
     }
 
-    /// The group for tasks that have none of their own here, if it can be entered. Where processors are scarce, hundreds
-    /// of tasks in it count as one, and cannot starve their supervisor or a core beside it. It limits nothing otherwise.
+    /// The group for tasks that have none of their own here, if it can be entered. It has only a weight, which
+    /// matters where processors are scarce.
     pub(crate) fn shared(&self) -> Option<Group> {
         let (Self::V1(parent) | Self::V2(parent)) = self;
         let group = Group { path: parent.join(SHARED), settings: Vec::new() };
@@ -139,18 +158,16 @@ impl Parent {
 // === impl Group ===
 
 impl Group {
-    /// Whether other tasks are in the group, too. It then says nothing about one of them, and is never removed: another
-    /// may be about to enter.
+    /// Whether other tasks are in the group, too. It then says nothing about one of them, and no task removes it:
+    /// another may be about to enter.
     pub(crate) fn is_shared(&self) -> bool {
         self.path.ends_with(SHARED)
     }
 
     /// Creates the group, unless it exists.
     pub(crate) fn make(&self) -> io::Result<()> {
-        match fs::create_dir(&self.path) {
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            _ => {}
-        }
+        // systemd removes empty groups that it has not delegated, which the agent's may be.
+        fs::create_dir_all(&self.path)?;
         for Setting { file, value, may_lack } in &self.settings {
             match fs::write(self.path.join(file), value) {
                 Err(error) if !(*may_lack && error.kind() == io::ErrorKind::NotFound) => return Err(error),

@@ -105,6 +105,7 @@ impl Executor {
         let groups = &order.surroundings.groups;
         groups.iter().try_for_each(Group::make)?;
         let task = spawn(order).inspect_err(|_| groups.iter().for_each(Group::remove))?;
+        groups.iter().for_each(Group::weigh);
         let mut executor = Self {
             ended: pidfd_open(Pid::from_child(&task), PidfdFlags::empty())?,
             task,
@@ -153,6 +154,7 @@ impl Executor {
         };
         let oom_killed = self.groups.iter().any(Group::has_starved);
         self.groups.iter().for_each(Group::remove);
+        self.groups.iter().for_each(Group::weigh);
         let exit = Exit { ended, oom_killed, timed_out: self.timed_out };
         let exit = match self.epilogue.take().map(run_epilogue) {
             Some(told) => Exit { timed_out: self.timed_out, ..told.unwrap_or(exit) },

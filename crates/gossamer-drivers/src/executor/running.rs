@@ -11,10 +11,11 @@ use std::time::Duration;
 use gossamer_goplugin::process::{Process, start_time};
 use time::OffsetDateTime;
 
+use super::groups::Group;
 use super::record::{
     self, Answer, ENDING, Ending, Files, OWNER, Order, ProcessIdentity, RECORD, Record, Surroundings,
 };
-use super::usage::{Sample, sample};
+use super::usage::{Sample, descendants, sample};
 use super::{Config, EndWatch};
 use crate::confinement::Enforced;
 use crate::{Ended, Error, Exit, Signal, Status, TaskId};
@@ -64,6 +65,18 @@ impl Running {
             running.conclude();
         }
         Ok(running)
+    }
+
+    /// Moves a task that an earlier agent has left in another shared group into `shared`, and restores its weights.
+    pub(crate) fn rejoin(&mut self, shared: Option<&Group>) {
+        let Some(Processes { executor, .. }) = &self.processes else { return };
+        for group in &mut self.record.surroundings.groups {
+            if let Some(shared) = shared.filter(|shared| group.is_shared() && shared.path != group.path) {
+                shared.take_over(group, &descendants(executor.pid()).collect::<Vec<_>>());
+                group.clone_from(shared);
+            }
+            group.weigh();
+        }
     }
 
     /// Waits for the end and notifies all waiters. Exactly one caller does this.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::sync::{broadcast, oneshot};
 use tokio_util::task::TaskTracker;
 
+use super::groups::Group;
 use super::record::Order;
 use super::{Config, Running};
 use crate::driver::EVENTS_MAX;
@@ -58,8 +59,15 @@ impl Tasks {
     }
 
     pub(crate) fn recover(&self, handle: &Handle) -> Result<(), Error> {
+        self.recover_into(handle, None)
+    }
+
+    /// `shared` is the group in which tasks without limits run now.
+    pub(crate) fn recover_into(&self, handle: &Handle, shared: Option<&Group>) -> Result<(), Error> {
         if let Ok(claim) = self.claim(&handle.task) {
-            self.keep(claim, Running::find(&handle.task, &handle.directory)?);
+            let mut running = Running::find(&handle.task, &handle.directory)?;
+            running.rejoin(shared);
+            self.keep(claim, running);
         }
         Ok(())
     }

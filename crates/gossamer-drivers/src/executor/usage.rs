@@ -43,14 +43,22 @@ pub(crate) fn follow(task: Arc<Running>, looks: impl Stream<Item = Sample> + Sen
 /// Measures everything below the process `executor`, including exited children that it waited for.
 pub(crate) fn sample(executor: i32) -> Sample {
     let mut sample = Sample { processor: ticks(executor, 15..=16), memory_bytes: 0 };
-    let mut below = children(executor);
-    for _ in 0..PROCESSES_MAX {
-        let Some(pid) = below.pop() else { break };
+    for pid in descendants(executor) {
         sample.processor += ticks(pid, 13..=16);
         sample.memory_bytes += resident(pid);
-        below.extend(children(pid));
     }
     sample
+}
+
+/// The processes below `executor`, parents first.
+pub(crate) fn descendants(executor: i32) -> impl Iterator<Item = i32> {
+    let mut below = children(executor);
+    let next = move || {
+        let pid = below.pop()?;
+        below.extend(children(pid));
+        Some(pid)
+    };
+    std::iter::from_fn(next).take(PROCESSES_MAX)
 }
 
 /// Returns the sum of some fields of `stat`, counted from 0.

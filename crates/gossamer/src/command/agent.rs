@@ -49,7 +49,9 @@ async fn run_agent(config: std::path::PathBuf, output: Output) -> anyhow::Result
     logging::start_for_service("info");
     gossamer_sdk::Options::from_environment()?;
     let program = std::env::current_exe().context("cannot find this program's own file")?;
-    let (tools, drivers) = driver::open(Config::read(&config)?.drivers.as_deref()).await?;
+    let settings = Config::read(&config)?;
+    let (tools, drivers) = driver::open(settings.drivers.as_deref()).await?;
+    let drivers = drivers.of_agent(&settings.data, driver::executor()?);
     let tools = Tools { drivers, secrets: tools.secrets, program };
     // Handled from now on, so that no signal is missed while processes start.
     let mut hangup = gossamer_node::signals::reloads()?;

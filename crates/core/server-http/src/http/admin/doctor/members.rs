@@ -27,11 +27,10 @@ struct Reporters {
     roles: BTreeSet<String>,
 }
 
-pub(super) async fn warnings(
-    admin: &Admin,
-    caches: Option<&Caches>,
-    health: Option<&Health>,
-) -> Vec<api::Finding> {
+/// What one member has found.
+type Report = (NodeId, Role, Vec<Finding>);
+
+pub(super) async fn reports(admin: &Admin, caches: Option<&Caches>, health: Option<&Health>) -> Vec<Report> {
     let cluster = &admin.cluster;
     let view = cluster.view();
     let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
@@ -45,6 +44,13 @@ pub(super) async fn warnings(
     if let Some(caches) = caches {
         reports.push((cluster.node(), Role::Core, caches.findings().await));
     }
+    reports
+}
+
+/// Leaves out that a starved member did not answer in time, which the finding of its starvation says.
+pub(super) fn warnings(mut reports: Vec<Report>, starved: &BTreeSet<NodeId>) -> Vec<api::Finding> {
+    let late = timed_out();
+    reports.retain(|(node, _, findings)| !(starved.contains(node) && *findings == late));
     merge(reports)
 }
 
@@ -93,10 +99,14 @@ async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {
                 "it is of release 0.1.0, which neither confines jobs nor binds credentials".to_owned();
             return vec![Finding::new("member-unchecked", vec![evidence], "Upgrade it.")];
         }
+        Ok(Err(CallError::TimedOut)) | Err(_) => return timed_out(),
         Ok(Err(error)) => Chain(&error).to_string(),
-        Err(_) => CallError::TimedOut.to_string(),
     };
     unchecked(reason)
+}
+
+fn timed_out() -> Vec<Finding> {
+    unchecked(CallError::TimedOut.to_string())
 }
 
 /// A member that fails to answer is named, so that its silence does not pass for good health.
@@ -108,7 +118,7 @@ fn unchecked(reason: String) -> Vec<Finding> {
 }
 
 /// One warning for each distinct finding, with all who report it.
-fn merge(reports: Vec<(NodeId, Role, Vec<Finding>)>) -> Vec<api::Finding> {
+fn merge(reports: Vec<Report>) -> Vec<api::Finding> {
     let mut merged = BTreeMap::<Finding, Reporters>::new();
     for (node, role, findings) in reports {
         for finding in findings {
@@ -128,6 +138,14 @@ fn merge(reports: Vec<(NodeId, Role, Vec<Finding>)>) -> Vec<api::Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_member_that_is_silent_because_it_starves_gets_no_second_finding() {
+        let [starved, other] = [1, 2].map(|number| NodeId::from_bytes([number; 16]));
+        let reports = [starved, other].map(|node| (node, Role::Agent, timed_out()));
+        let shown = warnings(reports.into(), &[starved].into());
+        assert_eq!(shown.iter().flat_map(|one| one.nodes.clone()).collect::<Vec<_>>(), [other.to_string()]);
+    }
 
     #[test]
     fn equal_findings_of_several_members_become_one() {

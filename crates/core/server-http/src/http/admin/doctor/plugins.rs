@@ -1,9 +1,12 @@
 //! Findings about plugins: those that are stuck, refused or absent, cannot sign, or have routes that never match.
 
+use std::collections::BTreeSet;
+
+use gossamer_cluster::diagnosis::Cause;
 use gossamer_oci::PluginName;
 use gossamer_server_api::api;
 use gossamer_server_routing::directory::{AnnouncementState, Instance, Plugin};
-use gossamer_wire::{InboxReport, StuckEvent};
+use gossamer_wire::{InboxReport, NodeId, StuckEvent};
 
 use super::finding_of;
 use crate::http::admin::{Admin, inboxes};
@@ -33,6 +36,25 @@ pub(super) async fn findings(admin: &Admin) -> Vec<api::Finding> {
         }
     }
     findings
+}
+
+/// An instance that starves until the mesh gives it up still runs, so advice to start or remove it would mislead.
+pub(super) fn leave_out_starved(admin: &Admin, starved: &BTreeSet<NodeId>, findings: &mut Vec<api::Finding>) {
+    let view = admin.cluster.view();
+    let gone = starved.iter().filter(|node| view.get(**node).is_none());
+    leave_out_absences(&gone.map(ToString::to_string).collect::<Vec<_>>(), findings);
+}
+
+/// `gone` are the former members on starved hosts. Which plugins they are is no longer known.
+fn leave_out_absences(gone: &[String], findings: &mut Vec<api::Finding>) {
+    let cause = Cause::StarvedObserver.to_string();
+    let named = findings.iter().filter(|finding| finding.cause == cause).flat_map(|finding| &finding.nodes);
+    let starving: Vec<_> = named.filter(|node| gone.contains(node)).cloned().collect();
+    findings.retain(|finding| match finding.cause.as_str() {
+        "plugin-absent" => starving.is_empty(),
+        "events-unhandled" => !finding.nodes.iter().any(|node| starving.contains(node)),
+        _ => true,
+    });
 }
 
 /// A warning only, since a policy may be pinned on purpose while newer programs run.
@@ -116,4 +138,25 @@ fn refused<'a>(name: &'a PluginName, plugin: &'a Plugin) -> impl Iterator<Item =
         // types.
         Some(finding_of(&[hint.node], "plugin-refused", &[format!("{name}: {reason}")], advice))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plugin_is_not_called_absent_while_a_former_member_starves() {
+        let [starving, dead] = [1, 2].map(|number| NodeId::from_bytes([number; 16]));
+        let causes = |gone: NodeId| {
+            let mut findings = vec![
+                finding_of(&[], "plugin-absent", &[], ""),
+                finding_of(&[starving], "events-unhandled", &[], ""),
+                finding_of(&[starving], "starved-observer", &[], ""),
+            ];
+            leave_out_absences(&[gone.to_string()], &mut findings);
+            findings.into_iter().map(|finding| finding.cause).collect::<Vec<_>>()
+        };
+        assert_eq!(causes(starving), ["starved-observer"]);
+        assert_eq!(causes(dead), ["plugin-absent", "events-unhandled", "starved-observer"]);
+    }
 }

@@ -13,10 +13,11 @@ const CAUSE: &str = "unreachable-service";
 const ADVICE: &str = "Open the service's TCP port in the firewall, or have the node announce an address that others \
                       can dial.";
 
-/// Adds each such instance to the findings. Those in `unheard` do not answer over UDP either, which has other causes.
-pub(super) fn add_unreachable(admin: &Admin, unheard: &[NodeId], findings: &mut Vec<api::Finding>) {
+/// Adds each such instance to the findings. Those in `explained` are starved or do not answer over UDP either, so no
+/// firewall before their TCP port is the cause.
+pub(super) fn add_unreachable(admin: &Admin, explained: &[NodeId], findings: &mut Vec<api::Finding>) {
     let snapshot = admin.gateway.directory.snapshot();
-    for instance in snapshot.admitted().iter().filter(|instance| !unheard.contains(&instance.node)) {
+    for instance in snapshot.admitted().iter().filter(|instance| !explained.contains(&instance.node)) {
         let observer = if snapshot.is_unreachable(instance) {
             "this core"
         } else if snapshot.is_unreachable_elsewhere(instance) {
