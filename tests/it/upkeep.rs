@@ -43,6 +43,20 @@ async fn damage_is_found_on_schedule_and_a_push_repairs_it() {
     assert!(damaged().await.is_empty());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn one_failed_download_has_the_core_find_all_missing_blobs() {
+    let mesh = TestMesh::start_with(PROGRAMS, "").await;
+    for content in ["asked for", "forgotten"] {
+        mesh.push("team/a", "v1", &Artifact::file("f", content)).await;
+        let digest = oci::digest(content.as_bytes());
+        let hex = digest.trim_start_matches("sha256:");
+        std::fs::remove_file(mesh.path(format!("core/registry/blobs/sha256/{}/{hex}", &hex[..2]))).unwrap();
+    }
+    assert!(!mesh.get(&blob(b"asked for")).await.status().is_success());
+    let damaged = async || mesh.api("/api/v1/scrub").await["damaged"].as_array().unwrap().len();
+    mesh.until("both are known to be lost", async || damaged().await == 2).await;
+}
+
 /// A client that finds a blob with HEAD does not upload it again and refers to it later. The other blob shows when a
 /// collector would have removed it.
 #[tokio::test(flavor = "multi_thread")]

@@ -73,7 +73,9 @@ pub(crate) struct Inner {
     /// Tells that there is work for [`Registry::finish_deferred`].
     pub(crate) deferred: Notify,
     pub(crate) downloads: DownloadCounter,
-    store: Store,
+    /// Tells that a blob was found to be lost.
+    pub(crate) loss: Notify,
+    pub(crate) store: Store,
     /// What the marker of the store must name.
     catalog_id: String,
     /// Keeps other processes out while it is open.
@@ -217,6 +219,7 @@ impl Inner {
             blob_requests: BlobRequests::default(),
             hashers: Hashers::default(),
             deferred: Notify::new(),
+            loss: Notify::new(),
             downloads: DownloadCounter::default(),
             store,
             catalog_id,

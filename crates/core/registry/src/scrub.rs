@@ -14,6 +14,7 @@ use crate::store::{hash, hash_object};
 use crate::{Error, Registry, blocking};
 
 mod missing;
+mod presence;
 
 /// Blobs looked up at once.
 const BATCH: usize = 64;
@@ -76,6 +77,7 @@ impl Registry {
         } else {
             error!(%digest, "A blob is damaged and was moved to quarantine");
         }
+        self.want_presence_check().await;
         Err(Error::Damaged(digest))
     }
 

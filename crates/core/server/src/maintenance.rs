@@ -1,5 +1,5 @@
 //! Periodic maintenance: ends uploads that were idle for too long, finishes deferred work, stores the counts of
-//! downloads, collects garbage, and hashes blobs again.
+//! downloads, collects garbage, looks for lost blobs, and hashes blobs again.
 
 use std::time::Duration;
 
@@ -57,6 +57,29 @@ pub(crate) async fn flush_downloads(registry: Registry, closing: CancellationTok
                 warn!(error = %Chain(&error), "Cannot store the counts of downloads, will try again");
                 sleep(DOWNLOADS_PAUSE).await;
             }
+        }
+    };
+    closing.run_until_cancelled(work).await;
+}
+
+/// The least time between two checks that all blobs exist, and how often a core asks whether another has left one.
+const PRESENCE_PAUSE: Duration = Duration::from_secs(30);
+
+/// Checks that all blobs exist whenever one was lost, until `closing` is cancelled.
+pub(crate) async fn check_presence(registry: Registry, closing: CancellationToken) {
+    let work = async {
+        let mut position = None;
+        loop {
+            let is_wanted = registry.is_presence_check_wanted().await.unwrap_or(false);
+            if !is_wanted {
+                position = None;
+                let _is_due = timeout(PRESENCE_PAUSE, registry.until_loss()).await;
+                continue;
+            }
+            if let Err(error) = registry.finish_presence_check(&mut position).await {
+                warn!(error = %Chain(&error), "Cannot check that all blobs exist, will try again");
+            }
+            sleep(PRESENCE_PAUSE).await;
         }
     };
     closing.run_until_cancelled(work).await;

@@ -38,6 +38,7 @@ fn begin(stage: &str) -> ProgressBar {
         "tags" => "Comparing tags",
         "restore" => "Restoring",
         "repair" => "Repairing blobs",
+        "presence" => "Checking blobs",
         "verify" => "Hashing blobs",
         _ => "Comparing rows",
     };

@@ -50,6 +50,10 @@ async fn repair_names_it_and_copies_it_from_a_backup(repository: Repository<'_>)
     assert!(run("repair --from saved", 0).contains(&format!("repaired: {}", oci::digest(&content))));
     assert!(repository.serves(2, "lost").await);
     run("repair --dry-run", 0);
+
+    // No download has met this loss.
+    std::fs::remove_file(blob(mesh, &content)).unwrap();
+    assert!(run("repair --from saved", 0).contains(&format!("repaired: {}", oci::digest(&content))));
 }
 
 async fn a_stored_index_is_made_anew(repository: Repository<'_>) {

@@ -55,6 +55,9 @@ pub(crate) trait CollectionCatalog {
     /// At most `limit` damaged or missing blobs after `after`.
     fn damaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error>;
 
+    /// At most `limit` blobs after `after` that the store should have.
+    fn undamaged_blobs(&self, after: &str, limit: usize) -> Result<Vec<(Digest, StoredBlob)>, Error>;
+
     /// The damaged or missing blobs that a manifest needs, up to 1 000.
     fn count_lost_blobs(&self) -> Result<u64, Error>;
 

@@ -40,19 +40,28 @@ impl Registry {
 
     /// Marks a blob that a read did not find whole, unless it was pushed again or collected in the meantime.
     pub(crate) async fn mark_missing(&self, digest: Digest) {
-        let marked = async {
-            let _no_push = self.inner.guards.exclusive(digest).await;
-            if let Some(stored) = self.query(move |catalog| catalog.stored(&digest)).await?
-                && !self.is_in_store(digest, &stored).await?
-                && self.inner.catalog.apply(quarantine(digest, stored.location.clone())).await?.count > 0
-            {
-                report(digest, &stored);
-            }
-            Ok::<_, Error>(())
-        };
-        if let Err(error) = marked.await {
-            warn!(%digest, %error, "Cannot record that a blob is missing");
+        match self.mark_if_missing(digest).await {
+            Ok(true) => self.want_presence_check().await,
+            Ok(false) => {}
+            Err(error) => warn!(%digest, %error, "Cannot record that a blob is missing"),
         }
+    }
+
+    /// Returns whether it has marked the blob.
+    pub(super) async fn mark_if_missing(&self, digest: Digest) -> Result<bool, Error> {
+        let _no_push = self.inner.guards.exclusive(digest).await;
+        let Some(stored) = self.query(move |catalog| catalog.stored(&digest)).await? else {
+            return Ok(false);
+        };
+        if self.is_in_store(digest, &stored).await? {
+            return Ok(false);
+        }
+        let is_marked =
+            self.inner.catalog.apply(quarantine(digest, stored.location.clone())).await?.count > 0;
+        if is_marked {
+            report(digest, &stored);
+        }
+        Ok(is_marked)
     }
 
     /// Verifies a damaged or missing blob whose content is back, and serves it again.

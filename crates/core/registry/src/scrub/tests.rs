@@ -99,3 +99,63 @@ async fn a_missing_blob_is_served_again_when_its_content_returns() {
     assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), []);
     assert_eq!(fixture.path_of(&digest).await, path);
 }
+
+/// Pushes ten blobs, which is more than two pages, and removes the content of every other one. Returns those.
+async fn lose_half(fixture: &Fixture) -> Vec<Digest> {
+    let mut lost = Vec::new();
+    for number in 0..10 {
+        let digest = fixture.blob("a", &[number; 3]).await;
+        if number % 2 == 0 {
+            fs::remove_file(fixture.path_of(&digest).await).unwrap();
+            lost.push(digest);
+        }
+    }
+    lost.sort_by_key(ToString::to_string);
+    lost
+}
+
+#[tokio::test]
+async fn the_first_loss_has_all_blobs_checked_by_another_core_or_after_a_restart() {
+    for is_noticed_by_read in [true, false] {
+        let fixture = Fixture::new().await;
+        let lost = lose_half(&fixture).await;
+        fixture.registry.finish_presence_check(&mut None).await.unwrap();
+        assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), [], "nothing has asked for a check");
+
+        if is_noticed_by_read {
+            let blob = fixture.registry.blob(&name("a"), &lost[0]).await.unwrap();
+            assert!(blob.read(0..3).await.is_err());
+        } else {
+            fixture.registry.check_blob(lost[0]).await.unwrap();
+        }
+        fixture.registry.until_loss().await;
+
+        let other = match fixture.second().await {
+            Some(second) => second,
+            None => fixture.reopen().await,
+        };
+        assert!(other.registry.is_presence_check_wanted().await.unwrap());
+        other.registry.finish_presence_check(&mut None).await.unwrap();
+        assert_eq!(other.registry.damaged_blobs().await.unwrap(), lost);
+        assert!(!other.registry.is_presence_check_wanted().await.unwrap());
+    }
+}
+
+#[tokio::test]
+async fn a_check_marks_nothing_and_stays_wanted_while_the_store_is_away() {
+    let fixture = Fixture::new().await;
+    let lost = lose_half(&fixture).await;
+    fixture.registry.check_blob(lost[0]).await.unwrap();
+    let mut position = fixture.registry.check_presence(None).await.unwrap();
+    let (reached, known) = (position, fixture.registry.damaged_blobs().await.unwrap());
+
+    let (marker, aside) = (fixture.store().join("store.json"), fixture.store().join("aside"));
+    fs::rename(&marker, &aside).unwrap();
+    assert!(fixture.registry.finish_presence_check(&mut position).await.is_err());
+    assert_eq!((position, fixture.registry.damaged_blobs().await.unwrap()), (reached, known));
+    assert!(fixture.registry.is_presence_check_wanted().await.unwrap());
+
+    fs::rename(&aside, &marker).unwrap();
+    fixture.registry.finish_presence_check(&mut position).await.unwrap();
+    assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), lost);
+}

@@ -9,6 +9,11 @@ requests! {
 }
 
 answers! {
+    struct CheckedBlobs {
+        /// The `after` of the next call. Absent when the last blob was checked.
+        next: Option<String>,
+    }
+
     struct LostBlobs {
         /// In the order of their digests. Empty after the last page.
         lost: Vec<LostBlob>,

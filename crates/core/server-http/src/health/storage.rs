@@ -76,6 +76,7 @@ impl Storage {
         }));
         if is_readable {
             conditions.push(blobs(registry).await);
+            conditions.extend(presence(registry).await);
             conditions.push(self.backup(registry).await);
             conditions.extend(collection(registry).await);
         }
@@ -130,6 +131,19 @@ async fn blobs(registry: &Registry) -> Condition {
         }
         Err(error) => unavailable("blobs", "catalog-unavailable", &error),
     }
+}
+
+async fn presence(registry: &Registry) -> Option<Condition> {
+    // The condition `blobs` reports a catalog that does not answer.
+    if !registry.is_presence_check_wanted().await.unwrap_or(false) {
+        return None;
+    }
+    let check = Check::ok("blobs-check", "a check that all blobs exist is running");
+    let evidence =
+        "a blob was lost, so a check that all others exist is running; more may be lost".to_owned();
+    let advice = "`gossamer repair` finishes the check, and names all that is lost.";
+    // Warning `blobs-unchecked`: A blob was lost, and the check that all others exist has not ended yet.
+    Some(Condition::with_finding(check, "blobs-unchecked", evidence, advice))
 }
 
 /// Without a configured limit, backups are expected only once there has been one.

@@ -17,6 +17,8 @@ use crate::cli::{Output, Repair};
 use crate::exit::{Class, Failure};
 use crate::print;
 
+mod presence;
+
 #[derive(Default, Serialize)]
 struct Report {
     repaired: Vec<LostBlob>,
@@ -24,6 +26,8 @@ struct Report {
     /// Lost too, but nothing needs them.
     unused: Vec<LostBlob>,
     failures: Vec<String>,
+    /// Why not all blobs were checked, so that more may be lost.
+    unchecked: Option<String>,
 }
 
 pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -> anyhow::Result<()> {
@@ -40,6 +44,7 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
         let backup = from.map(|place| open(&place, options_file.as_deref())).transpose()?;
         let runtime = Handle::current();
         let mut report = Report::default();
+        let is_hashed = config.is_some();
         if let Some(config) = config {
             for damaged in Settings::read(&config)?.verify(&show)?.damaged {
                 let checked = runtime.block_on(is_lost(&api, &damaged.digest.to_string()));
@@ -49,6 +54,9 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
                     .extend(checked.err().map(|error| format!("{} in {place}: {error:#}", damaged.digest)));
             }
         }
+        // What is known to be lost is repaired even if the check fails. Hashing has looked at every blob already.
+        let checked = runtime.block_on(presence::check_all(&api, &show));
+        report.unchecked = checked.err().filter(|_| !is_hashed).map(|error| format!("{error:#}"));
         report.lost = runtime.block_on(all_lost(&api))?;
         if !dry_run {
             runtime.block_on(repair_all(&api, backup.as_ref(), &mut report, &show));
@@ -63,6 +71,9 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
     }
     let is_whole = report.lost.is_empty() && report.failures.is_empty();
     anyhow::ensure!(is_whole, Failure::new(Class::Ailing, "some content is still lost").advise(advice));
+    let unchecked = Failure::new(Class::Ailing, "not all content was checked, so some may be lost");
+    let advice = "Run this again, or on a core's machine with --config core.toml.";
+    anyhow::ensure!(report.unchecked.is_none(), unchecked.advise(advice));
     Ok(())
 }
 
@@ -165,6 +176,9 @@ impl Report {
         }
         self.failures.iter().for_each(|failure| println!("failed: {failure}"));
         println!("Blobs repaired: {}. Known to be lost: {}.", self.repaired.len(), self.lost.len());
+        if let Some(reason) = &self.unchecked {
+            println!("More may be lost, because not all blobs were checked: {reason}");
+        }
         if !self.unused.is_empty() {
             let count = self.unused.len();
             println!(

@@ -10,7 +10,7 @@ use super::{SqlCatalog, read};
 use crate::Error;
 use crate::catalog::column::{limit, parsed, time, unsigned};
 use crate::catalog::sql::{self, Parameters, Row, params};
-use crate::catalog::{Amounts, CollectionCatalog, Expiry, OrphanRow, StoredBlob};
+use crate::catalog::{Amounts, CollectionCatalog, Expiry, OrphanRow, StoredBlob, rows};
 use crate::lost::Use;
 use crate::retention::{Inventory, Rules};
 
@@ -97,6 +97,10 @@ impl CollectionCatalog for SqlCatalog {
         let sql =
             "SELECT digest FROM blobs WHERE damaged IS NOT NULL AND digest > ?1 ORDER BY digest LIMIT ?2";
         self.select(sql, params![after, limit(entries)], |row| parsed(row, "digest"))
+    }
+
+    fn undamaged_blobs(&self, after: &str, entries: usize) -> Result<Vec<(Digest, StoredBlob)>, Error> {
+        self.readers.with(|connection| rows::undamaged_blobs(connection, after, entries))
     }
 
     fn count_lost_blobs(&self) -> Result<u64, Error> {

@@ -29,6 +29,7 @@ pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/scrub", get(boxed(admin, damaged)))
         .route("/api/v1/scrub/lost", get(boxed(admin, lost)))
+        .route("/api/v1/scrub/check", post(boxed(admin, check_presence)))
         .route("/api/v1/scrub/blobs/{digest}", post(boxed(admin, check)).put(boxed(admin, store)))
 }
 
@@ -46,6 +47,16 @@ async fn lost(
     let after = after.map(|after| after.to_string()).unwrap_or_default();
     let lost = admin.gateway.registry.lost_blobs(after).await.map_err(failed)?;
     Ok(listed(&admin, lost))
+}
+
+/// Takes one page of the check that all blobs exist. The caller keeps the position, so any core can answer.
+async fn check_presence(
+    State(admin): State<Arc<Admin>>,
+    Json(wanted): Json<api::LostQuery>,
+) -> Result<Json<api::CheckedBlobs>, Problem> {
+    let after = wanted.after.map(|after| after.parse::<Digest>()).transpose().map_err(bad)?;
+    let next = admin.gateway.registry.check_presence(after).await.map_err(failed)?;
+    Ok(Json(Fields::<api::CheckedBlobs> { next: next.map(|next| next.to_string()) }.build()))
 }
 
 /// Hashes a blob now, so that the core learns of what `gossamer verify` has found.

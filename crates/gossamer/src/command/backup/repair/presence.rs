@@ -1,0 +1,34 @@
+//! Has the cores check that all blobs exist, so that a repair also covers what no download has met.
+
+use anyhow::Context as _;
+use gossamer_server::api::{CheckedBlobs, LostQuery};
+use gossamer_server::backup::{Progress, ProgressCallback};
+use reqwest::Method;
+
+use crate::api::Api;
+
+/// Progress is measured in the first four hexadecimal digits of a digest.
+const POSITIONS: u64 = 0x1_0000;
+
+/// Starts at the first blob even if a core is checking already: that check may have passed a blob before it was lost.
+pub(super) async fn check_all(api: &Api, show: &ProgressCallback) -> anyhow::Result<()> {
+    let mut wanted = LostQuery::default();
+    let mut done = 0;
+    loop {
+        let answer = api.find(api.request(Method::POST, "/api/v1/scrub/check").json(&wanted)).await?;
+        let answer = answer.context("the core is older than 0.4.0, and cannot check them")?;
+        let checked: CheckedBlobs = answer.json().await.context("cannot read the core's answer")?;
+        done = checked.next.as_deref().map_or(POSITIONS, position).max(done);
+        show(Progress { stage: "presence", done, total: POSITIONS });
+        if checked.next.is_none() {
+            return Ok(());
+        }
+        wanted.after = checked.next;
+    }
+}
+
+/// Blobs are checked in the order of their digests, which are spread evenly.
+fn position(digest: &str) -> u64 {
+    let digits = digest.split_once(':').and_then(|(_, hex)| hex.get(..4));
+    digits.and_then(|digits| u64::from_str_radix(digits, 16).ok()).unwrap_or(0)
+}
