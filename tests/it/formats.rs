@@ -182,6 +182,16 @@ impl World {
         self.sh(&format!("curl -so /dev/null -w '%{{http_code}}' {options} '{CORE}{path}'"))
     }
 
+    /// Pushes a manifest as `ada`.
+    #[track_caller]
+    fn put_manifest(&self, repository: &str, reference: &str, manifest: &serde_json::Value) {
+        self.write("manifest.json", manifest.to_string());
+        let content_type = manifest["mediaType"].as_str().unwrap();
+        self.sh(&format!(
+            "curl -sS --fail-with-body -H 'Content-Type: {content_type}' -T manifest.json {CORE}/v2/{repository}/manifests/{reference} >&2"
+        ));
+    }
+
     /// The lines of the cores' logs with this message.
     fn logged(&self, message: &str) -> Vec<serde_json::Value> {
         let logs = self.sh("cat core*.log");

@@ -1,9 +1,12 @@
 //! Guards for images, with cosign and podman, and with Trivy in the ready job.
 
+use gossamer_tests::oci::digest;
 use gossamer_tests::tool;
+use serde_json::{Value, json};
 
-use super::World;
 use super::signatures::COMMANDS;
+use super::{CORE, World};
+use crate::registry::image_layout;
 
 const JOB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/trivy");
 
@@ -53,6 +56,65 @@ fn a_required_signature_holds_for_pulls_promotions_and_snapshots() {
     );
     world.sh("admin repo set '**' --refuse high");
     assert!(world.sh("admin doctor || true").contains("guard-incomplete"));
+}
+
+/// Pushes two images that share their first layer, and returns the manifest of `larger`.
+fn push_two_images(world: &World, repository: &str) -> Value {
+    for (layers, tag) in [(1, "base"), (2, "larger")] {
+        image_layout(&world.path(tag), layers);
+        world.sh(&format!("skopeo copy --preserve-digests --dest-tls-verify=false --dest-creds $ADA oci:{tag}:latest docker://$HERE/{repository}:{tag}"));
+    }
+    world.sh(&format!(
+        "printf {{}} | curl -fsS --data-binary @- '{CORE}/v2/{repository}/blobs/uploads/?digest={}'",
+        digest(b"{}")
+    ));
+    serde_json::from_str(&world.sh(&format!("inspect {repository}:larger"))).unwrap()
+}
+
+/// A manifest that no runtime starts, with a blob of an image as its layer.
+fn artifact(blob: &Value, layer_type: &str) -> Value {
+    json!({
+        "schemaVersion": 2,
+        "mediaType": "application/vnd.oci.image.manifest.v1+json",
+        "artifactType": "application/vnd.example",
+        "config": { "mediaType": "application/vnd.oci.empty.v1+json", "digest": digest(b"{}"), "size": 2 },
+        "layers": [{ "mediaType": layer_type, "digest": blob["digest"], "size": blob["size"] }],
+    })
+}
+
+#[test]
+fn only_an_image_that_passes_frees_the_blobs_of_a_refused_one() {
+    let Some(world) = world(&[], &[]) else { return };
+    let image = push_two_images(&world, "signed/app");
+    push_two_images(&world, "scanned/app");
+    let [config, shared, own] = [&image["config"], &image["layers"][0], &image["layers"][1]];
+    let status = |repository: &str, blob: &Value| {
+        world.status("", &format!("/v2/{repository}/blobs/{}", blob["digest"].as_str().unwrap()))
+    };
+    world.sh(
+        "admin repo set signed/app --require-signature release.pub; signed sign release $HERE/signed/app:base
+        admin repo set scanned/app --refuse critical --scanner scanner.pub",
+    );
+
+    // A config is no archive, so this one is an attachment, which needs no signature.
+    let cosigns_tag = format!("{}.att", digest(b"any").replace(':', "-"));
+    world.put_manifest("signed/app", &cosigns_tag, &artifact(config, "application/vnd.in-toto+json"));
+    assert_eq!([config, shared, own].map(|blob| status("signed/app", blob)), ["403", "200", "403"]);
+    world.sh("cosign verify --key release.pub --insecure-ignore-tlog --registry-username bob --registry-password a-long-password $HERE/signed/app:base");
+
+    // An artifact needs no scan. The image keeps its verdict also once it has lost its tag.
+    world.put_manifest("scanned/app", "larger", &artifact(own, "application/octet-stream"));
+    world.sh("gossamer repo snapshot scanned/app old/app");
+    assert_eq!(["scanned/app", "old/app"].map(|repository| status(repository, own)), ["403", "403"]);
+    world.refuses("gossamer repo promote scanned/app free/app larger", "it shares content with");
+    let mount =
+        format!("/v2/free/app/blobs/uploads/?mount={}&from=scanned/app", own["digest"].as_str().unwrap());
+    assert_eq!(world.status("-X POST", &mount), "202");
+    let listed = world.sh("gossamer advisories affected --repo scanned/app 2>&1");
+    assert!(listed.contains("images without a scan"), "{listed}");
+
+    world.put_manifest("signed/app", "note", &artifact(shared, "application/octet-stream"));
+    world.sh("signed sign release $HERE/signed/app:note; inspect signed/app:note");
 }
 
 #[test]

@@ -147,6 +147,14 @@ pub(crate) trait Catalog:
         limit: usize,
     ) -> Result<Vec<Digest>, Error>;
 
+    /// At most `limit` manifests that name the blob, in those repositories at or below `top` that have it.
+    fn parents_below(
+        &self,
+        top: &str,
+        blob: &Digest,
+        limit: usize,
+    ) -> Result<Vec<(RepositoryName, Digest)>, Error>;
+
     fn repositories(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;
 
     fn referrers(&self, query: &ReferrersQuery<'_>) -> Result<Listing<Descriptor>, Error>;

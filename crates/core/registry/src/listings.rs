@@ -78,6 +78,18 @@ impl Registry {
         self.query(move |catalog| catalog.parents(&repository, &digest, limit)).await
     }
 
+    /// At most `limit` manifests that name the blob, in those repositories at or below `top` that have it.
+    #[doc(hidden)]
+    pub async fn parents_below(
+        &self,
+        top: &str,
+        blob: &Digest,
+        limit: usize,
+    ) -> Result<Vec<(RepositoryName, Digest)>, Error> {
+        let (top, blob) = (top.to_owned(), *blob);
+        self.query(move |catalog| catalog.parents_below(&top, &blob, limit)).await
+    }
+
     /// All repositories that were pushed to. The caller leaves out those that it may not show.
     pub async fn repositories(&self, page: &Page) -> Result<Listing<RepositoryName>, Error> {
         let limit = page.limit(self.inner.limits.page_max);

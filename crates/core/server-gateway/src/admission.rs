@@ -44,7 +44,7 @@ use crate::responses::problem::Problem;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 pub(crate) use blobs::UNNAMED_TYPE;
-use guards::Guards;
+use guards::{Guards, Passed};
 pub(crate) use inspector::Inspector;
 use keys::Keys;
 #[doc(hidden)]
@@ -277,12 +277,21 @@ impl Admission {
 
     /// Asks the guards about one manifest, and then the policy.
     async fn judge(&self, head: &Parts, question: Question<'_>, source: Source<'_>) -> Result<(), Refusal> {
-        let guards = &self.0.guards;
-        let is_guarded = head.extensions.get::<Unguarded>().is_none() && !guards.in_force().is_empty();
-        let passed = if is_guarded { guards.check(head, question, source).await? } else { None };
+        let passed = self.ask_guards(head, question, source).await?;
         let Some(compiled) = self.0.compiled.load_full() else { return Ok(()) };
         Box::pin(self.ask_policy(&compiled, head, (question, source), passed.map(|passed| passed.input())))
             .await
+    }
+
+    async fn ask_guards(
+        &self,
+        head: &Parts,
+        question: Question<'_>,
+        source: Source<'_>,
+    ) -> Result<Option<Passed>, Problem> {
+        let guards = &self.0.guards;
+        let is_guarded = head.extensions.get::<Unguarded>().is_none() && !guards.in_force().is_empty();
+        if is_guarded { guards.check(head, question, source).await } else { Ok(None) }
     }
 
     async fn ask_policy(

@@ -13,6 +13,10 @@ const TONES = { malware: "bad", critical: "bad", high: "bad", medium: "warn", re
 /** @type {Record<string, string>} */
 const WORDS = { reported: "would be refused", unjudged: "held back" };
 const ROWS_MAX = 500;
+const WARNINGS_MAX = 6;
+
+/** @param {string} warning */
+const sentence = (warning) => `${warning.charAt(0).toUpperCase()}${warning.slice(1)}.`;
 
 /** None for those who may not ask. @param {Json} session @param {string} call @param {Record<string, string>} query @returns {Promise<Json | null>} */
 async function ask(session, call, query) {
@@ -66,11 +70,11 @@ export async function scanOf(session, repository, digest) {
 }
 
 /** @param {Json} answer */
-function sums({ by_severity: bySeverity, by_status: byStatus, warnings }) {
+function sums({ by_severity: bySeverity, by_status: byStatus, nothing_checked: nothingChecked, warnings }) {
   const total = Object.values(byStatus).reduce((sum, count) => sum + count, 0);
   return [
-    warnings.slice(0, 3).map((/** @type {string} */ warning) => omitted(`${warning}.`)),
-    total === 0 ? empty("Nothing stored is known to be affected.") : card("",
+    warnings.slice(0, WARNINGS_MAX).map((/** @type {string} */ warning) => omitted(sentence(warning))),
+    total === 0 ? empty(nothingChecked ? "Nothing was checked for flaws." : "Nothing that was checked is known to be affected.") : card("",
       h("p", {}, `${counted(total, "affected version")}: `, SEVERITIES.map((word) => bySeverity[word] && mark(word, bySeverity[word]))),
       h("p", {}, "Status: ", Object.entries(byStatus).map(([word, count]) => mark(word, count)))),
   ];
@@ -102,6 +106,11 @@ export async function affected({ query }) {
     table(["Repository", "Version", "Status", "Cause", "Last download"], answer.versions.slice(0, ROWS_MAX).map(row)),
     answer.versions.length > ROWS_MAX && omitted(`Only the gravest ${ROWS_MAX} are shown. `, code("gossamer advisories affected"), " lists more."),
   ];
+}
+
+/** The ways around the guards of a repository or a pattern. @param {Json} session @param {string} name @returns {Promise<string[]>} */
+export async function guardWarnings(session, name) {
+  return ((await ask(session, "guard-warnings", { name }))?.warnings ?? []).map(sentence);
 }
 
 /** One line for each guard. @param {Json} session @param {string} repository @returns {Promise<Content>} */

@@ -6,6 +6,7 @@ import { advised, dialogButton } from "./dialog.js";
 import { card, empty, failure, form, h, link, nodes, path, shownName, table } from "./dom.js";
 import { formats } from "./formats.js";
 import { area, check, choice, fileBadge, input, isOfFile, lines, resourcePath, secret, typed, words } from "./forms.js";
+import { guardWarnings } from "./guards.js";
 import { placeOf } from "./listing.js";
 import { MIRRORING, mirrorFields, mirroredUrl, saveMirror } from "./mirroring.js";
 import { principalOf } from "./roles.js";
@@ -151,6 +152,7 @@ async function save(session, stored, values) {
   try {
     if (stored.mirror) return await saveMirror(stored, values);
     const warnings = stored.ofFormat ? await confirmInFormat(stored, before) : [];
+    warnings.push(...await guardWarnings(session, !stored.plugin && wanted.upstream ? `${repository}/**` : repository));
     const tried = wanted.upstream && !wanted.settings.offline ? await tryUpstream(repository) : null;
     return [warnings.map((text) => card("warn", text)), tried?.hasFailed && tried.content];
   } catch (error) {

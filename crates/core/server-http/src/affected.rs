@@ -9,7 +9,7 @@ use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::{Error, Registry};
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api, texts};
-use gossamer_server_gateway::admission::guards::{Entry, Guards, Selection};
+use gossamer_server_gateway::admission::guards::{Entry, Extent, Guards, Selection, Unchecked};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
@@ -61,14 +61,16 @@ pub(crate) async fn list(
     let mut tally = Tally::default();
     let mut visit =
         |entry| Row::of(entry, advisory.as_deref(), flaws_max).into_iter().for_each(|row| tally.add(row));
-    let gaps = guards.inventory(&selection, &mut visit).await?;
+    let Extent { has_checked, unchecked, gaps } = guards.inventory(&selection, &mut visit).await?;
     tally.keep_gravest();
 
     let mut answer = api::Affected::default();
     answer.unlisted = tally.found - tally.rows.len() as u64;
     answer.is_partial = !gaps.is_empty();
+    answer.warnings.extend(unchecked.into_iter().map(|unchecked| in_words(unchecked).to_owned()));
     answer.warnings.extend(gaps);
     if image.is_none() && package.is_none() {
+        answer.nothing_checked = !has_checked;
         answer.warnings.extend(guards.omissions(&selection).await?);
     }
     if let Some(id) = advisory.filter(|_| tally.found == 0)
@@ -90,6 +92,18 @@ pub(crate) async fn list(
             .push(version.map_err(|error| Problem::of_registry(&error, "cannot read the downloads"))?);
     }
     Ok(answer)
+}
+
+fn in_words(unchecked: Unchecked) -> &'static str {
+    match unchecked {
+        Unchecked::PackagesWithoutAdvisories => {
+            "packages for which there are no advisories were not checked: see `gossamer advisories list`"
+        }
+        Unchecked::PublishedPackages => {
+            "packages that were published here were not checked: advisories apply to them only with --also-published"
+        }
+        Unchecked::ImagesWithoutScan => "images without a scan by a guard's --scanner were not checked",
+    }
 }
 
 impl Tally {

@@ -32,6 +32,9 @@ pub(super) async fn run(command: cli::Block, api: &Api, output: Output) -> anyho
         Ok(())
     };
     let guard = guard::change(api, &guard::name_in(api, &scope).await?, edit).await?;
+    if scope.repo.is_some() || scope.team.is_some() {
+        guard::warn_of_detours(api, &guard.name).await;
+    }
     let done =
         format!("{} {block} in {}.", if is_added { "Blocked" } else { "Lifted the block of" }, guard.scope());
     advisories::print_effect(api, &guard, (&block.format, package), &done, output).await.map(drop)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 use gossamer_guards::{Guard, Scope, Severity, key_id};
-use gossamer_server::api::Resources;
+use gossamer_server::api::{GuardWarnings, Resources};
 use reqwest::Method;
 use serde_json::{from_value, json};
 
@@ -173,6 +173,14 @@ fn read_keys(files: &[PathBuf]) -> anyhow::Result<BTreeSet<String>> {
 
 pub(super) fn warn(warnings: &[String]) {
     warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
+}
+
+/// Tells how clients get around the guards of what was just changed. That change stands, also if the core is too old to say.
+pub(super) async fn warn_of_detours(api: &Api, name: &str) {
+    let request = api.request(Method::GET, "/api/v1/guard-warnings").query(&[("name", name)]);
+    if let Ok(answer) = api.call::<GuardWarnings>(request).await {
+        warn(&answer.typed.warnings);
+    }
 }
 
 pub(super) fn print(guard: &Guard, output: Output) -> anyhow::Result<()> {

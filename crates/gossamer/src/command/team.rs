@@ -90,6 +90,7 @@ async fn set(
     );
     if !guard.is_empty() {
         let guard = super::guard::set(api, &Scope::Team(&options.team).name(), guard, remove).await?;
+        super::guard::warn_of_detours(api, &guard.name).await;
         if is_empty {
             return super::guard::print(&guard, output);
         }

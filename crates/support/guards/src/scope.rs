@@ -62,6 +62,22 @@ impl<'a> Scope<'a> {
         }
     }
 
+    /// Whether it can name an image below the prefix of a cache. Only the core knows that of a team.
+    pub fn reaches_below(self, prefix: &str) -> bool {
+        let (Self::Pattern(name) | Self::Repository(name)) = self else { return false };
+        let mut components = name.split('/');
+        for wanted in prefix.split('/') {
+            let Some(component) = components.next() else { return false };
+            if let Some((beginning, _)) = component.split_once("**") {
+                return Syntax::Rule.matches(&format!("{beginning}*"), wanted);
+            }
+            if !Syntax::Rule.matches(component, wanted) {
+                return false;
+            }
+        }
+        components.next().is_some()
+    }
+
     pub(crate) fn check(self) -> Result<(), String> {
         let (Self::Pattern(name) | Self::Team(name) | Self::Repository(name)) = self;
         let parsed = name.replace('*', "a").parse::<RepositoryName>();

@@ -194,6 +194,46 @@ fn a_teams_keys_do_not_satisfy_the_registry() {
 }
 
 #[test]
+fn a_group_refuses_more_unless_the_members_own_guards_demand_as_much() {
+    let active = |mut guard: Value| {
+        guard["name"] = json!("artifacts/npm/a");
+        let guard: Guard = from_value(guard).unwrap();
+        GuardSet::new(&[(guard.name.as_str(), Some(&guard))].into()).covering(&guard.name, None)
+    };
+    let high = || json!({"refuse": ["high"]});
+    let blocks = |format, versions| json!({"blocks": [block(format, versions)]});
+    for (group, member, format, has_upstream, expected) in [
+        (high(), json!({}), "npm", true, true),
+        (high(), json!({}), "npm", false, false),
+        (high(), json!({}), "helm", true, false),
+        (high(), json!({"refuse": ["low"]}), "npm", true, false),
+        (high(), json!({"refuse": ["critical"]}), "npm", true, true),
+        (high(), json!({"report": ["high"]}), "npm", true, true),
+        (json!({"report": ["high"]}), json!({}), "npm", true, false),
+        (json!({"also_published": true}), high(), "npm", false, true),
+        (json!({"ecosystems": ["Charts"]}), high(), "helm", true, true),
+        (blocks("npm", "<2"), json!({}), "npm", false, true),
+        (blocks("npm", "<2"), blocks("npm", "<1"), "npm", false, true),
+        (blocks("npm", "<2"), blocks("npm", "< 2"), "npm", false, false),
+        (blocks("npm", "<2"), blocks("npm", "*"), "npm", false, false),
+        (blocks("pypi", "<2"), json!({}), "npm", true, false),
+    ] {
+        let case = format!("{group} {member} {format} {has_upstream}");
+        assert_eq!(refuse_more(&active(group), &active(member), format, has_upstream), expected, "{case}");
+    }
+}
+
+#[test]
+fn a_guard_reaches_into_a_cache_if_it_can_name_any_image_there() {
+    for name in ["**", "**/app", "c**", "caches/**", "caches/hub/**", "*/*/library/*", "caches/hub/app"] {
+        assert!(Scope::of(name).reaches_below("caches/hub"), "{name}");
+    }
+    for name in ["caches/*", "caches/hub", "caches/hub2/**", "p**", "artifacts/**", "team:caches"] {
+        assert!(!Scope::of(name).reaches_below("caches/hub"), "{name}");
+    }
+}
+
+#[test]
 fn the_hash_of_stored_names_stays() {
     assert_eq!(source::name_hash("npm", "left-pad"), 0xc950_9776);
 }

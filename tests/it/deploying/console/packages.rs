@@ -154,4 +154,7 @@ fn affected_versions_are_marked_and_summed_up_for_their_team() {
     assert_eq!(browser.shows("marks", "td//span", "refused").matches("malware").count(), 1);
     browser.script("location.hash = '#/repositories/artifacts/npm/web'");
     browser.shows("guards", "dd", "team:web refuses malware");
+    browser.script("location.hash = '#/affected?repository=artifacts/npm/shop'");
+    let unchecked = browser.shows("unchecked", "p", "Nothing was checked for flaws.");
+    assert!(unchecked.contains("published here were not checked"), "{unchecked}");
 }

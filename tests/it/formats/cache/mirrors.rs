@@ -5,7 +5,7 @@ use std::process::Command;
 use gossamer_tests::process::Process;
 use gossamer_tests::tool;
 
-use super::{ACCEPT, pull, push, world};
+use super::{ACCEPT, World, blocks, pull, push, world};
 
 /// dockerd, which starts a containerd, with its own copies of what it would change on the machine.
 const DAEMON: &str = r#"echo '{"deprecated-key-path": "key.json", "registry-mirrors": ["http://127.0.0.1:5000"]}' >daemon.json
@@ -58,4 +58,33 @@ fn containerd_and_dockerd_pull_by_the_upstreams_names_and_local_names_stay_local
         "2"
     );
     world.refuses("curl -fsS 127.0.0.1:5000/v2/team/app/manifests/1", "401");
+    assert_the_manuals_settings_have_no_fallback(&world, &fetch);
+}
+
+/// Clients that fell back would reach the upstream, which has the image.
+fn assert_the_manuals_settings_have_no_fallback(world: &World, fetch: &str) {
+    let settings = |language| {
+        let block = blocks("formats/image-cache", language).replace("REGISTRY", "registry.example.org");
+        block.replace("https://depot", "http://depot").replace("depot.example.org", "127.0.0.1:5000")
+    };
+    world.write("registries.conf", settings("conf"));
+    world.write("hosts.d/registry.example.org/hosts.toml", settings("ini"));
+    let image = "registry.example.org/team/app:1";
+    let clients = [
+        format!("CONTAINERS_REGISTRIES_CONF=registries.conf podman pull --tls-verify=false {image}"),
+        format!("{fetch} -u bob:a-long-password {image}"),
+    ];
+    clients.iter().for_each(|client| drop(world.sh(client)));
+
+    world.sh("openssl pkey -in server.key -pubout >release.pub");
+    let said = world.sh("export GOSSAMER_TOKEN_FILE=admin.token; exec 2>&1
+        gossamer repo set 'hub/team/**' --require-signature release.pub; gossamer doctor || true");
+    assert!(
+        said.contains("Warning: the cache hub is a mirror") && said.contains("guard-avoidable"),
+        "{said}"
+    );
+    assert!(!said.contains("the cache other"), "{said}");
+    let [podman, containerd] = &clients;
+    world.refuses(podman, "not signed");
+    world.refuses(containerd, "403");
 }

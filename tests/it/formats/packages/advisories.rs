@@ -1,12 +1,16 @@
 //! Guards for packages: what each format's tests share, and with npm all the ways to a file.
 
+use gossamer_oci::files::Naming;
 use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_tests::process::Process;
 use serde_json::{Value, json};
 
 use super::{URL, World, blocks, npm};
+use crate::formats::CORE;
 
 const ADMIN: &str = "export GOSSAMER_TOKEN_FILE=$HOME/admin.token";
+
+const OPEN: &str = "is still served at the URLs of npm/public:";
 
 /// One package with a malicious version and its fix.
 pub(super) struct Case<'a> {
@@ -72,10 +76,30 @@ pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
     world.sh(&with("public", fixed, install));
     let listed = world.sh("gossamer advisories affected MAL-2026-1");
     assert!(listed.contains(&reason) && listed.contains("never") && listed.lines().count() == 2, "{listed}");
+    assert_no_manifest_frees_it(world, format);
     world.sh(&format!(
         "gossamer waiver add {format} {package} MAL-2026-1 --repo {format}/public --reason test --until 1d"
     ));
     world.sh(&with("public", bad, install));
+}
+
+/// Names the refused file of `FORMAT/public` in a manifest without a tag, which says nothing of its package.
+fn assert_no_manifest_frees_it(world: &World, format: &str) {
+    let found = world.sh(&format!(
+        r#"for part in $(curl -fsS {CORE}/v2/_catalog | jq -r '.repositories[] | select(startswith("artifacts/{format}/public/"))'); do
+            for tag in $(curl -fsS {CORE}/v2/$part/tags/list | jq -r '.tags[]'); do
+                if [ $(curl -so /dev/null -w '%{{http_code}}' {CORE}/v2/$part/manifests/$tag) = 403 ]; then
+                    echo $part; curl -fsS -A oras/1 {CORE}/v2/$part/manifests/$tag; exit
+                fi
+            done
+        done"#
+    ));
+    let (part, refused) = found.split_once('\n').unwrap();
+    let mut own: Value = serde_json::from_str(refused).unwrap();
+    let (digest, size) = (own["layers"][0]["digest"].clone(), own["layers"][0]["size"].clone());
+    own["layers"] = json!([{ "mediaType": "application/octet-stream", "digest": digest, "size": size }]);
+    world.put_manifest(part, &gossamer_tests::oci::digest(own.to_string().as_bytes()), &own);
+    assert_eq!(world.status("", &format!("/v2/{part}/blobs/{}", digest.as_str().unwrap())), "403");
 }
 
 #[test]
@@ -168,11 +192,19 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
         "gossamer repo set npm/inner --include npm/public; gossamer repo set npm/outer --include npm/inner",
     );
     assert_eq!(statuses(&world, "outer"), "200 200");
+    let listed = world.sh("gossamer advisories affected --repo npm/far 2>&1");
     assert!(
-        world.sh("gossamer repo set npm/inner --refuse critical 2>&1").contains("has no advisories for npm")
+        listed.contains("no advisories were not checked")
+            && listed.contains("Nothing that you may pull was checked"),
+        "{listed}"
     );
+    let said = world.sh("gossamer repo set npm/inner --refuse critical 2>&1");
+    assert!(said.contains("has no advisories for npm") && said.contains(OPEN), "{said}");
     assert_eq!(["public", "outer"].map(|name| statuses(&world, name)), ["200 200", "503 503"]);
-    world.refuses(&format!("{ADMIN}; gossamer doctor >&2"), "guard-cannot-judge");
+    world.refuses_with_all(
+        &format!("{ADMIN}; gossamer doctor >&2"),
+        &["guard-cannot-judge", "guard-avoidable"],
+    );
     world.refuses("gossamer advisories affected", "the list is incomplete");
 
     critical(&world, "GHSA-1", "1.3.0");
@@ -224,6 +256,53 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
     as_admin(&world, "gossamer advisories sync");
     assert_eq!(statuses(&world, "frozen"), "200 200");
     assert!(!world.read("mirror.log").contains("left-pad"));
+}
+
+/// Pushes the upstream's 1.2.0 into a part of `npm/public`, as if `package` had been published with its bytes.
+fn push_twin(world: &World, part: &str, package: &str) {
+    let tag = |package: &str| Naming::Sha256.tag(&format!("{package}/-/{package}-1.2.0.tgz"));
+    let original = world.get(&format!("/v2/artifacts/npm/far/files/manifests/{}", tag("left-pad")));
+    let twin: Value = serde_json::from_str(&original.replace("left-pad", package)).unwrap();
+    let part = format!("artifacts/npm/public/{part}");
+    for blob in [&twin["config"], &twin["layers"][0]] {
+        let query = format!("mount={}&from=artifacts/npm/far/files", blob["digest"].as_str().unwrap());
+        assert_eq!(world.status("-X POST", &format!("/v2/{part}/blobs/uploads/?{query}")), "201");
+    }
+    world.put_manifest(&part, tag(package).as_str(), &twin);
+}
+
+#[test]
+fn a_verdict_follows_the_bytes_under_every_name_in_the_repository() {
+    let Some((world, _plugin)) = world("") else { return };
+    let content = gossamer_tests::oci::digest(&npm_tarball("left-pad", "1.2.0", "far"));
+    let twin =
+        |repository: &str| world.status("", &format!("/artifacts/npm/{repository}/twin/-/twin-1.2.0.tgz"));
+    let blob = |part: &str| world.status("", &format!("/v2/artifacts/npm/public/{part}/blobs/{content}"));
+    let mount = |to: &str| {
+        let query = format!("mount={content}&from=artifacts/npm/public/files");
+        world.status("-X POST", &format!("/v2/{to}/blobs/uploads/?{query}"))
+    };
+    assert_eq!(statuses(&world, "public"), "200 200");
+    push_twin(&world, "files", "twin");
+    push_twin(&world, "upstream", "other");
+    assert_eq!([twin("public"), mount("artifacts/npm/public/unnamed")], ["200", "201"]);
+
+    critical(&world, "GHSA-1", "1.3.0");
+    as_admin(&world, "gossamer advisories add osv www/osv; gossamer repo set npm/all --refuse critical");
+    let said = world.sh("gossamer repo set npm/all --include npm/public 2>&1");
+    assert!(said.contains(OPEN), "{said}");
+    assert_eq!(["public", "all"].map(twin), ["200", "403"]);
+    let said = world
+        .sh("gossamer repo set npm/public --refuse high 2>&1; gossamer repo snapshot npm/public npm/frozen");
+    assert!(!said.contains("still served"), "{said}");
+    assert_eq!(["public", "frozen"].map(twin), ["403", "403"]);
+    assert_eq!(["files", "upstream", "unnamed"].map(blob), ["403", "403", "403"]);
+    assert_eq!(mount("free"), "202");
+    world.refuses("gossamer repo promote npm/public npm/free twin", "left-pad@1.2.0 has GHSA-1");
+    assert_eq!([statuses(&world, "public"), statuses(&world, "far")], ["403 200", "200 200"]);
+
+    world.sh("gossamer waiver add npm left-pad@1.2.0 GHSA-1 --repo npm/public --reason unused --until 1d");
+    assert_eq!([twin("public"), blob("files")], ["200", "200"]);
 }
 
 #[test]

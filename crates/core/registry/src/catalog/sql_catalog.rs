@@ -235,6 +235,15 @@ impl Catalog for SqlCatalog {
         self.readers.with(|connection| read::parents(connection, repository, digest, limit))
     }
 
+    fn parents_below(
+        &self,
+        top: &str,
+        blob: &Digest,
+        limit: usize,
+    ) -> Result<Vec<(RepositoryName, Digest)>, Error> {
+        self.readers.with(|connection| read::parents_below(connection, top, blob, limit))
+    }
+
     fn repositories(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {
         self.readers.with(|connection| read::repositories(connection, after, limit))
     }

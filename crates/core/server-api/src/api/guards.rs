@@ -30,12 +30,23 @@ requests! {
         /// In full.
         repository: String,
     }
+
+    #[doc(hidden)]
+    struct GuardWarningsQuery {
+        /// Of a guard or a repository, in full. A cache of images is `PREFIX/**`.
+        name: String,
+    }
 }
 
 answers! {
     struct AdvisorySources {
         sources: BTreeMap<String, Source>,
         /// As `doctor` reports them.
+        warnings: Vec<String>,
+    }
+
+    #[doc(hidden)]
+    struct GuardWarnings {
         warnings: Vec<String>,
     }
 
@@ -49,6 +60,9 @@ answers! {
         by_status: BTreeMap<Status, u64>,
         /// Whether some stored versions could not be judged.
         is_partial: bool,
+        /// Whether no package was compared with advisories, and no image has a scan. It is false in the answer about one
+        /// package or image.
+        nothing_checked: bool,
         /// Why the list may lack something.
         warnings: Vec<String>,
     }

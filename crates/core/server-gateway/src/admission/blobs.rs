@@ -1,7 +1,8 @@
 //! Judges a blob by the manifests that name it: it is admitted if any of them can be pulled, by its digest or by a tag.
+//! Guards refuse a manifest that would free a refused blob in this way.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -15,14 +16,14 @@ use tokio::time::{sleep, timeout};
 
 use super::allowance::busy;
 use super::artifact::{find, unread};
-use super::{Admission, Question, Refusal};
+use super::{Admission, Question, Refusal, Source};
 use crate::responses::problem::Problem;
 
 /// The artifact type under which the policy sees a blob that no manifest names.
 pub(crate) const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";
 
 /// Bounds on the search for a manifest that admits a blob.
-const MANIFESTS_MAX: usize = 10_000;
+pub(super) const MANIFESTS_MAX: usize = 10_000;
 const SEARCH_MAX: Duration = Duration::from_secs(20);
 
 const BUSY_PAUSE: Duration = Duration::from_millis(100);
@@ -69,10 +70,7 @@ impl Admission {
         question: BlobQuestion<'a>,
     ) -> BoxFuture<'a, Result<(), Refusal>> {
         Box::pin(async move {
-            // Every file has one of these as its config, and everybody knows their content.
-            if [&b""[..], b"{}"].map(Digest::sha256).contains(question.digest)
-                || !self.applies_to(head, question.repository).await
-            {
+            if is_known_to_all(question.digest) || !self.applies_to(head, question.repository).await {
                 return Ok(());
             }
             // A client asks for all layers at once, and must not fail because they wait for each other.
@@ -108,15 +106,16 @@ impl Admission {
         match refusal {
             _ if parents.len() == MANIFESTS_MAX => Err(undecided()),
             Some(refusal) => Err(refusal),
-            None if may_push => Ok(()),
+            None if may_push && repository.plugin().is_none() => Ok(()),
             None => {
                 let size = self.0.registry.blob(repository, digest).await.map_or(0, |blob| blob.size());
                 let manifest = &unnamed(digest, size)?;
-                self.check(
-                    head,
-                    Question { principal, action: Action::Pull, repository, tags: &[], manifest },
-                )
-                .await
+                let question = Question { principal, action: Action::Pull, repository, tags: &[], manifest };
+                if may_push {
+                    // It may be the user's own upload, but another part may have it as a refused package.
+                    return Ok(self.ask_guards(head, question, Source::Nothing).await.map(drop)?);
+                }
+                self.check(head, question).await
             }
         }
     }
@@ -133,6 +132,10 @@ impl Admission {
         let Some(manifest) = &find(&self.0.registry, repository, manifest.into()).await? else {
             return Ok(false);
         };
+        // An index can list any digest, but has no blobs.
+        if manifest.manifest.blobs().all(|blob| blob.digest != *question.digest) {
+            return Ok(false);
+        }
         let tags = self.0.registry.tags_of(repository, &manifest.digest).await.map_err(unread)?;
         for tags in [&[][..]].into_iter().chain(tags.chunks(1)) {
             match self
@@ -149,6 +152,12 @@ impl Admission {
         }
         Ok(false)
     }
+}
+
+/// Every file has one of these as its config, and everybody knows their content.
+pub(super) fn is_known_to_all(digest: &Digest) -> bool {
+    static KNOWN: LazyLock<[Digest; 2]> = LazyLock::new(|| [&b""[..], b"{}"].map(Digest::sha256));
+    KNOWN.contains(digest)
 }
 
 fn unnamed(digest: &Digest, size: u64) -> Result<StoredManifest, Problem> {

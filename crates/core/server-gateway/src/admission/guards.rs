@@ -2,10 +2,12 @@
 
 mod checks;
 mod coverage;
+mod groups;
 mod images;
 mod inventory;
 mod memo;
 mod packages;
+mod shared;
 mod sources;
 mod verdicts;
 
@@ -29,7 +31,8 @@ use tokio::time::{Instant, sleep};
 use crate::admission::{Inspector, Question, Source};
 use crate::responses::problem::{Problem, REFUSED_BY_GUARD};
 use coverage::{Coverage, Coverages};
-pub use inventory::{Entry, Selection};
+pub use groups::OpenGroup;
+pub use inventory::{Entry, Extent, Selection, Unchecked};
 pub use sources::Sources;
 
 /// How the reason begins if a verdict is missing.
@@ -72,6 +75,7 @@ pub struct Guards {
     coverages: Coverages,
     verdicts: verdicts::Verdicts,
     images: images::Images,
+    unshared: shared::Unshared,
     /// Why the last walk has left stored versions without their verdicts.
     unjudged: ArcSwapOption<String>,
 }
@@ -102,6 +106,7 @@ impl Guards {
             coverages: Coverages::default(),
             verdicts: verdicts::Verdicts::new(registry.clone(), directory.clone(), Arc::clone(formats)),
             images: images::Images::default(),
+            unshared: shared::Unshared::default(),
             unjudged: ArcSwapOption::empty(),
         }
     }
@@ -161,7 +166,8 @@ impl Guards {
 
     /// Whether a guard may refuse something in this OCI repository. In doubt, yes.
     pub(crate) async fn apply_to(&self, head: &Parts, stored: &RepositoryName) -> bool {
-        !self.coverage(stored, through(head)).await.is_ok_and(|coverage| coverage.guards.is_empty())
+        let coverage = self.coverage(stored, through(head)).await;
+        !coverage.is_ok_and(|coverage| coverage.guards.is_empty() && !coverage.can_refuse_in_any_part)
     }
 
     /// Whether this is a scanner, and a guard of the repository waits for its reports.
@@ -185,14 +191,32 @@ impl Guards {
         }
         let is_exempt =
             is_image && (action != Action::Pull || (is_scanner(principal) && coverage.scanners.has_keys()));
-        if coverage.guards.is_empty() || is_exempt {
+        if is_exempt {
             return Ok(None);
         }
-        let evidence = if is_image {
-            Box::pin(self.of_image(&coverage, source.of_manifests(repository), manifest)).await
+        let passed = self.check_itself(&coverage, question, source).await?;
+        if action == Action::Pull && coverage.can_refuse_in_any_part {
+            self.check_shared_blobs(&coverage, question, source).await?;
+        }
+        Ok(passed)
+    }
+
+    /// Judges a manifest by what it says that it is.
+    async fn check_itself(
+        &self,
+        coverage: &Arc<Coverage>,
+        question: Question<'_>,
+        source: Source<'_>,
+    ) -> Result<Option<Passed>, Problem> {
+        let Question { action, repository, manifest, .. } = question;
+        if coverage.guards.is_empty() {
+            return Ok(None);
+        }
+        let evidence = if repository.plugin().is_none() {
+            Box::pin(self.of_image(coverage, source.of_manifests(repository), manifest)).await
         } else {
             match self.inspector.package(question, source).await {
-                Ok(Some(package)) => Ok(self.of_package(&coverage, &package, coverage.judges_flaws()).await),
+                Ok(Some(package)) => Ok(self.of_package(coverage, &package, coverage.judges_flaws()).await),
                 other => other.map(|_| None),
             }
         };
@@ -202,7 +226,7 @@ impl Guards {
         let Some(evidence) = evidence? else { return Ok(None) };
         let objections = coverage.objections(&evidence);
         objections.first().map_or(Ok(()), |gravest| enforce(gravest, question))?;
-        Ok(Some(Passed { coverage, evidence, objections }))
+        Ok(Some(Passed { coverage: Arc::clone(coverage), evidence, objections }))
     }
 }
 

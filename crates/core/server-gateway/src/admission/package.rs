@@ -97,6 +97,12 @@ impl Package {
     }
 }
 
+/// Whether a file belongs to a version of a package, as far as its row tells.
+pub(super) fn is_package_file(file: &File) -> bool {
+    let is_rpm = file.media_type == RPM_FILE || file.name.as_str().ends_with(".rpm");
+    file.version.is_some() || file.media_type == PYPI_FILE || is_rpm
+}
+
 /// The layer that yum serves as a package. A mirror keeps some among its other files, without the media type.
 pub(super) fn rpm_layer<'m>(repository: &RepositoryName, manifest: &'m Manifest) -> Option<&'m Descriptor> {
     if !repository.as_str().starts_with("artifacts/yum/") {

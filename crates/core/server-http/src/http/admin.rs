@@ -7,6 +7,7 @@ mod ca;
 mod certificate;
 mod clean_up;
 mod content;
+mod detours;
 pub(super) mod doctor;
 mod dry_run;
 pub mod events;

@@ -27,8 +27,9 @@ pub(super) async fn run(
     let answer = ask(api, &query).await?;
     guard::warn(&answer.typed.warnings);
     answer.print(output, |affected| match affected.versions.as_slice() {
+        [] if affected.nothing_checked => println!("Nothing that you may pull was checked for flaws."),
         [] if affected.is_partial => {}
-        [] => println!("Nothing that you may pull is known to be affected."),
+        [] => println!("Nothing that was checked is known to be affected."),
         versions => {
             table(versions);
             if affected.unlisted > 0 {
@@ -68,7 +69,7 @@ pub(in crate::command) async fn print_effect(
     }
     println!("{}", print::visible(done));
     if versions.is_empty() {
-        println!("No stored version of it is blocked or has a known flaw.");
+        println!("This changes nothing for the versions that are stored now.");
     } else {
         table(&versions);
     }

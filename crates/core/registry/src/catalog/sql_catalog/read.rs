@@ -265,6 +265,26 @@ pub(super) fn parents(
         .collect()
 }
 
+/// It begins at the blob, which few repositories have, because thousands can be below `top`.
+pub(super) fn parents_below(
+    connection: &Connection,
+    top: &str,
+    blob: &Digest,
+    entries: usize,
+) -> sql::Result<Vec<(RepositoryName, Digest)>> {
+    let sql = "SELECT r.name, m.manifest FROM blob_links l CROSS JOIN repositories r CROSS JOIN manifest_references m
+        WHERE l.digest = ?1 AND r.id = l.repository AND (r.name = ?2 OR (r.name > ?3 AND r.name < ?4))
+            AND m.repository = l.repository AND m.target = l.digest LIMIT ?5";
+    // '0' comes after '/'.
+    let (first, last) = (format!("{top}/"), format!("{top}0"));
+    connection
+        .prepare_cached(sql)?
+        .query_map(params![blob.to_string(), top, first, last, limit(entries)], |row| {
+            Ok((parsed(row, "name")?, parsed(row, "manifest")?))
+        })?
+        .collect()
+}
+
 pub(super) fn repositories(
     connection: &Connection,
     after: &str,

@@ -30,6 +30,8 @@ pub(super) type Coverages = Memo<(RepositoryName, Option<RepositoryName>), Arc<C
 pub(super) struct Coverage {
     /// Empty unless one says something about this format.
     pub(super) guards: Vec<Arc<ActiveGuard>>,
+    /// Also true in a part with a team's own packages, which can have the bytes of an upstream's.
+    pub(super) can_refuse_in_any_part: bool,
     /// The repository itself, and the groups on the way.
     direct: Covered,
     /// Of which any of them is a snapshot.
@@ -60,6 +62,11 @@ impl Coverage {
     /// Those whose guards these are.
     pub(super) fn repositories(&self) -> Vec<String> {
         self.direct.repositories.iter().chain(&self.sources.repositories).cloned().collect()
+    }
+
+    /// The repositories of which this one is a snapshot.
+    pub(super) fn snapshot_sources(&self) -> &[String] {
+        &self.sources.repositories
     }
 
     /// The gravest comes first. A waiver for a snapshot's source lifts no guard that only the snapshot has.
@@ -133,6 +140,12 @@ impl Guards {
         names.iter().flat_map(of_name).filter(|active| seen.insert(active.guard.name.clone())).collect()
     }
 
+    /// The same guards, for another part of the repository or of a snapshot's source.
+    pub(super) fn coverage_of_part(&self, coverage: &Coverage, part: &RepositoryName) -> Coverage {
+        let names = [&coverage.direct, &coverage.sources].map(|covered| covered.repositories.clone());
+        self.cover(&self.in_force(), part, names)
+    }
+
     fn cover(&self, set: &Arc<GuardSet>, stored: &RepositoryName, names: [Vec<String>; 2]) -> Coverage {
         let mut guards = self.of_names(set, &names.concat());
         let [direct, sources] =
@@ -141,9 +154,15 @@ impl Guards {
         let plugin = stored.plugin();
         let format = plugin.as_ref().map(|plugin| plugin.as_str());
         let mut ecosystems = BTreeSet::new();
-        if let Some(format) = format.filter(|format| also_published || is_public(format, stored)) {
+        if let Some(format) = format {
             ecosystems.extend(ecosystems::of_format(format).map(str::to_owned));
             ecosystems.extend(guards.iter().flat_map(|active| active.guard.ecosystems.clone()));
+        }
+        let can_refuse_in_any_part = guards
+            .iter()
+            .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
+        if !also_published && !format.is_some_and(|format| is_public(format, stored)) {
+            ecosystems.clear();
         }
         let for_images = || guards.iter().filter(|_| format.is_none());
         let signers = self.images.verifier(for_images().flat_map(|active| &active.guard.signers).collect());
@@ -154,6 +173,7 @@ impl Guards {
         }
         Coverage {
             guards,
+            can_refuse_in_any_part,
             direct,
             sources,
             ecosystems,
@@ -214,7 +234,7 @@ impl Guards {
 
 /// Whether the part has an upstream's packages. A mirror stores RPMs just like uploads, so there the guard's ecosystem
 /// alone says so. This goes by names, to hold also while the plugin is gone.
-fn is_public(format: &str, part: &RepositoryName) -> bool {
+pub(super) fn is_public(format: &str, part: &RepositoryName) -> bool {
     match format {
         "yum" => true,
         "pypi" => part.as_str().ends_with(".upstream"),

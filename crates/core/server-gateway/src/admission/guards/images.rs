@@ -168,7 +168,7 @@ pub(super) fn require_readable_scans(manifest: &Manifest) -> Result<(), Problem>
 
 /// An index has no scan, since each platform is judged as it is pulled. Neither has a chart. Runtimes do not look at
 /// the config's type in Docker's manifests.
-fn is_runnable(manifest: &Manifest) -> bool {
+pub(super) fn is_runnable(manifest: &Manifest) -> bool {
     let is_oci = manifest.media_type().as_str() == media_type::IMAGE_MANIFEST;
     let has_file_system =
         manifest.layers().iter().any(|layer| layer.media_type.as_str().contains(".image.rootfs."));

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owner_key;
 use gossamer_guards::{Evidence, Objection, ecosystems};
-use gossamer_oci::files::{File, Query};
+use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_server_access::access::{Action, Principal};
 use http::StatusCode;
 
-use super::coverage::Coverage;
+use super::coverage::{Coverage, is_public};
 use super::{Guards, unread};
 use crate::admission::artifact::find;
-use crate::admission::package::Package;
+use crate::admission::package::{self, Package};
 use crate::responses::problem::Problem;
 
 /// The parts of each repository.
@@ -45,6 +45,36 @@ pub struct Entry {
     pub tags: Vec<Tag>,
 }
 
+/// How much of what is stored a walk has checked.
+#[derive(Default)]
+pub struct Extent {
+    /// Whether any package was compared with advisories, or any image has a scan.
+    pub has_checked: bool,
+    pub unchecked: BTreeSet<Unchecked>,
+    /// Why some versions could not be judged.
+    pub gaps: BTreeSet<String>,
+}
+
+/// What is stored, and would not be found if it had a flaw.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unchecked {
+    PackagesWithoutAdvisories,
+    PublishedPackages,
+    ImagesWithoutScan,
+}
+
+impl Extent {
+    /// None stands for something that was checked.
+    fn note(&mut self, unchecked: Option<Unchecked>) {
+        self.has_checked |= unchecked.is_none();
+        self.unchecked.extend(unchecked);
+    }
+
+    fn has_noted(&self, unchecked: Option<Unchecked>) -> bool {
+        unchecked.map_or(self.has_checked, |unchecked| self.unchecked.contains(&unchecked))
+    }
+}
+
 /// The walk over one OCI repository.
 struct Walk<'a> {
     guards: &'a Guards,
@@ -57,19 +87,18 @@ struct Walk<'a> {
 impl Guards {
     /// Fails if a version stays without its verdicts.
     pub(super) async fn judge_stored(&self) -> Result<(), Problem> {
-        let gaps = self.inventory(&Selection::ALL, &mut drop).await?;
+        let gaps = self.inventory(&Selection::ALL, &mut drop).await?.gaps;
         gaps.first().map_or(Ok(()), |gap| Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, gap)))
     }
 
-    /// Returns why some versions could not be judged. A member is also visited through a group that is selected, if it
-    /// is not selected itself, or has further guards there.
+    /// A member is also visited through a group that is selected, if it is not selected itself, or has further guards there.
     pub async fn inventory(
         &self,
         selection: &Selection<'_>,
         visit: &mut Visit<'_>,
-    ) -> Result<BTreeSet<String>, Problem> {
+    ) -> Result<Extent, Problem> {
         let parts = self.parts().await?;
-        let mut gaps = BTreeSet::new();
+        let mut extent = Extent::default();
         for name in parts.keys().filter(|name| (selection.includes)(name)) {
             let Ok(repository) = name.parse::<RepositoryName>() else { continue };
             let mut holders = vec![(repository.clone(), None)];
@@ -77,25 +106,26 @@ impl Guards {
                 Ok(members) if members.is_empty() => {}
                 _ if !self.may_pull(selection, &repository).await => {}
                 Ok(members) => holders.extend(members.into_iter().map(|member| (member, Some(&repository)))),
-                Err(problem) => gaps.extend([gap(&repository, &problem)]),
+                Err(problem) => extent.gaps.extend([gap(&repository, &problem)]),
             }
             for (holder, through) in holders {
                 for stored in parts.get(holder.as_str()).into_iter().flatten() {
                     let walked = match self.coverage(stored, through).await {
                         Ok(ref coverage) => {
-                            Walk { guards: self, selection, stored, through, coverage }.run(visit).await
+                            let walk = Walk { guards: self, selection, stored, through, coverage };
+                            walk.run(visit, &mut extent).await
                         }
                         Err(problem) => Err(problem),
                     };
                     if let Err(problem) = walked
                         && self.may_pull(selection, stored).await
                     {
-                        gaps.insert(gap(&holder, &problem));
+                        extent.gaps.insert(gap(&holder, &problem));
                     }
                 }
             }
         }
-        Ok(gaps)
+        Ok(extent)
     }
 
     pub(super) async fn may_pull(&self, selection: &Selection<'_>, repository: &RepositoryName) -> bool {
@@ -123,7 +153,7 @@ impl Guards {
 }
 
 impl Walk<'_> {
-    async fn run(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
+    async fn run(&self, visit: &mut Visit<'_>, extent: &mut Extent) -> Result<(), Problem> {
         let Self { guards, selection, stored, through, coverage } = *self;
         let is_image = stored.plugin().is_none();
         let is_guarded = !coverage.guards.is_empty();
@@ -134,6 +164,10 @@ impl Walk<'_> {
             }
             Some(_) => (is_guarded || !coverage.ecosystems.is_empty()) && selection.image.is_none(),
         };
+        // The core's own walk gives no all-clear, and neither does one for a single package or image.
+        if selection.user.is_some() && selection.package.is_none() && selection.image.is_none() {
+            self.note_extent(extent).await?;
+        }
         if !may_have_any || !guards.may_pull(selection, stored).await {
             return Ok(());
         }
@@ -141,7 +175,62 @@ impl Walk<'_> {
         if is_visited_anyway && guards.coverage(stored, None).await?.guards.len() == coverage.guards.len() {
             return Ok(());
         }
-        if is_image { self.images(visit).await } else { self.packages(visit).await }
+        if is_image { self.images(visit, extent).await } else { self.packages(visit).await }
+    }
+
+    /// Notes whether flaws can be found here at all. Where a scanner is named, each image tells that of itself.
+    async fn note_extent(&self, extent: &mut Extent) -> Result<(), Problem> {
+        let Self { guards, selection, stored, coverage, .. } = *self;
+        let unchecked = match stored.plugin() {
+            None if coverage.scanners.has_keys() => return Ok(()),
+            None => Some(Unchecked::ImagesWithoutScan),
+            Some(format) if !ecosystems::has_packages(format.as_str()) => return Ok(()),
+            Some(format) => self.why_unchecked(format.as_str()).await?,
+        };
+        if !extent.has_noted(unchecked) && guards.may_pull(selection, stored).await && self.has_any().await? {
+            extent.note(unchecked);
+        }
+        Ok(())
+    }
+
+    /// None if advisories apply to the packages here.
+    async fn why_unchecked(&self, format: &str) -> Result<Option<Unchecked>, Problem> {
+        let edition = self.guards.sources.current().await?;
+        if self.coverage.ecosystems.iter().any(|ecosystem| edition.covers(ecosystem)) {
+            return Ok(None);
+        }
+        let has_source = ecosystems::of_format(format).is_some_and(|ecosystem| edition.covers(ecosystem));
+        let is_left_out = has_source && !is_public(format, self.stored);
+        Ok(Some(if is_left_out {
+            Unchecked::PublishedPackages
+        } else {
+            Unchecked::PackagesWithoutAdvisories
+        }))
+    }
+
+    /// Whether there is an image or a package here, and not only settings and indexes.
+    async fn has_any(&self) -> Result<bool, Problem> {
+        let registry = &self.guards.registry;
+        if self.stored.plugin().is_none() {
+            let tags = registry.tag_rows(self.stored.clone(), String::new()).await.map_err(unread)?;
+            return Ok(!tags.is_empty());
+        }
+        let mut query = Query::default();
+        loop {
+            let list = self.files(&query).await?;
+            if list.files.iter().any(package::is_package_file) {
+                return Ok(true);
+            }
+            query.after = list.next;
+            if query.after.is_none() {
+                return Ok(false);
+            }
+        }
+    }
+
+    async fn files(&self, query: &Query) -> Result<List, Problem> {
+        let list = self.guards.registry.files(self.stored, query).await;
+        list.map_err(|_| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "its files cannot be listed now"))
     }
 
     async fn packages(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
@@ -158,8 +247,7 @@ impl Walk<'_> {
         let mut result = Ok(());
         let mut query = self.query();
         loop {
-            let list = self.guards.registry.files(self.stored, &query).await;
-            let list = list.map_err(|_| unavailable("its files cannot be listed now".to_owned()))?;
+            let list = self.files(&query).await?;
             for file in list.files {
                 let Some(package) = self.package(&file).await? else { continue };
                 let began = tokio::time::Instant::now();
@@ -239,7 +327,7 @@ impl Walk<'_> {
     }
 
     /// Those with a tag, and the platforms below them.
-    async fn images(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
+    async fn images(&self, visit: &mut Visit<'_>, extent: &mut Extent) -> Result<(), Problem> {
         let registry = &self.guards.registry;
         let mut open = BTreeMap::from_iter(self.selection.image.map(|image| (image, Vec::new())));
         let mut after = self.selection.image.is_none().then(String::new);
@@ -256,6 +344,9 @@ impl Walk<'_> {
             let Some(evidence) = self.guards.of_image(self.coverage, self.stored, &stored).await? else {
                 continue;
             };
+            if let Some(scans) = &evidence.scans {
+                extent.note(scans.is_empty().then_some(Unchecked::ImagesWithoutScan));
+            }
             let entry = self.entry(evidence, tags);
             if self.selection.image.is_some()
                 || !entry.objections.is_empty()

@@ -7,6 +7,7 @@ use axum::body::{Body, to_bytes};
 use futures::future::BoxFuture;
 use gossamer_guards::Guard;
 use gossamer_server_access::access::Principal;
+use gossamer_server_api::api::ResourceChanges;
 use gossamer_server_gateway::admission::guards::Guards;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Client, Error, FormatCall};
@@ -14,6 +15,9 @@ use http::{Request, StatusCode, header};
 use serde_json::Value;
 use tokio::time::timeout;
 use url::form_urlencoded::Serializer;
+
+use super::detours::Detours;
+use crate::http::caches::LiveCaches;
 
 /// A clean-up lists all that it deletes.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -31,6 +35,7 @@ pub(in crate::http) struct AsCaller {
 pub(super) struct Formats {
     pub(super) gateway: Arc<Gateway>,
     pub(super) guards: Arc<Guards>,
+    pub(super) caches: LiveCaches,
 }
 
 struct ResourceClient {
@@ -39,6 +44,17 @@ struct ResourceClient {
 }
 
 impl Formats {
+    /// Adds the ways around guards that there are after these changes.
+    pub(super) async fn note_detours(&self, user: &Principal, report: &mut ResourceChanges) {
+        if !report.changes.iter().any(|change| ["guard", "repository"].contains(&change.kind.as_str())) {
+            return;
+        }
+        let Self { gateway, guards, caches } = self;
+        let detours = Detours { gateway, guards, caches: caches.current(), user: Some(user), about: None };
+        // The changes are made, and `doctor` meets the same failure.
+        report.notes.extend(detours.warnings().await.unwrap_or_default());
+    }
+
     pub(super) fn client(self, principal: Principal) -> impl Client {
         ResourceClient { caller: AsCaller::new(self.gateway, principal), guards: self.guards }
     }

@@ -6,14 +6,16 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use gossamer_guards::calls::{ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX};
-use gossamer_guards::{Advisory, Guard, IMAGE};
+use gossamer_guards::{Advisory, Guard, IMAGE, Scope};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::guards::Guards;
 use gossamer_server_gateway::gateway::Gateway;
 use http::StatusCode;
 
+use super::detours::Detours;
 use super::input::{BodyOf, QueryOf, body, query};
 use crate::http::handler::boxed;
 use crate::http::problem::Problem;
@@ -26,6 +28,7 @@ pub(in crate::http) fn for_users(gateway: &Arc<Gateway>, guards: &Arc<Guards>) -
         .route("/api/v1/advisories", get(boxed(&state, sources)))
         .route("/api/v1/affected", get(boxed(&state, affected)))
         .route("/api/v1/covering-guards", get(boxed(&state, covering)))
+        .route("/api/v1/guard-warnings", get(boxed(&state, warnings)))
         .with_state(())
 }
 
@@ -94,6 +97,25 @@ async fn covering(
         answer.guards.extend(Some(guard).filter(|guard| *guard != Guard::empty(&guard.name)));
     }
     Ok(Json(answer))
+}
+
+/// Clients ask after a change, since a format takes its settings without the core's resources.
+async fn warnings(
+    State((gateway, guards)): Shared,
+    Extension(by): Extension<Principal>,
+    caches: Option<Extension<Caches>>,
+    question: QueryOf<api::GuardWarningsQuery>,
+) -> Result<Json<api::GuardWarnings>, Problem> {
+    require_login(&gateway, &by).await?;
+    let name = query(question)?.name;
+    let detours = Detours {
+        gateway: &gateway,
+        guards: &guards,
+        caches: caches.map(|Extension(caches)| caches),
+        user: Some(&by),
+        about: Some(Scope::of(&name)),
+    };
+    Ok(Json(Fields::<api::GuardWarnings> { warnings: detours.warnings().await? }.build()))
 }
 
 /// A wider guard can name the private packages of others.

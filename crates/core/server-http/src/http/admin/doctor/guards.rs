@@ -1,9 +1,11 @@
-//! Finds guards that lack their data, and advisories that are out of date.
+//! Finds guards that lack their data or can be avoided, and advisories that are out of date.
 
 use gossamer_server_api::api::Finding;
+use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::guards::{Guards, Selection};
 
 use super::{Admin, finding_of};
+use crate::http::admin::detours::Detours;
 
 pub(super) async fn examine(
     admin: &Admin,
@@ -46,4 +48,13 @@ pub(super) async fn examine(
         // source has had news for a week.
         warnings.push(finding_of(&here, "advisories-stale", &stale, advice));
     }
+}
+
+pub(super) async fn detours(admin: &Admin, guards: &Guards, caches: Option<Caches>) -> Option<Finding> {
+    let detours = Detours { gateway: &admin.gateway, guards, caches, user: None, about: None };
+    let evidence = detours.warnings().await.unwrap_or_else(|problem| vec![problem.detail().to_owned()]);
+    let advice = "Guard the members too. Set up a mirror's clients without a fallback, and remove `mirror_of` and `at_root`.";
+    // Warning `guard-avoidable`: Clients can get what a guard refuses, from a group's member that lacks the guard, or
+    // from the upstream of a cache that is their mirror.
+    (!evidence.is_empty()).then(|| finding_of(&[admin.cluster.node()], "guard-avoidable", &evidence, advice))
 }
