@@ -12,6 +12,7 @@ use gossamer_server_access::access::{Principal, Restrictions, UserKind, deferred
 use gossamer_server_base::debug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use time::OffsetDateTime;
 
 const RECORD_TYPE: &str = "application/vnd.gossamer.jobs.deployer.v1+json";
 const RECORD: &str = "dev.gossamer.jobs.deployer";
@@ -41,6 +42,8 @@ pub(crate) struct Deployer {
     pub(crate) user: Principal,
     /// Present if they were signed in by single sign-on.
     pub(crate) stamp: Option<String>,
+    /// In seconds since 1970. Zero if an older core has taken the push.
+    pub(crate) deployed_at: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -54,6 +57,15 @@ struct Record {
     token: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     stamp: Option<String>,
+    #[serde(default)]
+    deployed_at: u64,
+}
+
+impl Deployer {
+    pub(crate) fn now(user: Principal, stamp: Option<String>) -> Self {
+        let deployed_at = u64::try_from(OffsetDateTime::now_utc().unix_timestamp()).unwrap_or_default();
+        Self { user, stamp, deployed_at }
+    }
 }
 
 /// Whether the jobs plugin would take this manifest for its own state. A user who could store one could choose the
@@ -93,7 +105,7 @@ impl Deployment {
             return Ok(Some(deployer));
         }
         let Some(user) = self.pusher(registry, manifest).await? else { return Ok(None) };
-        let deployer = Deployer { user, stamp: None };
+        let deployer = Deployer { user, stamp: None, deployed_at: 0 };
         // The event will be trimmed. Until then, the next question finds it again if this fails.
         let is_absent = Condition { if_match: None, if_none_match: Some(DigestMatch::Anything) };
         if let Err(error) = self.store(registry, &deployer, is_absent).await {
@@ -143,7 +155,7 @@ impl Deployment {
         deployer: &Deployer,
         condition: Condition,
     ) -> Result<(), Error> {
-        let Deployer { user, stamp } = deployer;
+        let Deployer { user, stamp, deployed_at } = deployer;
         let Some((repository, tag)) = self.place() else { return Ok(()) };
         let groups = if brings_groups(user) { user.groups().to_vec() } else { Vec::new() };
         let token = user.restrictions().map(Restrictions::entries).unwrap_or_default();
@@ -153,6 +165,7 @@ impl Deployment {
             groups,
             token,
             stamp: stamp.clone(),
+            deployed_at: *deployed_at,
         };
         let index = json!({
             "schemaVersion": 2,
@@ -190,6 +203,7 @@ impl Record {
         Some(Deployer {
             user: named.restricted_to(Restrictions::from_entries(&self.token))?,
             stamp: self.stamp,
+            deployed_at: self.deployed_at,
         })
     }
 }

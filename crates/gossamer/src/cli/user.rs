@@ -22,10 +22,16 @@ pub(crate) enum UserCommand {
     Passwd(UserPassword),
     /// Set a user's groups. Name no group to remove them all.
     Groups(UserGroups),
-    /// Delete a user. Tokens issued to the user become invalid at once.
+    /// Delete a user, also from teams, rules and readers, and list what still grants the name. Their tokens end at
+    /// once, and another person can get the name.
     #[command(name = "delete", alias = "remove")]
     Remove {
-        /// Name of the user.
+        /// Name of the user, or `oidc/ISSUER/SUBJECT` for a user of single sign-on.
+        name: String,
+    },
+    /// Give a name of single sign-on, with its roles, to the next person who signs in with it.
+    Rebind {
+        /// `oidc/ISSUER/SUBJECT`, or `oidc/ISSUER/*` for all names of the issuer.
         name: String,
     },
     /// Lock out any user, also one of a file or a provider. Their sessions and tokens end, and their jobs

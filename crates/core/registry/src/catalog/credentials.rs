@@ -39,6 +39,8 @@ pub enum CredentialChange {
     Remove {
         key: String,
     },
+    /// Only while there is no row with its key, so that the first of several cores wins.
+    Insert(CredentialRow),
 }
 
 pub(super) fn read(connection: &Connection, query: &CredentialQuery) -> sql::Result<Vec<CredentialRow>> {
@@ -75,6 +77,11 @@ pub(super) fn apply(connection: &Connection, change: &CredentialChange) -> sql::
             connection.prepare_cached("DELETE FROM credentials WHERE expires < ?1")?.execute([now])?;
             let sql = "INSERT INTO credentials (key, owner, record, expires) VALUES (?1, ?2, ?3, ?4)
                 ON CONFLICT (key) DO UPDATE SET record = excluded.record, expires = excluded.expires";
+            connection.prepare_cached(sql)?.execute(params![key, owner, record, signed(*expires)])?
+        }
+        CredentialChange::Insert(CredentialRow { key, owner, record, expires }) => {
+            let sql = "INSERT INTO credentials (key, owner, record, expires) VALUES (?1, ?2, ?3, ?4)
+                ON CONFLICT (key) DO NOTHING";
             connection.prepare_cached(sql)?.execute(params![key, owner, record, signed(*expires)])?
         }
         CredentialChange::Replace { row, expected } => connection

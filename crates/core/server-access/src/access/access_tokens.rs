@@ -50,7 +50,7 @@ pub struct AccessToken {
     /// Of the whole text. That is random, so a slow hash would add nothing.
     hash: Digest,
     /// Tells the owner from a later one with the same name. Empty for a robot that belongs to no team.
-    stamp: String,
+    pub(super) stamp: String,
     /// Whether a package client's login has made it, so that its logout revokes it.
     #[serde(default)]
     is_of_login: bool,

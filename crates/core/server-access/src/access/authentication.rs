@@ -66,7 +66,7 @@ impl Access {
         } else if let Some(secret) = Secret::parse(if password.is_empty() { name } else { password }) {
             return self.admit(self.by_access_token(&secret).await?);
         } else if name == TOKEN_USER && !rules.issuers.is_empty() {
-            return self.admit(self.by_issuer(&parse(password)?).await?);
+            return self.by_issuer(&parse(password)?).await;
         }
         let known = self.check_password(name, password, client).await?;
         if rules.managed.is_temporary(&known.account) {
@@ -147,7 +147,9 @@ impl Access {
         let source = rules.issuers.source(&holder.issuer).ok_or(Refused::Issuer)?;
         let stamp = issuer_stamp(source.issuer()) + token.header("kid").unwrap_or_default();
         let until = Some(holder.expires);
-        Ok(Login { until, ..Login::stamped(Principal::User(Arc::new(User::of_issuer(holder))), Some(stamp)) })
+        let principal = Principal::User(Arc::new(User::of_issuer(holder)));
+        self.admit_holder(&principal, token).await?;
+        Ok(Login { until, ..Login::stamped(principal, Some(stamp)) })
     }
 
     /// The login of a principal that is known already, such as by a client certificate.

@@ -132,11 +132,13 @@ impl Managed {
         !self.ended.is_empty() && self.ended.get(&*principal.name()) == Some(&DISABLED)
     }
 
-    /// Refuses a session or a token that was issued before its user was last disabled.
+    /// Refuses a session or a token that was issued before its user was last disabled or deleted.
     pub(super) fn check_issued(&self, principal: &str, issued: u64) -> Result<(), Refusal> {
         match self.ended.get(principal) {
             Some(&DISABLED) => Err(Refusal::ended("an administrator has disabled the user")),
-            Some(ended) if issued <= *ended => Err(Refusal::ended("it has ended when the user was disabled")),
+            Some(ended) if issued <= *ended => {
+                Err(Refusal::ended("it has ended when the user was disabled or deleted"))
+            }
             Some(_) | None => Ok(()),
         }
     }

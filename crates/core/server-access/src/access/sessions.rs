@@ -231,7 +231,10 @@ impl Access {
         };
         let holds = match read.kind {
             UserKind::Password => return self.stamped_account(&read.name, stamp),
-            UserKind::Oidc => self.is_issuer_unchanged(read, stamp).await?,
+            UserKind::Oidc => {
+                self.check_name_kept(&claims.sub, claims.iat).await?;
+                self.is_issuer_unchanged(read, stamp).await?
+            }
             UserKind::Certificate => {
                 !is_session
                     || stamp.is_none()

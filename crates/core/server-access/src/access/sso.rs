@@ -10,11 +10,13 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_access::jws::{Refused, Unverified};
 pub use gossamer_access::oidc::code_flow::Flow;
 use gossamer_access::oidc::code_flow::{FlowError, GrantedUser};
 use gossamer_node::Chain;
 use gossamer_server_base::{random, warn};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use tokio::time::timeout;
 use url::Url;
 
@@ -78,7 +80,7 @@ impl SignedIn {
         Self {
             name: format!("oidc/{}", user.name),
             groups: user.groups,
-            stamp: stamp([&*provider.client.issuer().issuer, &id]),
+            stamp: provider.person(&id),
             claims_stamp: provider.claims_stamp.clone(),
             id: None,
             sessions_end: now + u64::from(provider.config.session_seconds),
@@ -119,6 +121,13 @@ impl SignedIn {
             && !self.is_suspended()
             && self.claims_stamp == provider.claims_stamp
             && now().saturating_sub(self.confirmed) < provider.config.unconfirmed_seconds_max.into()
+    }
+}
+
+impl Provider {
+    /// Tells the account with this `sub` from all others, also from those of other providers.
+    fn person(&self, subject: &str) -> String {
+        stamp([&*self.client.issuer().issuer, subject])
     }
 }
 
@@ -205,6 +214,7 @@ impl Access {
             self.exclude(user).await?;
             return Err(refusal);
         }
+        self.claim_name(&user.name, &user.stamp, now()).await?;
         if let Some(earlier) = self.store.get::<SignedIn>(&user.name).await? {
             let holds = earlier.record.holds(provider);
             user.inherit(earlier.record, holds);
@@ -222,6 +232,31 @@ impl Access {
             user.login(user.id.clone().ok_or_else(|| Refusal::ended("the system returned no random bytes"))?);
         self.store.put(&user.name.clone(), user).await?;
         Ok(login)
+    }
+
+    /// Admits the holder of an issuer's verified token. If people sign in at that issuer, the name must be theirs.
+    pub(super) async fn admit_holder(
+        &self,
+        holder: &Principal,
+        token: &Unverified<'_>,
+    ) -> Result<(), Refusal> {
+        let rules = self.rules.load_full();
+        rules.admit(holder)?;
+        let name = holder.name();
+        let Ok(provider) = rules.provider_of(&name) else { return Ok(()) };
+        let subject = token.claims().get("sub").and_then(Value::as_str).ok_or(Refused::Claim("sub"))?;
+        let issued = token.claims().get("iat").and_then(Value::as_u64).unwrap_or_else(now);
+        // Boxed, because the future of every request would otherwise have room for it.
+        Box::pin(self.claim_name(&name, &provider.person(subject), issued)).await
+    }
+
+    /// For a token that was issued in exchange for an issuer's, and so does not say which person it is for.
+    pub(super) async fn check_name_kept(&self, name: &str, issued: u64) -> Result<(), Refusal> {
+        let has_sign_on = self.rules.load().provider_of(name).is_ok();
+        if has_sign_on && self.has_passed_on(name, issued).await? {
+            return Err(Refusal::ended("an administrator has freed the user's name since: log in again"));
+        }
+        Ok(())
     }
 
     /// Ends what an earlier sign-in of this person has begun.
@@ -246,16 +281,20 @@ impl Access {
         login.ok_or_else(|| Refusal::ended("the sign-in has ended at the provider"))
     }
 
-    /// The user with this principal, if the provider still confirms them.
+    /// The user with this principal, if the provider still confirms them and the name is still theirs.
     pub(super) async fn signed_in(&self, name: &str) -> Result<Arc<SignedIn>, Refusal> {
         let rules = self.rules.load_full();
         let provider = rules.provider_of(name)?;
-        self.store.recent::<SignedIn>(name).await?.filter(|user| user.holds(provider)).ok_or_else(|| {
-            // The user may be about to sign in at another core, and to come here next.
-            self.store.forget::<SignedIn>(name);
-            Refusal::ended(format_args!(
-                "{name} must sign in again, in the console or with `gossamer login --sso`"
-            ))
-        })
+        if let Some(user) = self.store.recent::<SignedIn>(name).await?
+            && user.holds(provider)
+            && !self.has_lost_name(name, &user.stamp).await?
+        {
+            return Ok(user);
+        }
+        // The user may be about to sign in at another core, and to come here next.
+        self.store.forget::<SignedIn>(name);
+        Err(Refusal::ended(format_args!(
+            "{name} must sign in again, in the console or with `gossamer login --sso`"
+        )))
     }
 }

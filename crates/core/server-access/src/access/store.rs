@@ -156,6 +156,13 @@ impl Store {
         Ok(())
     }
 
+    /// Stores a record unless there is one with this id.
+    pub(super) async fn insert<T: Record>(&self, id: &str, record: &T) -> Result<(), StoreError> {
+        self.change(CredentialChange::Insert(row(id, record))).await?;
+        self.forget::<T>(id);
+        Ok(())
+    }
+
     /// Stores a changed record. Returns false if another change came first.
     pub(super) async fn update<T: Record>(&self, stored: &mut Stored<T>) -> Result<bool, StoreError> {
         let row = row(&stored.id, &stored.record);

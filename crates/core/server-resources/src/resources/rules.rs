@@ -21,7 +21,7 @@ const BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Rule {
-    principals: Vec<String>,
+    pub(super) principals: Vec<String>,
     repositories: Vec<String>,
     actions: Vec<String>,
 }

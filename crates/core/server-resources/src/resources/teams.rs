@@ -36,7 +36,7 @@ pub(super) struct Team {
     pub(super) members: BTreeMap<String, Role>,
     /// When each of its own robots has joined. The tokens of an earlier one with that name stay ended.
     robot_stamps: BTreeMap<String, String>,
-    bindings: Vec<Binding>,
+    pub(super) bindings: Vec<Binding>,
 }
 
 // === impl Team ===

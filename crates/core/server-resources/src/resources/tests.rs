@@ -1,5 +1,6 @@
 //! What drafts do, without a catalog.
 
+mod release;
 mod repositories;
 mod webhooks;
 

@@ -27,7 +27,7 @@ pub(super) struct User {
     is_temporary: bool,
     groups: Vec<String>,
     is_disabled: bool,
-    /// When the user was last enabled again, in seconds since 1970. What was issued until then stays ended.
+    /// When the user was last enabled again or released, in seconds since 1970. What was issued until then stays ended.
     pub(super) enabled_at: Option<u64>,
     line: Option<MovedLine>,
     /// The user is deleted, and only `enabled_at` and `line` still count.
@@ -176,6 +176,10 @@ impl Draft<'_> {
             }
         } else {
             name.parse::<Name>().map_err(Error::invalid)?;
+            // Only a user who exists can join a team, so a new one's roles are those of an earlier namesake.
+            if self.view().user_document(name).is_none() {
+                self.remove_from_teams(&principal(name));
+            }
             user.groups.clone_from(&wanted.groups);
             if let Some(hash) =
                 hash.filter(|_| passwords == Passwords::Replace || user.password_hash.is_none())
@@ -217,6 +221,10 @@ impl Draft<'_> {
     }
 
     pub(super) fn delete_user(&mut self, name: &str) -> Result<(), Error> {
+        if name.contains('/') && self.is_of_person(name) {
+            self.delete_user_of_provider(name);
+            return Ok(());
+        }
         let mut user = self.view().current_user(name);
         if user.is_disabled && (name.contains('/') || self.view().is_of_file(name)) {
             return Err(Error::Conflict(format!(
@@ -229,7 +237,21 @@ impl Draft<'_> {
             name,
             User { enabled_at: user.enabled_at, line: user.line, is_removed: true, ..User::default() },
         );
+        if self.is_of_person(name) && !self.view().is_of_file(name) {
+            self.mark_released(name);
+        }
         Ok(())
+    }
+
+    /// A lock-out stays, because the provider may still sign the user in.
+    fn delete_user_of_provider(&mut self, name: &str) {
+        let is_disabled = self.view().current_user(name).is_disabled;
+        if is_disabled {
+            self.notes.push(format!("{name} stays disabled until you run `gossamer user enable {name}`"));
+        }
+        let enabled_at = Some(self.now.seconds);
+        self.store_user(name, User { is_disabled, enabled_at, is_removed: !is_disabled, ..User::default() });
+        self.mark_released(name);
     }
 
     /// `known` is the account whose password the user has given.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{ChangePassword, ImportUsers, ResourceChanges, Session};
+use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, Session};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -56,10 +56,12 @@ pub(super) async fn run(
             set(api, &name, "disabled", false.into()).await?;
             say(&name, "enabled", output)
         }
-        UserCommand::Remove { name } => {
-            user(api, &name).delete().await?;
-            warn_of_known_tokens(api, &name).await;
-            say(&name, "removed", output)
+        UserCommand::Remove { name } => remove(api, &name, output).await,
+        UserCommand::Rebind { name } => {
+            let mut call = RebindUsers::default();
+            call.name = name;
+            let request = api.request(Method::POST, "/api/v1/rebind-users").json(&call);
+            resource::print_changes(&api.call(request).await?, false, output)
         }
         UserCommand::List => list(api, output).await,
         UserCommand::Import { dry_run } => {
@@ -74,6 +76,22 @@ pub(super) async fn run(
             resource::print_changes(&answer, dry_run, output)
         }
     }
+}
+
+async fn remove(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {
+    let ResourceChanges { changes, notes, .. } = user(api, name).delete().await?.typed;
+    warn_of_known_tokens(api, name).await;
+    if output == Output::Json {
+        return print::json(
+            &json!({ "name": name, "outcome": "removed", "changes": changes, "notes": notes }),
+        );
+    }
+    for change in changes.iter().filter(|change| change.kind != "user") {
+        let resource = print::visible(crate::names::short(&change.name));
+        eprintln!("gossamer: the {} {resource} no longer names {name}", change.kind);
+    }
+    notes.iter().for_each(|note| eprintln!("gossamer: {}", print::visible(note)));
+    say(&name, "removed", output)
 }
 
 /// The change is made, also if they cannot be listed.

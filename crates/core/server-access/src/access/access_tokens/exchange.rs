@@ -42,7 +42,7 @@ impl Access {
             rules.issuers.verify(&token, now()).await.map_err(|error| Refusal::from(error).explained())?;
         let issuer = holder.issuer.clone();
         let principal = Principal::User(User::of_issuer(holder).into());
-        rules.admit(&principal)?;
+        self.admit_holder(&principal, &token).await?;
         Ok(Workload { principal, issuer, claims: token.claims().clone() })
     }
 

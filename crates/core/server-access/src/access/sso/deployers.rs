@@ -80,6 +80,18 @@ impl Access {
         Ok(user.principal().restricted_to(deployer.restrictions().cloned()))
     }
 
+    /// Like [`current`](Self::current), for a deployer without a stamp. Their jobs never get a later namesake's rights.
+    #[doc(hidden)]
+    pub async fn current_deployer(
+        &self,
+        deployer: &Principal,
+        deployed_at: u64,
+    ) -> Result<Option<Principal>, String> {
+        let has_passed_on = self.has_passed_on(&deployer.name(), deployed_at).await;
+        let has_passed_on = has_passed_on.map_err(|error| error.to_string())?;
+        Ok(self.current(deployer).filter(|_| !has_passed_on))
+    }
+
     pub(super) async fn has_jobs(&self, owner: &str) -> Result<bool, StoreError> {
         Ok(self.store.get::<HasJobs>(owner).await?.is_some_and(|stored| now() < stored.record.until))
     }

@@ -36,11 +36,11 @@ pub(super) async fn answer(
         Problem::of_registry(&error, "cannot read who deployed the project")
     })?;
     let mut rights = DeployerRights::default();
-    let Some(Deployer { user, stamp }) = deployer else { return Ok(Json(rights)) };
+    let Some(Deployer { user, stamp, deployed_at }) = deployer else { return Ok(Json(rights)) };
     rights.deployer = Some(user.name().into_owned());
     let current = match stamp {
         Some(stamp) => feed.access.current_signed_in(&user, &stamp).await,
-        None => Ok(feed.access.current(&user)),
+        None => feed.access.current_deployer(&user, deployed_at).await,
     };
     let Some(deployer) = current.map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason))?
     else {

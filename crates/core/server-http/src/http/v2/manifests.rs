@@ -65,7 +65,7 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
             .deployer_stamp(&user, call.parts.extensions.get())
             .await
             .map_err(Failure::NotYet)?;
-        let deployer = Deployer { user, stamp };
+        let deployer = Deployer::now(user, stamp);
         match Box::pin(deployment.recorded(call.registry())).await? {
             Some(_) => redeployed = Some((deployment, deployer)),
             None => Box::pin(deployment.record(call.registry(), &deployer)).await?,

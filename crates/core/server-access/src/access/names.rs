@@ -1,0 +1,169 @@
+//! Binds each name of single sign-on to the first person who comes with it, so that a later namesake gets no roles.
+//!
+//! A person is a stamp of the provider's own id for them. A name that passes on, also an account's, is *opened*.
+
+mod bound;
+mod grants;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tokio::time::sleep;
+
+use self::bound::BoundName;
+use super::access_tokens::AccessToken;
+use super::sso::SignedIn;
+use super::store::{Record, Stored};
+use super::{Access, Refusal, RefusalKind, StoreError, now};
+
+/// A second attempt finds the outcome of the first. A further one is needed only if an administrator came between.
+const ATTEMPTS_MAX: usize = 4;
+
+/// Names that are opened at the same time, which lets the catalog commit them together.
+const PARALLEL_MAX: usize = 32;
+
+const ADOPT_AGAIN: Duration = Duration::from_secs(60);
+
+// === requests ===
+
+impl Access {
+    /// Binds the name unless it is bound, and refuses all but its person. The provider has named them at `issued`.
+    pub(super) async fn claim_name(&self, name: &str, person: &str, issued: u64) -> Result<(), Refusal> {
+        for _ in 0..ATTEMPTS_MAX {
+            if self.store.recent::<BoundName>(name).await?.is_some_and(|bound| bound.is_of(person)) {
+                return Ok(());
+            }
+            self.try_to_bind(name, person, issued).await.map_err(|refusal| refusal.of_account(name))?;
+            self.store.forget::<BoundName>(name);
+        }
+        Err(Refusal::new(
+            RefusalKind::Unavailable,
+            "catalog",
+            format_args!("{name} keeps changing: try again"),
+        ))
+    }
+
+    /// Changes nothing if another core comes first.
+    async fn try_to_bind(&self, name: &str, person: &str, issued: u64) -> Result<(), Refusal> {
+        let Some(mut stored) = self.bound_name(name).await? else {
+            return Ok(self.store.insert(name, &BoundName::first(name, person)).await?);
+        };
+        if !stored.record.is_of(person) {
+            stored.record.pass_to(person, issued)?;
+            self.store.update(&mut stored).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the name is open or another person's. A core of 0.3.0 signs people in without asking.
+    pub(super) async fn has_lost_name(&self, name: &str, person: &str) -> Result<bool, StoreError> {
+        let has_lost = self.store.recent::<BoundName>(name).await?.is_some_and(|bound| !bound.is_of(person));
+        if has_lost {
+            // They may be about to get it at another core, and to come here next.
+            self.store.forget::<BoundName>(name);
+        }
+        Ok(has_lost)
+    }
+
+    /// Whether what was done under the name at `time` may have been another person's doing.
+    pub(super) async fn has_passed_on(&self, name: &str, time: u64) -> Result<bool, StoreError> {
+        Ok(self.store.recent::<BoundName>(name).await?.is_some_and(|bound| bound.was_opened_after(time)))
+    }
+}
+
+// === names from before there were bindings ===
+
+impl Access {
+    /// Binds the names that the catalog knows, before their sign-ins and tokens expire and take that knowledge along.
+    pub(super) async fn adopt_names(&self) {
+        while !self.rules.load().providers.is_empty() && self.adopt_names_once().await.is_err() {
+            sleep(ADOPT_AGAIN).await;
+        }
+    }
+
+    async fn adopt_names_once(&self) -> Result<(), StoreError> {
+        let mut names = self.owners::<SignedIn>().await?;
+        names.extend(self.owners::<AccessToken>().await?);
+        for name in names.iter().filter(|name| name.starts_with("oidc/")) {
+            self.bound_name(name).await?;
+        }
+        Ok(())
+    }
+
+    async fn owners<T: Record>(&self) -> Result<BTreeSet<String>, StoreError> {
+        let mut owners = BTreeSet::new();
+        let mut after = String::new();
+        loop {
+            let page = self.store.page::<T>(None, &after).await?;
+            let Some(last) = page.last() else { return Ok(owners) };
+            after.clone_from(&last.id);
+            owners.extend(page.iter().map(|stored| stored.record.owner().to_owned()));
+        }
+    }
+
+    /// A name without a record is first bound to whoever is known to have had it last.
+    async fn bound_name(&self, name: &str) -> Result<Option<Stored<BoundName>>, StoreError> {
+        if let Some(stored) = self.store.get(name).await? {
+            return Ok(Some(stored));
+        }
+        let Some(person) = self.last_person(name).await? else { return Ok(None) };
+        self.store.insert(name, &BoundName::first(name, &person)).await?;
+        self.store.get(name).await
+    }
+
+    async fn last_person(&self, name: &str) -> Result<Option<String>, StoreError> {
+        if let Some(stored) = self.store.get::<SignedIn>(name).await? {
+            return Ok(Some(stored.record.stamp));
+        }
+        let tokens = self.store.page::<AccessToken>(Some(name), "").await?;
+        let newest = tokens.into_iter().max_by_key(|stored| stored.record.created);
+        Ok(newest.map(|stored| stored.record.stamp))
+    }
+}
+
+// === administration ===
+
+/// The caller checks the right, and records what it has done. Names are those of principals.
+#[doc(hidden)]
+impl Access {
+    /// Whether anybody has ever had this name of single sign-on.
+    pub async fn knows_name(&self, name: &str) -> Result<bool, StoreError> {
+        Ok(self.bound_name(name).await?.is_some())
+    }
+
+    /// The next person who comes with the name gets it.
+    pub async fn open_name(&self, name: &str) -> Result<(), StoreError> {
+        self.store.put(name, BoundName::open(name, now())).await
+    }
+
+    /// Opens all bound names of an issuer, and counts them.
+    pub async fn open_names_of(&self, issuer: &str) -> Result<usize, StoreError> {
+        self.adopt_names_once().await?;
+        let prefix = format!("oidc/{issuer}/");
+        let mut after = prefix.clone();
+        let mut count = 0;
+        loop {
+            let mut page = self.store.page::<BoundName>(None, &after).await?;
+            page.retain(|stored| stored.id.starts_with(&prefix));
+            let Some(last) = page.last() else { return Ok(count) };
+            after.clone_from(&last.id);
+            page.retain(|stored| !stored.record.is_open());
+            for names in page.chunks(PARALLEL_MAX) {
+                let opening: Vec<_> = names.iter().map(|stored| self.open_name(&stored.id)).collect();
+                count += try_join_all(opening).await?.len();
+            }
+        }
+    }
+
+    /// Removes the access tokens and the sign-in of a deleted user, and then opens their name.
+    pub async fn release_name(&self, name: &str) -> Result<(), StoreError> {
+        for token in self.store.page::<AccessToken>(Some(name), "").await? {
+            self.store.remove::<AccessToken>(&token.id).await?;
+        }
+        self.store.remove::<SignedIn>(name).await?;
+        self.open_name(name).await
+    }
+}
