@@ -27,7 +27,8 @@ struct Supplier<'a> {
 #[derive(Default)]
 struct Share {
     listed: Vec<File>,
-    /// The names of the files that its minimum age withholds.
+    /// The names of files that no later upstream may supply, although they may not be listed: those that its minimum
+    /// age withholds, and those that it has served.
     withheld: Vec<String>,
 }
 
@@ -64,7 +65,10 @@ impl Group {
             );
             state.push(u8::from(choice.owners.contains(&member)));
         }
-        let supplies: Vec<_> = suppliers.iter().map(|it| (it.member.name(), it.supply.state())).collect();
+        let supplies: Vec<_> = suppliers
+            .iter()
+            .map(|it| (it.member.name(), it.supply.state(), it.remote.purge_state()))
+            .collect();
         let rendering = Rendering {
             repository: &self.repository,
             settings: &self.settings,
@@ -121,7 +125,7 @@ impl Group {
         Ok(suppliers)
     }
 
-    /// 404 if the upstream lacks the package. An index that `may_hide` others must list some of it.
+    /// 404 if the upstream lacks the package. One that `may_hide` others must list some of it, or have served it.
     async fn supplier<'a>(
         &self,
         member: &'a Member,
@@ -137,15 +141,19 @@ impl Group {
             Arc::new(Rows::none())
         };
         let supply = remote.supply(lookup, &own).boxed().await?;
-        if let Supply::Nothing(reason) = supply {
-            return Err(reason.unwrap_or_else(|| Error::not_found(package)));
-        }
-        if let Supply::Index(digest) = supply
-            && may_hide
-            && !package.is_empty()
-            && !remote.lists(digest, package).await?
+        let lack = match &supply {
+            Supply::Nothing(reason) => Some(reason.clone().unwrap_or_else(|| Error::not_found(package))),
+            Supply::Index(digest) if may_hide && !package.is_empty() => {
+                let is_listed = remote.lists(*digest, package).await?;
+                (!is_listed).then(|| Error::new(404, "its index lists no file"))
+            }
+            Supply::Index(_) | Supply::Fetched(_) => None,
+        };
+        let index = lookup.upstream.as_deref().unwrap_or_default();
+        if let Some(lack) = lack
+            && !(may_hide && remote.keeps(package, index).await?)
         {
-            return Err(Error::new(404, "its index lists no file"));
+            return Err(lack);
         }
         Ok(Supplier { member, remote, supply, own })
     }
@@ -192,9 +200,15 @@ impl Group {
         }
         let mut sum = Offer::default();
         let mut packages = BTreeMap::<String, Vec<(&Member, Share)>>::new();
+        let last = suppliers.last().map(|supplier| supplier.member);
+        let index = lookup.upstream.as_deref().unwrap_or_default();
         for Supplier { member, remote, supply, own } in suppliers {
             sum.release_memory();
             let mut offer = remote.offer(supply, lookup, &own).boxed().await?;
+            // A download leads to what this member has stored, so no later one may describe it.
+            if last != Some(member) {
+                offer.withheld.extend(remote.kept(&lookup.package, index).await?);
+            }
             for (package, share) in shares(&mut offer, &lookup.package) {
                 packages.entry(package).or_insert_with(|| Vec::with_capacity(1)).push((member, share));
             }
@@ -212,7 +226,7 @@ impl Group {
         Ok(sum)
     }
 
-    /// Each file is that of the first upstream that has it, even if it is withheld there.
+    /// Each file is that of the first upstream that has it, even if it is withheld or no longer listed there.
     async fn unite(&self, choice: &Choice<'_>, mut shares: Vec<(&Member, Share)>) -> Result<Vec<File>> {
         let is_hidden = !choice.owners.is_empty() && choice.readable_owners().is_empty();
         shares.retain(|(member, _)| !is_hidden && choice.upstreams.contains(member));

@@ -94,7 +94,9 @@ impl Remote {
         // It is parsed already, so it takes less than a document does.
         exchange.size_besides = last.map_or(0, |last| last.size / 2);
         // It lists files for being stored, and a purge makes the instance forget its latest index.
-        let may_list_purged = description.lists_dropped_versions && self.latest(name).is_none();
+        let lists_stored =
+            description.lists_dropped_versions || last.is_some_and(|last| last.validators.lists_vanished);
+        let may_list_purged = lists_stored && self.latest(name).is_none();
         if let Some(last) = last.filter(|last| last.validators.reader == reader && !may_list_purged)
             && self.is_current(last, &mut exchange).await?
             // After a passing 404, the same index takes back what was noted then.
@@ -156,6 +158,12 @@ impl Remote {
             let listed = std::mem::take(&mut new.files);
             new.files =
                 self.host.call(move |format| reconcile::with_superseded(format, listed, dropped)).await?;
+        }
+        // As the index of a single package outlasts a 404, so does a package's share of an index of many.
+        if name.package.is_empty() {
+            let vanished = reconcile::of_vanished(&new.files, &last.files, &fetched);
+            new.lists_vanished = !vanished.is_empty();
+            new.files.extend(vanished);
         }
         fetched.retain(|file| !self.settings.checksum_exceptions.contains(&file.name));
         if let Some(changed) = reconcile::with_stored(&mut new.files, &last, &fetched) {

@@ -136,7 +136,7 @@ impl Remote {
                 return Ok(Offer::nothing(Error::not_found(&lookup.package)));
             }
         }
-        self.hide_local(&mut index.files, own);
+        self.hide_local(&mut index.files, lookup, own);
         if self.settings.frozen && !self.host.format.locks_unfetched_versions() {
             let mut fetched = self.fetched_files(&lookup.package).await?;
             fetched.retain(|file| !self.host.format.is_metadata(file));
@@ -171,7 +171,11 @@ impl Remote {
         self.sorted(index).await
     }
 
-    fn hide_local(&self, files: &mut Vec<File>, own: &Rows) {
+    fn hide_local(&self, files: &mut Vec<File>, lookup: &Lookup, own: &Rows) {
+        // Such a name has a supply only if it was left to the upstream, whatever files it once had.
+        if self.host.is_embedded() && self.is_exclusive(&lookup.package) {
+            return;
+        }
         let mut local = HashMap::<_, HashSet<_>>::new();
         for file in own.all.iter().map(|row| &row.file) {
             local.entry(file.package.as_str()).or_default().insert(file.version.as_str());

@@ -21,7 +21,7 @@ impl Remote {
         if !self.is_public(package).await? {
             return Ok(false);
         }
-        if self.has_stored(download).await? {
+        if self.has_stored(download).await? || self.keeps(package, &name.name).await? {
             return Ok(true);
         }
         match self.index(&name, Fallback::Nothing).await {
@@ -65,6 +65,11 @@ impl Remote {
         let is_merged = is_merged || self.host.description.merges_upstreams;
         let is_by_index = matches!(download.source, Source::Index(_));
         let index = self.index_of(download).filter(|_| is_by_index || !is_merged);
+        if let Some(index) = index.as_ref().filter(|_| !is_merged)
+            && self.keeps(&download.package, &index.name).await?
+        {
+            return Ok(false);
+        }
         if let Some(index) = index
             && !self.is_missing(&index.record()).await?
         {
@@ -96,6 +101,32 @@ impl Remote {
 
     pub(in crate::host) async fn has_stored(&self, download: &Download) -> Result<bool> {
         Ok(self.fetched_file(&download.package, &download.name).await?.is_some())
+    }
+
+    /// Whether a package stays with this upstream, whatever that says now: clients have got some version of it.
+    pub(in crate::host) async fn keeps(&self, package: &str, index: &str) -> Result<bool> {
+        Ok(!package.is_empty() && !self.is_of_one_platform(index) && self.has_served(package).await?)
+    }
+
+    /// The packages and names of the files that stay with this upstream. With an empty package, those of all.
+    pub(in crate::host) async fn kept(&self, package: &str, index: &str) -> Result<Vec<(String, String)>> {
+        if self.is_of_one_platform(index) {
+            return Ok(Vec::new());
+        }
+        let served = self.fetched_files(package).await?.into_iter().filter(|file| !file.version.is_empty());
+        Ok(served.map(|file| (file.package, file.name)).collect())
+    }
+
+    /// Whether the index is one of several whole ones. A stored file may then be of another, and a later upstream may
+    /// supply this platform. What was served by this index stays listed in it.
+    fn is_of_one_platform(&self, index: &str) -> bool {
+        let description = &self.host.description;
+        description.is_whole(index) && !description.whole_indexes.iter().any(|name| name == index)
+    }
+
+    /// Changes with a purge, after which the upstream keeps less.
+    pub(in crate::host) fn purge_state(&self) -> String {
+        self.key("")
     }
 
     /// Whether a client has got some version of the package.

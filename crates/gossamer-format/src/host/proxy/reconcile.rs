@@ -20,6 +20,22 @@ pub(super) fn dropped(listed: &[File], last: &[File], stored: &[File]) -> Vec<Fi
     last.iter().filter(|file| names.contains(&file.name)).cloned().collect()
 }
 
+/// The last entries of the packages that clients have fetched, and of which an index of many lists nothing any more.
+///
+/// Versions that were never fetched are left out, since nobody could download them. An entry without a version only
+/// names its package.
+pub(super) fn of_vanished(listed: &[File], last: &[File], stored: &[File]) -> Vec<File> {
+    let stored = stored.iter().filter(|file| !file.version.is_empty());
+    let versions: HashSet<_> = stored.map(|file| (&file.package, &file.version)).collect();
+    let mut packages: HashSet<_> = versions.iter().map(|(package, _)| *package).collect();
+    for file in listed {
+        packages.remove(&file.package);
+    }
+    let is_served =
+        |file: &&File| file.version.is_empty() || versions.contains(&(&file.package, &file.version));
+    last.iter().filter(|file| packages.contains(&file.package)).filter(is_served).cloned().collect()
+}
+
 /// Adds those that have made room for a higher version. Any other was taken down, and must not stay the latest.
 pub(super) fn with_superseded(
     format: &dyn Format,

@@ -44,6 +44,9 @@ pub(super) struct UpstreamIndex {
     pub(super) reader: String,
     /// They may say which time counts.
     pub(super) options: BTreeMap<String, String>,
+    /// Whether it has packages that the upstream no longer lists.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) lists_vanished: bool,
 }
 
 /// The fields of an [`UpstreamIndex`] that tell whether it is still current.
@@ -51,6 +54,8 @@ pub(super) struct UpstreamIndex {
 pub(super) struct Validators {
     pub(super) requests: Vec<(Fetch, Option<String>)>,
     pub(super) reader: String,
+    #[serde(default)]
+    pub(super) lists_vanished: bool,
 }
 
 /// A local copy of a stored index.
@@ -185,7 +190,8 @@ impl Remote {
             if size > STORED_BYTES_MAX as u64 {
                 return Err(Error::new(502, "an index of the upstream names too many files"));
             }
-            let validators = Validators { requests: index.requests, reader: index.reader };
+            let UpstreamIndex { requests, reader, lists_vanished, .. } = index;
+            let validators = Validators { requests, reader, lists_vanished };
             let digest = Digest::sha256(&content);
             scratch.put(
                 &digest.to_string(),

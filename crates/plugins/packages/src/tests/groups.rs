@@ -293,3 +293,23 @@ async fn a_member_neither_comes_nor_goes_unnoticed() {
     include(&npm, "all", &["public"]).await;
     delete().await.ok();
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_served_version_that_its_upstream_has_dropped_lets_no_stranger_in() {
+    let (npm, vendor, upstream) = group().await;
+    offer(&vendor, "a", &[("1.0.0", DAY)]);
+    offer(&upstream, "a", &[("1.0.0", DAY), ("9.0.0", DAY)]);
+    assert_eq!(status(&npm, "a", "1.0.0").await, 200);
+    offer(&vendor, "a", &[("2.0.0", DAY)]);
+    npm.set("all", json!({ "merged": ["a"] })).await;
+    assert_eq!(versions(&npm, "all/a").await, ["2.0.0", "9.0.0"], "1.0.0 is not the stranger's");
+
+    // The last index has no fetched version, so it does not outlast this.
+    npm.set("all", json!({ "merged": [] })).await;
+    vendor.remove("a");
+    npm.get("public/a/-/a-9.0.0.tgz").await.ok();
+    npm.get("all/a").await.is_refused(404, "");
+    assert_eq!([status(&npm, "a", "1.0.0").await, status(&npm, "a", "9.0.0").await], [200, 404]);
+    npm.purge("vendor", "a").await;
+    assert_eq!(versions(&npm, "all/a").await, ["1.0.0", "9.0.0"]);
+}

@@ -136,3 +136,28 @@ async fn the_first_date_of_a_chart_counts_and_only_superseded_versions_outlast_t
     instance.purge("team", "a").await;
     assert_eq!(listed_of(&later).await, "2");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_served_chart_stays_with_its_member_even_if_none_of_its_versions_is_listed() {
+    let instance = Instance::start::<Helm>().await;
+    let [vendor, public] = [(); 2].map(|()| Upstream::start());
+    for (name, upstream, version) in [("vendor", &vendor, "2"), ("public", &public, "9")] {
+        upstream.put("file", chart("a", version, ""));
+        list(upstream, &[entry("a", version, "file")]);
+        instance.set(name, json!({ "upstream": upstream.url(""), "refresh_seconds": 0 })).await;
+    }
+    instance.set("all", json!({ "includes": ["helm/vendor", "helm/public"] })).await;
+    let entries = async || instance.get("all/index.yaml").await.json()["entries"].take();
+    instance.get("all/charts/a-2.tgz").await.ok();
+    instance.get("public/charts/a-9.tgz").await.ok();
+    // The fetched version is taken down first, and later the rest of the chart.
+    list(&vendor, &[entry("a", "1", "file")]);
+    assert_eq!(entries().await["a"][0]["version"], "1");
+    list(&vendor, &[entry("b", "1", "file")]);
+    assert_eq!(entries().await["a"], Value::Null);
+    for path in ["api/charts/a", "charts/a-9.tgz"] {
+        instance.get(&format!("all/{path}")).await.is_refused(404, "");
+    }
+    instance.purge("vendor", "a").await;
+    assert_eq!(entries().await["a"][0]["version"], "9");
+}
