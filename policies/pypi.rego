@@ -17,6 +17,7 @@
 # A project is the OCI repository artifacts/pypi/<repository>/<project>. A file is tagged there with the MD5 of its name,
 # the page as simple; the list of projects is artifacts/pypi/<repository>/simple.index:simple. Upstream files are in
 # artifacts/pypi/<repository>/<project>.upstream, tagged with the MD5 of the upstream setting's digest and their name.
+# A deleted file leaves the empty file <name>/.deleted in its project.
 #
 # This is one module, because cores of the first release refuse a policy of several.
 package router
@@ -45,7 +46,7 @@ gossamer_presentation := {
 	"label": "Python packages",
 	"shows": "packages",
 	"parts": `[^.]+(?:\.upstream)?`,
-	"hidden_names": `.*\.metadata`,
+	"hidden_names": `.*\.metadata|.*/\.deleted`,
 	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>[vV]?[0-9][^-]*?(?:-(?i:[abcdpr])[^-]*?)*?)(?:(?:-[^-]+){3,4}\.whl|\.tar(?:\.[a-z0-9]+)?|\.tgz|\.zip)`,
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/pypi/{repository}",

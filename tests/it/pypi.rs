@@ -208,6 +208,16 @@ async fn removed_files_leave_the_index_and_the_name_of_a_removed_project_is_free
     assert_eq!(page(&mesh, "").await["projects"], json!([]));
     assert_eq!(remove("demo/").await, StatusCode::NO_CONTENT);
     assert_eq!(mesh.get(&format!("{TEAM}simple/demo/")).await.status(), StatusCode::NOT_FOUND);
+
+    // The name of a file stays taken, whether it was removed by itself or with its project.
+    publish(&mesh, &Distribution::wheel("demo", "1.2", &[])).await;
+    assert_eq!(remove("demo/").await, StatusCode::NO_CONTENT);
+    for version in ["1.1", "1.2"] {
+        let (content_type, body) = Distribution::wheel_with("demo", version, &[], b"other").form();
+        let upload = mesh.request(Method::POST, TEAM).header("content-type", content_type).body(body);
+        let said = upload.send().await.unwrap().text().await.unwrap();
+        assert!(said.contains("was published and deleted"), "{said}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

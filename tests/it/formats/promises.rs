@@ -3,7 +3,9 @@
 //! A new format describes its requests in `promises/formats.rs`, and gets a line in `suite!`. Where it departs from a
 //! promise on purpose, it goes into `DIFFERENCES`, and the suite then checks that it does depart.
 
+mod deleted;
 mod formats;
+mod groups;
 mod lost;
 mod read_only;
 mod repository;
@@ -45,11 +47,13 @@ const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::RefusesTheSameFileAgain, &["cargo", "gems", "npm", "nuget"]),
     (Difference::AnswersOtherContentWith400, &["pypi"]),
     (Difference::ReplacesFiles, &["yum"]),
-    (Difference::FreesDeletedNames, &["pypi", "yum"]),
+    (Difference::FreesDeletedNames, &["yum"]),
     (Difference::AcceptsWhatRetentionDeletes, &["yum"]),
     (Difference::PromotesByFileName, &["pypi", "yum"]),
     (Difference::ListsWithheldVersions, &["apt"]),
     (Difference::FollowsRebuiltPackages, &["apt"]),
+    (Difference::HasNoGroups, &["apt", "yum"]),
+    (Difference::MergesUpstreams, &["maven"]),
     (Difference::HasBeskarsApi, &["yum"]),
 ];
 
@@ -71,6 +75,10 @@ enum Difference {
     ListsWithheldVersions,
     /// An upstream's index cannot keep the checksum of a stored file, so the file follows the index.
     FollowsRebuiltPackages,
+    /// Its indexes are signed together, so those of several repositories cannot be merged.
+    HasNoGroups,
+    /// A group has the versions of all its upstreams.
+    MergesUpstreams,
     /// It has no calls for packages and settings, and mirrors whole repositories instead of fetching on demand.
     HasBeskarsApi,
 }
@@ -85,7 +93,7 @@ async fn check(format: &Format) {
     a_published_file_never_changes(own.beside("changed")).await;
     one_of_racing_uploads_wins(own.beside("raced")).await;
     a_damaged_upload_leaves_nothing(own.beside("damaged")).await;
-    a_deleted_name_stays_taken(own.beside("deleted")).await;
+    deleted::a_name_stays_taken(own.beside("deleted"), own).await;
     a_promotion_copies_what_is_named_and_replaces_nothing(own, own.beside("promoted")).await;
     a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
     retention_keeps_the_highest_versions(own.beside("trimmed")).await;
@@ -99,9 +107,12 @@ async fn check(format: &Format) {
         local_and_reserved_names_hide_the_upstream(own.beside("hiding"), own).await;
         a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
         a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
+        deleted::no_upstream_fills_the_gap(own.beside("merged"), own).await;
+        groups::a_name_stays_with_the_member_that_has_served_it(own).await;
     }
     lost::content_comes_back(own.beside("lost")).await;
     own_files_outlast_every_instance(&mut mesh, format).await;
+    groups::only_a_purge_frees_the_name(Repository { mesh: &mesh, format, name: "own" }).await;
 
     start_instance(&mut mesh, format, "second").await;
     mesh.until_instances(format.name, 2).await;
@@ -179,28 +190,6 @@ async fn a_damaged_upload_leaves_nothing(repository: Repository<'_>) {
     assert!(repository.listed().await.is_empty());
     repository.download(1).await.is_refused(404, "");
     repository.upload(1, "whole").await.ok();
-}
-
-async fn a_deleted_name_stays_taken(repository: Repository<'_>) {
-    for minor in [1, 2] {
-        repository.upload(minor, "first").await.ok();
-    }
-    repository.delete(1).await.ok();
-    assert_eq!(repository.listed().await, [2]);
-    repository.download(1).await.is_refused(404, "");
-
-    if !repository.differs(Difference::FreesDeletedNames) {
-        repository.upload(1, "other").await.is_refused(409, "was published and deleted");
-        let forget =
-            json!({ "package": repository.format.package, "version": repository.version(1), "forget": true });
-        repository.call(Method::DELETE, "/packages", forget).await.ok();
-    }
-    repository.upload(1, "other").await.ok();
-    assert!(repository.serves(1, "other").await);
-
-    repository.delete_whole().await.ok();
-    assert!(repository.listed().await.is_empty());
-    repository.download(2).await.is_refused(404, "");
 }
 
 async fn a_promotion_copies_what_is_named_and_replaces_nothing(
@@ -287,7 +276,7 @@ async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
     if repository.differs(Difference::FreesDeletedNames) {
         reused.ok();
     } else {
-        reused.is_refused(409, "was published and deleted");
+        reused.is_refused(conflict(repository), "was published and deleted");
     }
 }
 
@@ -311,7 +300,7 @@ async fn a_clean_up_spares_what_is_protected_and_can_be_undone(repository: Repos
     assert!(repository.serves(1, "first").await);
     if !repository.differs(Difference::FreesDeletedNames) {
         repository.keep(0).await.ok();
-        repository.upload(3, "other").await.is_refused(409, "already exists");
+        repository.upload(3, "other").await.is_refused(conflict(repository), "already exists");
     }
 }
 
@@ -390,10 +379,7 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     upstream.upload(1, "first").await.ok();
     repository.follow(upstream, json!({})).await.ok();
     assert_eq!(repository.listed().await, [1]);
-    // pypi sends a file while it stores it, and only a stored file has an entity tag.
-    let is_stored =
-        async || repository.file(Method::GET, 1).send().await.unwrap().headers().contains_key("etag");
-    repository.mesh.until("the file is stored", is_stored).await;
+    repository.fetch(1).await;
     assert_eq!(repository.announced("fetched").await, [1]);
 
     upstream.delete_whole().await.ok();

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use gossamer_sdk::{ClientError, Deleted, Precondition, Reference, Tag};
+use gossamer_sdk::{ClientError, Precondition, Reference, Tag};
 use pep440_rs::Version;
 use tracing::info;
 
+use crate::deleted::{self, Afterwards};
 use crate::error::ApiError;
 use crate::file::File;
 use crate::filename::FileName;
@@ -66,50 +67,63 @@ impl Pypi {
         error.map_or(Ok(None), |error| Err(error.into()))
     }
 
-    /// Removes a file. Returns whether it existed.
+    /// Removes a file, whose name stays taken. Returns whether it existed.
     pub(crate) async fn remove_file(&self, place: &Place, name: &FileName) -> Result<bool, ApiError> {
         let Some(tag) = name.tag() else { return Ok(false) };
-        let was_there = self.untag(place, &tag).await?;
+        let was_there = self.untag(place, &tag, Afterwards::Taken).await?;
         self.index.refresh(place, &Changed::Files(BTreeSet::from([tag]))).await?;
         info!(%place, file = %name, "Removed");
         Ok(was_there)
     }
 
-    /// Removes every file of a project, and then releases its name. Returns whether there was anything.
+    /// Removes every file of a project, and then leaves the project's name to the upstream. The names of the files stay
+    /// taken. Returns whether there was anything.
     pub(crate) async fn remove_project(&self, place: &Place) -> Result<bool, ApiError> {
-        for entry in self.index.files(place).await? {
-            if let Some(tag) = crate::filename::tag(&entry.filename) {
-                self.untag(place, &tag).await?;
-            }
+        for tag in self.tags_of(place, None).await? {
+            self.untag(place, &tag, Afterwards::Taken).await?;
         }
         let was_there = self.release(place).await?;
         info!(%place, "Removed");
         Ok(was_there)
     }
 
-    /// Removes the files of a version, or all, and returns their number. `release` frees the name if none is left.
+    /// Removes the files of a version, or all, and returns their number. If their names become free, so do those that
+    /// were deleted earlier, and with the last of them the name of the project.
     pub(crate) async fn remove_version(
         &self,
         place: &Place,
         version: Option<&Version>,
-        release: bool,
+        afterwards: Afterwards,
     ) -> Result<usize, ApiError> {
-        let mut entries = self.index.files(place).await?;
-        entries.retain(|entry| version.is_none() || entry.version().as_ref() == version);
-        let tags: BTreeSet<_> =
-            entries.iter().filter_map(|entry| crate::filename::tag(&entry.filename)).collect();
+        let tags = self.tags_of(place, version).await?;
         let mut files = 0;
         for tag in &tags {
-            files += usize::from(self.untag(place, tag).await?);
+            files += usize::from(self.untag(place, tag, afterwards).await?);
         }
         self.index.refresh(place, &Changed::Files(tags)).await?;
-        let is_released = release && (files > 0 || version.is_none()) && self.release(place).await?;
+        let mut is_released = false;
+        if afterwards == Afterwards::Free {
+            let (forgotten, left) =
+                deleted::forget(&self.context.registry, place.registry(), version).await?;
+            files += forgotten;
+            if files > 0 || version.is_none() {
+                self.index.refresh(place, &Changed::Forgotten(version.cloned())).await?;
+                is_released = left == 0 && self.release(place).await?;
+            }
+        }
         if files == 0 && !is_released {
             let version = version.map(|version| format!(" {version}")).unwrap_or_default();
             return Err(ApiError::NotFound(format!("{place}{version}")));
         }
         info!(%place, files, "Removed");
         Ok(files)
+    }
+
+    /// Those of the files of a version, or of all.
+    async fn tags_of(&self, place: &Place, version: Option<&Version>) -> Result<BTreeSet<Tag>, ApiError> {
+        let mut entries = self.index.files(place).await?;
+        entries.retain(|entry| version.is_none() || entry.version().as_ref() == version);
+        Ok(entries.iter().filter_map(|entry| crate::filename::tag(&entry.filename)).collect())
     }
 
     /// The proxy must forget what it has refused while the name was taken.
@@ -119,10 +133,8 @@ impl Pypi {
         Ok(was_there)
     }
 
-    async fn untag(&self, place: &Place, tag: &Tag) -> Result<bool, ClientError> {
-        let registry = &self.context.registry;
-        let found = registry.manifest(place.registry(), &Reference::Tag(tag.clone())).await?;
-        let Some((digest, _)) = found else { return Ok(false) };
-        Ok(matches!(registry.delete_manifest(place.registry(), &digest).await?, Deleted::Now(_)))
+    async fn untag(&self, place: &Place, tag: &Tag, afterwards: Afterwards) -> Result<bool, ClientError> {
+        let reference = Reference::Tag(tag.clone());
+        deleted::delete(&self.context.registry, place.registry(), &reference, afterwards).await
     }
 }

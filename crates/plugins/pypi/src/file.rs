@@ -14,7 +14,7 @@ pub(crate) const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.file.v1.conf
 
 /// The media types of the file itself and of the METADATA in it (PEP 658). The policy looks for them.
 pub(crate) const FILE_TYPE: &str = "application/vnd.gossamer.pypi.file.v1";
-const METADATA_TYPE: &str = "application/vnd.gossamer.pypi.metadata.v1";
+pub(crate) const METADATA_TYPE: &str = "application/vnd.gossamer.pypi.metadata.v1";
 
 /// Annotations (image-spec, "Pre-Defined Annotation Keys").
 pub(crate) const TITLE: &str = "org.opencontainers.image.title";

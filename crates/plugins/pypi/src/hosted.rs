@@ -1,12 +1,17 @@
 //! What promotion, snapshots and retention need to know about projects.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Role, parts};
 use gossamer_sdk::{Context, RepositoryName, TagEntry};
 use pep440_rs::Version;
+use tracing::info;
 
+use crate::deleted::{self, Afterwards, Record};
 use crate::file::{File, TITLE};
 use crate::filename::FileName;
 use crate::index::{Changed, Index, IndexError};
@@ -14,6 +19,8 @@ use crate::names::{Format, Place, Repository};
 use crate::page;
 use crate::upstream::{self, Upstreams};
 use gossamer_format::embedded::in_api;
+
+const DELETES_AT_ONCE: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct Projects {
@@ -30,7 +37,15 @@ impl Hosted for Projects {
 
     /// The parts with a dot are the list of projects, and what was kept from an upstream.
     fn role(part: &str, entry: &TagEntry) -> Role {
-        if !part.contains('.') && File::read(&entry.manifest).is_ok() { Role::Content } else { Role::Private }
+        if part.contains('.') {
+            Role::Private
+        } else if File::read(&entry.manifest).is_ok() {
+            Role::Content
+        } else if Record::read(&entry.manifest).is_some() {
+            Role::Index
+        } else {
+            Role::Private
+        }
     }
 
     async fn admit(
@@ -40,8 +55,16 @@ impl Hosted for Projects {
         entries: Vec<TagEntry>,
     ) -> Result<(), ApiError> {
         let Some(place) = Place::of(from).filter(|_| !entries.is_empty()) else { return Ok(()) };
-        let files = entries.iter().filter_map(|entry| File::read(&entry.manifest).ok());
-        let versions = files.map(|file| file.name.version.to_string()).collect();
+        let files: Vec<_> = entries.iter().filter_map(|entry| File::read(&entry.manifest).ok()).collect();
+        let part = target.part(place.project.as_str())?;
+        for File { name, content, .. } in &files {
+            if let Some(reason) =
+                deleted::refusal(&self.context.registry, &part, name, &content.digest).await?
+            {
+                return Err(ApiError::Aborted(reason));
+            }
+        }
+        let versions = files.iter().map(|file| file.name.version.to_string()).collect();
         self.upstreams
             .proxy
             .admit_name(target.as_str(), place.project.as_str(), versions, "")
@@ -72,6 +95,14 @@ impl Hosted for Projects {
         &[]
     }
 
+    fn delete_surplus<'a>(
+        &'a self,
+        repository: Repository,
+        items: &'a [Item],
+    ) -> Option<BoxFuture<'a, Result<(), ApiError>>> {
+        Some(self.retire_all(repository, items).boxed())
+    }
+
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Version>) -> Result<(), ApiError> {
         for part in parts(&self.context, repository).await? {
             // A count alone has always been for published versions.
@@ -85,6 +116,41 @@ impl Hosted for Projects {
                 page.iter().for_each(|tagged| add(newest, &place, &part, tagged));
             }
         }
+        Ok(())
+    }
+}
+
+impl Projects {
+    /// Returns once the pages no longer list the files.
+    async fn retire_all(&self, repository: Repository, items: &[Item]) -> Result<(), ApiError> {
+        let deletes: Vec<_> = items.iter().map(|item| self.retire(item)).collect();
+        let mut deletes = stream::iter(deletes).buffer_unordered(DELETES_AT_ONCE);
+        let mut refused = Ok(());
+        while let Some(deleted) = deletes.next().await {
+            match deleted {
+                // A protected version does not keep the others.
+                Err(error @ ApiError::PermissionDenied) => refused = Err(error),
+                other => other?,
+            }
+        }
+        let parts: BTreeSet<_> = items.iter().map(|item| item.part.clone()).collect();
+        self.settle(&repository, &Vec::from_iter(parts)).await?;
+        refused
+    }
+
+    async fn retire(&self, Item { name, part, manifest }: &Item) -> Result<(), ApiError> {
+        let registry = &self.context.registry;
+        let reference = (*manifest).into();
+        // A fetched file leaves no record, so that it can be fetched again.
+        let afterwards = if Place::of(part).is_some() { Afterwards::Taken } else { Afterwards::Free };
+        match deleted::delete(registry, part, &reference, afterwards).await.map_err(ApiError::from) {
+            // Or a full repository would stay full.
+            Err(ApiError::ResourceExhausted(_)) => {
+                deleted::delete(registry, part, &reference, Afterwards::Free).await?
+            }
+            result => result?,
+        };
+        info!(%part, name, "Deleted an old version");
         Ok(())
     }
 }

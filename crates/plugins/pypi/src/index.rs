@@ -14,11 +14,13 @@ use gossamer_sdk::{
     ClientError, Deleted, Descriptor, Digest, Image, InvalidMediaType, Precondition, Reference,
     RegistryClient, RepositoryName, Tag,
 };
+use pep440_rs::Version;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 use tracing::{debug, warn};
 
+use crate::deleted::{self, Record};
 use crate::file::File;
 use crate::keyed_state::KeyedState;
 use crate::names::Place;
@@ -63,6 +65,8 @@ pub(crate) struct Index {
 pub(crate) enum Changed {
     Files(BTreeSet<Tag>),
     Everything,
+    /// This version, or each, no longer counts as deleted.
+    Forgotten(Option<Version>),
 }
 
 /// Why a page is not up to date.
@@ -135,9 +139,15 @@ impl Index {
         Ok(page.flatten().map(|page| page.files().to_vec()).unwrap_or_default())
     }
 
+    /// The page has them at hand. Without one, as in a restore, the records of the files tell.
     pub(crate) async fn deleted_versions(&self, place: &Place) -> Result<Vec<String>, IndexError> {
         let found = self.registry.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?;
-        let text = found.as_ref().and_then(|(_, manifest)| manifest.annotations().get(DELETED));
+        let Some((_, page)) = found else {
+            let records = deleted::records(&self.registry, place.registry()).await?;
+            let versions: BTreeSet<_> = records.iter().map(|(record, _)| &record.name.version).collect();
+            return Ok(versions.into_iter().rev().map(ToString::to_string).collect());
+        };
+        let text = page.annotations().get(DELETED);
         Ok(text.iter().flat_map(|text| text.split_whitespace()).map(str::to_owned).collect())
     }
 
@@ -148,8 +158,8 @@ impl Index {
         before: &Read<ProjectPage>,
         page: &ProjectPage,
     ) -> Result<Vec<String>, IndexError> {
-        let Some((_, before)) = before else { return Ok(Vec::new()) };
-        let mut deleted = before.as_ref().map(|before| before.versions().to_vec()).unwrap_or_default();
+        let before = before.as_ref().and_then(|(_, page)| page.as_ref());
+        let mut deleted = before.map(|before| before.versions().to_vec()).unwrap_or_default();
         deleted.extend(self.deleted_versions(place).await?);
         let present: BTreeSet<_> = page.versions().iter().collect();
         deleted.retain(|version| !present.contains(version));
@@ -162,12 +172,12 @@ impl Index {
         for _ in 0..ATTEMPTS_MAX {
             // The page is read first: a writer that changes a file after that writes the page after us, or makes us
             // read again.
-            let before = self.read::<ProjectPage>(place.registry()).await?;
+            let mut before = self.read::<ProjectPage>(place.registry()).await?;
             let page = match (&before, changed) {
                 (Some((_, Some(page))), Changed::Files(tags)) => {
                     page.with(&place.project, self.entries(place, tags.clone()).await?)
                 }
-                (_, Changed::Files(_) | Changed::Everything) => {
+                (_, Changed::Files(_) | Changed::Everything | Changed::Forgotten(_)) => {
                     let tags = self.registry.tags(place.registry()).await?;
                     let files = tags.into_iter().filter(|tag| *tag != PAGE_TAG);
                     let entries = self.entries(place, files).await?;
@@ -176,7 +186,12 @@ impl Index {
             };
             let is_there = !page.files().is_empty();
             let is_new = before.is_none();
-            let deleted = self.deleted_after(place, &before, &page).await?;
+            let mut deleted = self.deleted_after(place, &before, &page).await?;
+            if let Changed::Forgotten(version) = changed {
+                deleted.retain(|text| version.is_some() && text.parse::<Version>().ok() != *version);
+                // The page is written even though it lists the same files.
+                before = before.map(|(digest, _)| (digest, None));
+            }
             if is_new && !is_there
                 || self.replace(place.registry(), before, (&page, page.html()), &deleted).await?.is_some()
             {
@@ -213,6 +228,7 @@ impl Index {
                 warn!(%place, %tag, file = %file.name, "A file has the wrong tag for its name, it is not listed");
                 Ok(None)
             }
+            Err(_) if Record::read(&manifest).is_some() => Ok(None),
             Err(error) => {
                 warn!(%place, %tag, %error, "A tag does not point at a file, it is not listed");
                 Ok(None)

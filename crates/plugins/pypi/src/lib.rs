@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod api;
+mod deleted;
 mod edit;
 mod error;
 mod file;

@@ -13,6 +13,7 @@ use gossamer_sdk::{Precondition, RepositoryName};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
+use crate::deleted::Afterwards;
 use crate::error;
 use crate::names::{Place, Repository};
 use crate::plugin::Pypi;
@@ -208,8 +209,9 @@ async fn remove(
     let Deletion { repository, package, version, forget } = deletion;
     let invalid = |text: &str| ApiError::InvalidArgument(format!("{text:?} is not a valid version"));
     let version = version.map(|text| text.parse().map_err(|_| invalid(&text))).transpose()?;
-    let deleted =
-        plugin.remove_version(&place(&repository.parse()?, &package)?, version.as_ref(), forget).await?;
+    let place = place(&repository.parse()?, &package)?;
+    let afterwards = if forget { Afterwards::Free } else { Afterwards::Taken };
+    let deleted = plugin.remove_version(&place, version.as_ref(), afterwards).await?;
     Ok(Answer(json!({ "deleted": deleted })))
 }
 

@@ -12,6 +12,7 @@ use pep440_rs::Version;
 use time::OffsetDateTime;
 use tracing::{info, warn};
 
+use crate::deleted;
 use crate::error::ApiError;
 use crate::file::{Blob, File};
 use crate::filename::FileName;
@@ -54,6 +55,7 @@ impl Pypi {
         let present = self.find(&place, &name, &content).await?;
         if present.is_none() {
             self.require_retained(&place, &name).await?;
+            self.require_unused(&place, &name, &content).await?;
             self.upstreams
                 .proxy
                 .admit_name(
@@ -71,6 +73,8 @@ impl Pypi {
         // A file that exists is stored again, since the registry notices a loss only when it reads.
         match (storing.await, present) {
             (Ok(file), None) => {
+                // A file of this name may have come and gone while this one was being stored.
+                self.require_unused(&place, &file.name, &file.content).await?;
                 self.publish(&place, &file).await?;
                 info!(%place, file = %file.name, size, "Uploaded");
             }
@@ -84,6 +88,13 @@ impl Pypi {
             (Err(error), _) => return Err(error),
         }
         Ok(())
+    }
+
+    /// Refuses other content under the name of a deleted file. The status is PyPI's, since twine may skip a 409.
+    async fn require_unused(&self, place: &Place, name: &FileName, content: &Blob) -> Result<(), ApiError> {
+        let refusal =
+            deleted::refusal(&self.context.registry, place.registry(), name, &content.digest).await?;
+        refusal.map_or(Ok(()), |reason| Err(ApiError::Invalid(reason)))
     }
 
     /// Refuses an upload that would be acknowledged and then deleted.

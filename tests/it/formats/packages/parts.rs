@@ -10,6 +10,9 @@ const CORE: &str = "http://127.0.0.1:5000";
 const SYNC: &str = r#"
 sync() { skopeo sync --src docker --dest docker --src-tls-verify=false --dest-tls-verify=false \
     --src-creds sam:a-long-password --dest-creds sam:a-long-password 127.0.0.1:5000/artifacts/$1 127.0.0.1:5000/artifacts/$2; }
+copy_wheel() { tag=$(printf %s $(ls first) | md5sum | cut -c-32); skopeo copy --src-tls-verify=false --dest-tls-verify=false \
+    --src-creds sam:a-long-password --dest-creds sam:a-long-password \
+    docker://127.0.0.1:5000/artifacts/pypi/$1/tools:$tag docker://127.0.0.1:5000/artifacts/pypi/$2/tools:$tag >&2; }
 as() { curl -so answer -w '%{http_code}' -u $1:a-long-password "http://127.0.0.1:5000$2"; }
 upload() { twine upload -u ada -p a-long-password --repository-url http://127.0.0.1:5000/artifacts/pypi/$1/ $2/*.whl >&2; }
 "#;
@@ -34,6 +37,10 @@ fn a_user_who_may_push_imports_and_restores_packages_and_replaces_none() {
     );
     world.refuses("sync npm/scratch/files npm/team", "lacks the right `delete`");
     world.refuses("sync pypi/scratch/tools pypi/team", "lacks the right `delete`");
+    // A deleted wheel comes back only as it was, with the layer that has its metadata.
+    world.sh("upload spare first; gossamer package delete pypi/team tools@1.0");
+    world.refuses("copy_wheel scratch team", "lacks the right `delete`");
+    world.sh("copy_wheel spare team");
     assert_eq!(world.sh(&format!("{wheel}; {content}")), "first");
 
     world.write("second.toml", SECOND);

@@ -23,6 +23,8 @@ pub(super) struct Format {
     pub(super) list_in_index: fn(index: &str) -> Option<String>,
     /// What another repository takes as its upstream.
     pub(super) root: &'static str,
+    /// If one index lists all packages, another package, which keeps that index from becoming empty.
+    pub(super) neighbour: Option<fn() -> Upload>,
 }
 
 pub(super) struct Upload {
@@ -44,6 +46,7 @@ pub(super) const NPM: Format = Format {
     index: "demo",
     list_in_index: |_| None,
     root: "",
+    neighbour: None,
 };
 
 pub(super) const MAVEN: Format = Format {
@@ -59,6 +62,7 @@ pub(super) const MAVEN: Format = Format {
     index: "org/example/demo/maven-metadata.xml",
     list_in_index: |_| None,
     root: "",
+    neighbour: None,
 };
 
 pub(super) const APT: Format = Format {
@@ -71,6 +75,7 @@ pub(super) const APT: Format = Format {
     index: "dists/stable/main/binary-amd64/Packages",
     list_in_index: |_| None,
     root: "",
+    neighbour: Some(|| put("upload", packages::deb("other", "7.0.0", ""))),
 };
 
 pub(super) const CARGO: Format = Format {
@@ -83,6 +88,7 @@ pub(super) const CARGO: Format = Format {
     index: "index/de/mo/demo",
     list_in_index: |_| None,
     root: "index/",
+    neighbour: None,
 };
 
 pub(super) const GO: Format = Format {
@@ -95,6 +101,7 @@ pub(super) const GO: Format = Format {
     index: "example.org/demo/@v/list",
     list_in_index: |_| None,
     root: "",
+    neighbour: None,
 };
 
 pub(super) const NUGET: Format = Format {
@@ -107,6 +114,7 @@ pub(super) const NUGET: Format = Format {
     index: "v3/content/demo/index.json",
     list_in_index: |_| None,
     root: "v3/index.json",
+    neighbour: None,
 };
 
 pub(super) const GEMS: Format = Format {
@@ -119,6 +127,10 @@ pub(super) const GEMS: Format = Format {
     index: "info/demo",
     list_in_index: |_| None,
     root: "",
+    neighbour: Some(|| Upload {
+        method: Method::POST,
+        ..put("api/v1/gems", packages::gem("other", "7.0.0", ""))
+    }),
 };
 
 pub(super) const HELM: Format = Format {
@@ -131,6 +143,7 @@ pub(super) const HELM: Format = Format {
     index: "index.yaml",
     list_in_index: |_| None,
     root: "",
+    neighbour: Some(|| put("other-7.0.0.tgz", packages::chart("other", "7.0.0", ""))),
 };
 
 pub(super) const PYPI: Format = Format {
@@ -147,6 +160,7 @@ pub(super) const PYPI: Format = Format {
     index: "simple/demo/",
     list_in_index: |_| None,
     root: "simple/",
+    neighbour: None,
 };
 
 pub(super) const YUM: Format = Format {
@@ -161,6 +175,7 @@ pub(super) const YUM: Format = Format {
         index.split('"').find(|text| text.ends_with("-primary.xml.gz")).map(|path| format!("repo/{path}"))
     },
     root: "repo/",
+    neighbour: None,
 };
 
 fn put(path: &str, body: Vec<u8>) -> Upload {

@@ -56,7 +56,10 @@ impl<'a> Repository<'a> {
     }
 
     pub(super) async fn upload_content(self, minor: u8, content: Vec<u8>) -> Answer {
-        let Upload { method, path, content_type, body } = (self.format.upload)(&self.version(minor), content);
+        self.send((self.format.upload)(&self.version(minor), content)).await
+    }
+
+    pub(super) async fn send(self, Upload { method, path, content_type, body }: Upload) -> Answer {
         Answer::to(self.request(method, &path).header("content-type", content_type).body(body)).await
     }
 
@@ -67,6 +70,14 @@ impl<'a> Repository<'a> {
 
     pub(super) async fn download(self, minor: u8) -> Answer {
         Answer::to(self.file(Method::GET, minor)).await
+    }
+
+    /// Downloads a version of the upstream, and returns once it is stored.
+    pub(super) async fn fetch(self, minor: u8) {
+        // pypi sends a file while it stores it, and only a stored file has an entity tag.
+        let is_stored =
+            async || self.file(Method::GET, minor).send().await.unwrap().headers().contains_key("etag");
+        self.mesh.until("the file is stored", is_stored).await;
     }
 
     /// Whether a download brings the content that has this note.
@@ -117,6 +128,13 @@ impl<'a> Repository<'a> {
         }
         let version = json!({ "package": self.format.package, "version": self.version(minor) });
         self.call(Method::DELETE, "/packages", version).await
+    }
+
+    /// Deletes a version and frees its name. Without one, the whole package.
+    pub(super) async fn forget(self, minor: Option<u8>) -> Answer {
+        let version = minor.map(|minor| self.version(minor));
+        let fields = json!({ "package": self.format.package, "version": version, "forget": true });
+        self.call(Method::DELETE, "/packages", fields).await
     }
 
     pub(super) async fn delete_whole(self) -> Answer {

@@ -7,6 +7,9 @@ use gossamer_server::backup::SnapshotEntry;
 /// pypi writes these pages anew from the files.
 const PAGE_TYPE: &str = "application/vnd.gossamer.pypi.page.v1.config+json";
 
+/// What pypi keeps of a deleted file.
+const DELETED_TYPE: &str = "application/vnd.gossamer.pypi.deleted.v1";
+
 /// The part that marks a repository as a snapshot.
 pub(super) const MARKS: &str = "gossamer.snapshot";
 
@@ -40,6 +43,7 @@ pub(super) fn phases(entries: Vec<SnapshotEntry>) -> BTreeMap<Phase, Vec<Snapsho
     });
     let copies = copies.collect();
     let filled = entries.iter().filter(|entry| entry.tag.as_ref().is_some_and(|tag| tag != "simple"));
+    let filled = filled.filter(|entry| entry.artifact_type.as_deref() != Some(DELETED_TYPE));
     let filled = filled.map(|entry| entry.repository.clone()).collect();
     let mut phases = BTreeMap::<_, Vec<_>>::new();
     for entry in entries {
@@ -66,6 +70,8 @@ fn phase(entry: &SnapshotEntry, copies: &BTreeSet<String>, filled: &BTreeSet<Str
         (Some("pypi"), _, Some(_)) if is_emptied => Phase::Generated,
         (Some("pypi"), _, Some(_)) if part.ends_with(".upstream") => Phase::Fetched,
         (Some("pypi"), ..) if is_page => return None,
+        // The page that the first file causes learns from these which versions were deleted.
+        (Some("pypi"), _, Some(_)) if entry.artifact_type.as_deref() == Some(DELETED_TYPE) => Phase::Settings,
         // The state of a sync, which begins anew.
         (Some("yum" | "ostree" | "mirror"), "repodata" | "settings", Some("sync")) => return None,
         (Some("yum" | "ostree" | "mirror"), ..) if part.ends_with(".staged") => return None,

@@ -27,8 +27,12 @@ pub(super) fn is_same(present: &Manifest, pushed: &Manifest) -> bool {
 /// Whether `pushed` may have the name that `tombstone` keeps taken.
 pub(super) fn may_come_back(tombstone: &Manifest, pushed: &Manifest) -> bool {
     let facts = tombstone.layers().first().map(facts).unwrap_or_default();
-    let checksum = facts.pointer("/checksums/sha256").and_then(Value::as_str);
-    let is_former = pushed.layers().iter().all(|layer| checksum == Some(layer.digest.hex().as_str()));
+    let is_former = pushed.layers().iter().all(|layer| {
+        // A file may have had further layers, as a wheel has its metadata.
+        let of_type = facts.get("layers").and_then(|layers| layers.get(layer.media_type.as_str()));
+        let checksum = of_type.or(facts.pointer("/checksums/sha256")).and_then(Value::as_str);
+        checksum == Some(layer.digest.hex().as_str())
+    });
     can_change(tombstone) || (is_former && !can_change(pushed))
 }
 

@@ -1,0 +1,73 @@
+//! The name of a deleted file gets no other content, by whichever way that comes.
+
+use reqwest::Method;
+use serde_json::json;
+
+use super::repository::Repository;
+use super::{Difference, conflict};
+
+const TAKEN: &str = "was published and deleted";
+
+/// `source` has the versions 1 and 2 with other content.
+pub(super) async fn a_name_stays_taken(repository: Repository<'_>, source: Repository<'_>) {
+    for minor in [1, 2] {
+        repository.upload(minor, "first").await.ok();
+    }
+    repository.delete(1).await.ok();
+    assert_eq!(repository.listed().await, [2]);
+    repository.download(1).await.is_refused(404, "");
+
+    if !repository.differs(Difference::FreesDeletedNames) {
+        repository.upload(1, "other").await.is_refused(conflict(repository), TAKEN);
+        let same = repository.upload(1, "first").await;
+        if repository.differs(Difference::RefusesTheSameFileAgain) {
+            same.is_refused(409, TAKEN);
+        } else {
+            same.ok();
+            assert!(repository.serves(1, "first").await);
+        }
+        a_whole_package_keeps_its_names(repository, source).await;
+        repository.forget(Some(1)).await.ok();
+        repository.upload(2, "other").await.is_refused(conflict(repository), TAKEN);
+    }
+    repository.upload(1, "other").await.ok();
+    assert!(repository.serves(1, "other").await);
+
+    repository.delete_whole().await.ok();
+    assert!(repository.listed().await.is_empty());
+    for minor in [1, 2] {
+        repository.download(minor).await.is_refused(404, "");
+    }
+}
+
+async fn a_whole_package_keeps_its_names(repository: Repository<'_>, source: Repository<'_>) {
+    let package = json!({ "package": repository.format.package });
+    repository.call(Method::DELETE, "/packages", package).await.ok();
+    let name = if source.differs(Difference::PromotesByFileName) {
+        "demo-1.2*".to_owned()
+    } else {
+        format!("{}@{}", source.format.package, source.version(2))
+    };
+    let from = json!({ "from": source.full_name(), "names": [name], "force": true });
+    repository.call(Method::POST, "/promote", from).await.is_refused(409, TAKEN);
+    assert!(repository.listed().await.is_empty());
+}
+
+/// `upstream` has the versions 1, 2, 9 and 10.
+pub(super) async fn no_upstream_fills_the_gap(repository: Repository<'_>, upstream: Repository<'_>) {
+    // An upstream's index that passes unchanged cannot be merged with own packages.
+    if repository.differs(Difference::ListsWithheldVersions) {
+        return;
+    }
+    repository.follow(upstream, json!({ "merged": [repository.format.package] })).await.ok();
+    for minor in [1, 3] {
+        repository.upload(minor, "local").await.ok();
+    }
+    repository.delete(1).await.ok();
+    assert_eq!(repository.listed().await, [2, 3, 9, 10]);
+    repository.download(1).await.is_refused(404, "");
+
+    repository.forget(Some(1)).await.ok();
+    assert_eq!(repository.listed().await, [1, 2, 3, 9, 10]);
+    assert!(repository.serves(1, "own").await);
+}
