@@ -238,7 +238,7 @@ impl Follower {
         self.subscription_limits = limits;
     }
 
-    /// Sets the media types that a plugin may claim by its name, whatever its certificate lists.
+    /// Sets the media types that a plugin may claim by its name, if its certificate lists none.
     #[doc(hidden)]
     pub fn imply_media_types(&mut self, implied: BTreeMap<PluginName, Vec<GrantPattern>>) {
         self.implied = Arc::new(implied);

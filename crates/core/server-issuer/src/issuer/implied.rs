@@ -1,7 +1,7 @@
 //! The media types that the name of a bundled plugin implies, for that plugin alone.
 //!
-//! Cores before 0.4.0 know only what a certificate lists. So a plugin's grant lists them where it has room, and an
-//! agent's grant does while such a core is in the mesh.
+//! Cores before 0.4.0 know only what a certificate lists. So a plugin's grant lists them, and an agent's grant does
+//! while such a core is in the mesh.
 
 use std::collections::BTreeMap;
 
@@ -118,7 +118,8 @@ fn list_implied<'a>(grant: &mut Grant, bundled: &'a Bundled) -> Vec<&'a str> {
 
 fn names(grant: &Grant, plugin: &PluginName) -> bool {
     match &grant.role {
-        Role::Plugin(name) => name == plugin,
+        // An operator who names media types for one plugin means exactly those.
+        Role::Plugin(name) => name == plugin && grant.media_types.is_empty(),
         Role::Agent => grant.covers(plugin, &[]).is_ok(),
         Role::Core => false,
     }

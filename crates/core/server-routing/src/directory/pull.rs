@@ -63,11 +63,13 @@ pub(super) fn read(hint: &Hint, content: &[u8]) -> Result<Announcement, String> 
     Ok(announcement)
 }
 
-/// Checks that the certificate grants every media type claimed, by listing it or by the plugin's name.
+/// Checks that the certificate grants every media type claimed, by listing it or, if it lists none, by the plugin's name.
 fn check_grant(claimed: &[MediaType], grant: &Grant, implied: &Implied) -> Result<(), String> {
     let by_name = match &grant.role {
-        Role::Plugin(name) => implied.get(name).map(Vec::as_slice).unwrap_or_default(),
-        Role::Agent | Role::Core => &[],
+        Role::Plugin(name) if grant.media_types.is_empty() => {
+            implied.get(name).map(Vec::as_slice).unwrap_or_default()
+        }
+        Role::Plugin(_) | Role::Agent | Role::Core => &[],
     };
     let is_granted = |media_type: &MediaType| {
         grant.allows(media_type) || by_name.iter().any(|pattern| pattern.matches(media_type))
@@ -102,5 +104,9 @@ mod tests {
         assert!(may_claim("helm", "helm/chart"));
         assert!(!may_claim("helm", "npm/package"));
         assert!(!may_claim("notes", "helm/chart"));
+
+        let role = Role::Plugin("helm".parse().unwrap());
+        let narrowed = Grant { role, media_types: vec!["helm/index".parse().unwrap()] };
+        assert!(check_grant(&["helm/chart".parse().unwrap()], &narrowed, &implied).is_err());
     }
 }

@@ -70,7 +70,7 @@ async fn a_name_gives_an_agent_the_media_types_of_that_plugin_for_that_plugin_on
     };
 
     assert_eq!(enrol("helm", &[]).await.unwrap(), "helm/*");
-    assert_eq!(enrol("helm", &["helm/file", "own/t0"]).await.unwrap(), "helm/file own/t0 helm/*");
+    assert_eq!(enrol("helm", &["helm/file", "own/t0"]).await.unwrap(), "helm/file own/t0");
     assert_eq!(enrol("notes", &["own/t0"]).await.unwrap(), "own/t0");
     assert_eq!(enrol("notes", &["helm/file"]).await, None);
     assert_eq!(enrol("npm", &["helm/file"]).await, None);
