@@ -145,3 +145,19 @@ async fn a_page_of_large_referrers_is_no_larger_than_a_manifest() {
     }
     assert_eq!(found.len(), 3);
 }
+
+#[tokio::test]
+async fn the_parents_of_a_blob_are_found_below_a_name_and_not_beside_it() {
+    let fixture = Fixture::new().await;
+    for repository in ["a", "a/files", "a/upstream", "a-b/files", "ab"] {
+        fixture.image(repository, "v1", b"layer").await;
+    }
+    fixture.image("a/other", "v1", b"other").await;
+    fixture.blob("a/other", b"layer").await;
+    let layer = Digest::sha256(b"layer");
+    let mut found = fixture.registry.parents_below("a", &layer, 9).await.unwrap();
+    found.sort();
+    let manifest = digest_of(&image(b"layer"));
+    assert_eq!(found, ["a", "a/files", "a/upstream"].map(|repository| (name(repository), manifest)));
+    assert_eq!(fixture.registry.parents_below("a", &layer, 2).await.unwrap().len(), 2);
+}
