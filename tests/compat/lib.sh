@@ -4,8 +4,8 @@
 set -euo pipefail
 shopt -s inherit_errexit
 
-# The releases by their commits, the oldest first. The first two call themselves 0.1.0, and the third is 0.2.0.
-releases=(c51f357 0f43d0e 1c2fe342)
+# The releases by their commits, the oldest first. The first two call themselves 0.1.0, and the others are 0.2.0 and 0.3.0.
+releases=(c51f357 0f43d0e 1c2fe342 5813b53d)
 # The one that `released_program` builds: by default the first.
 commit=${GOSSAMER_RELEASE:-${releases[0]}}
 repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -56,6 +56,9 @@ current_program() {
     [ -n "${GOSSAMER_CURRENT:-}" ] || cargo build --locked --manifest-path "$repository/Cargo.toml" >&2
     realpath -e "${GOSSAMER_CURRENT:-$target/debug/gossamer}"
 }
+
+# version_of PROGRAM
+version_of() { "$1" --version | grep -oP '\d+\.\d+\.\d+' | head -n 1; }
 
 enter_scratch() {
     scratch=$(mktemp -d)

@@ -4,7 +4,7 @@
 # shellcheck source=tests/compat/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-formats=(npm maven apt cargo go)
+formats=(npm maven apt cargo go nuget gems helm)
 
 # package_path FORMAT VERSION: where a repository serves the package.
 package_path() {
@@ -14,6 +14,9 @@ package_path() {
     apt) echo "pool/stable/-/main/sample/sample_$2_all.deb" ;;
     cargo) echo "api/v1/crates/sample/$2/download" ;;
     go) echo "example.org/sample/@v/v$2.zip" ;;
+    nuget) echo "v3/content/sample/$2/sample.$2.nupkg" ;;
+    gems) echo "gems/sample-$2.gem" ;;
+    helm) echo "charts/sample-$2.tgz" ;;
     esac
 }
 
@@ -25,6 +28,9 @@ index_path() {
     apt) echo dists/stable/main/binary-amd64/Packages ;;
     cargo) echo index/sa/mp/sample ;;
     go) echo example.org/sample/@v/list ;;
+    nuget) echo v3/content/sample/index.json ;;
+    gems) echo info/sample ;;
+    helm) echo index.yaml ;;
     esac
 }
 
@@ -89,6 +95,27 @@ push_go() {
     echo 'module example.org/sample' >"example.org/sample@v$2/go.mod"
     zip -qrDX "$3" example.org
     http -T "$3" "$1/$(package_path go "$2")"
+}
+
+push_nuget() {
+    echo "<package><metadata><id>Sample</id><version>$2</version></metadata></package>" >Sample.nuspec
+    zip -qX "$3" Sample.nuspec
+    http -T "$3" "$1/v3/package"
+}
+
+push_gems() {
+    printf '%s\n' 'name: sample' 'version: !ruby/object:Gem::Version' "  version: $2" 'summary: sample' | gzip -n >metadata.gz
+    echo "$2" >version
+    tar --owner=0 --group=0 -czf data.tar.gz version
+    tar --owner=0 --group=0 --blocking-factor=1 -cf "$3" metadata.gz data.tar.gz
+    http -H 'Content-Type: application/octet-stream' --data-binary "@$3" "$1/api/v1/gems"
+}
+
+push_helm() {
+    mkdir -p sample
+    printf '%s\n' 'apiVersion: v2' 'name: sample' "version: $2" >sample/Chart.yaml
+    tar --owner=0 --group=0 -czf "$3" sample/Chart.yaml
+    http -T "$3" "$1/$(package_path helm "$2")"
 }
 
 # Makes the OpenPGP key `compat`, and has the apt plugins that start later sign with it. The caller ends gpg's agent.

@@ -3,6 +3,7 @@
 mod additions;
 mod packages;
 mod recording;
+mod resources;
 
 use std::fs;
 use std::io::Read as _;

@@ -286,6 +286,7 @@ fn the_handshake_keeps_its_bytes() {
     for (number, step) in steps.into_iter().enumerate() {
         GOLDEN.bytes(&format!("HandshakeRequest.{number}"), step.encode(log()));
     }
+    GOLDEN.bytes("HandshakeRequest.resume", Step::Resume { is_succeeded: true }.encode(log()));
     let answers = [Answer::Status(status), Answer::Done, Answer::Missing(events), Answer::Unstarted(owned)];
     for (number, answer) in answers.into_iter().enumerate() {
         GOLDEN.bytes(&format!("HandshakeResponse.{number}"), answer.encode());
@@ -319,7 +320,7 @@ fn what_members_tell_the_doctor_keeps_its_bytes() {
 #[test]
 fn backlogs_and_attempts_keep_their_bytes() {
     use gossamer_events::Owner;
-    use gossamer_events::backlog::{Attempted, BacklogReport, Range};
+    use gossamer_events::backlog::{Attempted, BacklogReport, LaneStart, LaneStarts, Range};
     GOLDEN.bytes("paths.backlog", backlog::BACKLOG_PATH);
     GOLDEN.bytes("methods.give-up", method::GIVE_UP);
     let instance = Owner::from_bytes(*NODE.as_bytes());
@@ -332,6 +333,13 @@ fn backlogs_and_attempts_keep_their_bytes() {
             |bytes| backlog::decode(bytes).unwrap(),
         );
     }
+    let start = LaneStart { sequence: 3, attempts: 2, has_crashed: true };
+    GOLDEN.message(
+        "LaneStarts",
+        LaneStarts { oldest: vec![start], rest: Sequence::new(9) },
+        |starts| backlog::with_lane_starts(&[], starts),
+        |bytes| backlog::lane_starts(bytes).unwrap().unwrap(),
+    );
     GOLDEN.message(
         "AttemptedEvents",
         vec![Attempted { sequence: Sequence::new(3), attempts: 2, reason: "locked".into() }],

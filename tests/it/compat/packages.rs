@@ -87,7 +87,7 @@ async fn an_agent_of_0_2_0_keeps_the_revision_that_has_served() {
     assert_eq!(mesh.read("agent/runs/served"), recorded);
 }
 
-async fn goes_on(mesh: &Recording) {
+pub(super) async fn goes_on(mesh: &Recording) {
     downloads_are_still_counted(mesh).await;
     refusals_still_hold(mesh).await;
     yanks_and_tags_can_be_changed(mesh).await;
@@ -162,7 +162,7 @@ async fn the_suite_is_signed_anew(mesh: &Recording) {
     tool::run(Command::new(gpgv).arg("--keyring").args([mesh.path("apt.gpg"), mesh.path("InRelease")]));
 }
 
-async fn get(mesh: &Recording, path: &str) -> Response {
+pub(super) async fn get(mesh: &Recording, path: &str) -> Response {
     reqwest::get(mesh.url(path)).await.unwrap()
 }
 

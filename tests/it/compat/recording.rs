@@ -32,7 +32,14 @@ pub(super) const R1C2FE342: Release = Release {
     directory: "0.2.0",
     plugins: &["static", "yum", "pypi", "ostree", "mirror", "npm", "maven", "apt", "cargo", "go"],
 };
-pub(super) const RELEASES: [Release; 3] = [C51F357, R0F43D0E, R1C2FE342];
+pub(super) const R5813B53D: Release = Release {
+    directory: "0.3.0",
+    plugins: &[
+        "static", "yum", "pypi", "ostree", "mirror", "npm", "maven", "apt", "cargo", "go", "nuget", "gems",
+        "helm",
+    ],
+};
+pub(super) const RELEASES: [Release; 4] = [C51F357, R0F43D0E, R1C2FE342, R5813B53D];
 
 pub(super) struct Recording {
     pub(super) release: Release,
@@ -110,7 +117,7 @@ impl Recording {
         self.start(&format!("plugin run {name} --data {name}-1 --join-file {name}.token"))
     }
 
-    /// Starts all plugins of the release but `jobs`, and waits until the core has admitted them.
+    /// Starts all plugins of the release but `jobs` and `advisories`, and waits until the core has admitted them.
     pub(super) async fn start_plugins(&self) -> Vec<Process> {
         let plugins: Vec<_> = self.release.plugins.iter().map(|name| self.start_plugin(name)).collect();
         self.until_admitted(plugins.len()).await;
