@@ -138,7 +138,7 @@ async fn presence(registry: &Registry) -> Option<Condition> {
     if !registry.is_presence_check_wanted().await.unwrap_or(false) {
         return None;
     }
-    let check = Check::ok("blobs-check", "a check that all blobs exist is running");
+    let check = Check::ok("presence", "a check that all blobs exist is running");
     let evidence =
         "a blob was lost, so a check that all others exist is running; more may be lost".to_owned();
     let advice = "`gossamer repair` finishes the check, and names all that is lost.";

@@ -40,7 +40,7 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
 
 /// Before 0.4.0, `init` gave its safe defaults to each plugin, and not to the registry.
 fn is_of_earlier_release(directory: &Path) -> bool {
-    let core = gossamer_disk::text::read(&directory.join("core.toml")).ok();
+    let core = gossamer_disk::text::read(directory.join("core.toml")).ok();
     let core = core.and_then(|text| text.parse::<toml::Table>().ok());
     core.is_some_and(|core| !core.contains_key("safe_defaults"))
 }
