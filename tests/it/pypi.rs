@@ -221,6 +221,19 @@ async fn removed_files_leave_the_index_and_the_name_of_a_removed_project_is_free
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_is_deleted_although_the_quota_has_no_room_for_its_record() {
+    let mesh = core().await.plugin("pypi").await;
+    let wheel = Distribution::wheel("demo", "1.0", &[]);
+    publish(&mesh, &wheel).await;
+    let team = mesh.request(Method::PUT, "/api/v1/teams/team").json(&json!({ "quota_bytes": 1 }));
+    assert_eq!(team.send().await.unwrap().status(), StatusCode::OK);
+    let file = format!("{TEAM}simple/demo/{}", wheel.file);
+    assert_eq!(mesh.get(&file).await.status(), StatusCode::OK);
+    mesh.request(Method::DELETE, &file).send().await.unwrap();
+    assert_eq!(mesh.get(&file).await.status(), StatusCode::NOT_FOUND);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn uploads_at_the_same_time_all_end_up_in_the_index_while_owners_come_and_go() {
     const FILES: usize = 24;
     let mut mesh = core().await.plugin("pypi").await.plugin("pypi").await;

@@ -176,6 +176,8 @@ async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
     Ok(layout.finish(&core)?)
 }
 
+/// It also spells out three of the safe defaults, as do the plugins' manifests. The core may join or restore a registry
+/// of 0.3.0, which had them only from such files.
 fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -> String {
     let is_public = !matches!(reach, Reach::Local);
     let advertise = match reach {
@@ -200,9 +202,11 @@ fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\
          # A new registry gets the safe defaults of this release.\nsafe_defaults = true\n\n\
          [cluster]\nlisten = {for_gossip}\n{advertise}{tls}\n\
+         [retention]\n# Limits of the event log. An event stays until every plugin and webhook has it.\n\
+         events = 1_000_000\nbytes = 1_073_741_824\n\n\
          [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
          # If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
-         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\n\
+         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\nupdate_includes_configure = false\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
 }

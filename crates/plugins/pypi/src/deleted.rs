@@ -10,6 +10,7 @@ use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::{ClientError, Digest, Manifest, Reference, RegistryClient, RepositoryName};
 use pep440_rs::Version;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use crate::file::{File, METADATA_TYPE, TITLE};
 use crate::filename::{self, FileName};
@@ -116,12 +117,29 @@ pub(crate) async fn delete(
             Err(error) if error.unmet().is_some() && !has_name(registry, part, &file).await? => {}
             // Cores before 0.2.0 know neither commits nor records.
             Ok(_) | Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) => {}
+            // The registry may lack room for the record. If the caller lacks a right, the deletion says so too.
+            Err(ClientError::Refused {
+                status: StatusCode::FORBIDDEN | StatusCode::INSUFFICIENT_STORAGE,
+                ..
+            }) => {
+                registry.delete_manifest(part, &digest).await?;
+                record_afterwards(registry, part, &file).await;
+                return Ok(true);
+            }
             Err(error) => return Err(error),
         }
     }
     // A commit removes only the tag, and subscribers know a deletion by the event of the manifest.
     registry.delete_manifest(part, &digest).await?;
     Ok(true)
+}
+
+/// A full repository must not stay full for the sake of a record, so the deletion stands without one.
+async fn record_afterwards(registry: &RegistryClient, part: &RepositoryName, file: &File) {
+    let Some((commit, put)) = empty_commit().zip(record_of(file)) else { return };
+    if let Err(error) = registry.commit_files(part, &commit.with(put)).await {
+        warn!(%part, file = %file.name, %error, "Cannot keep the name of a deleted file taken");
+    }
 }
 
 async fn has_name(
@@ -137,7 +155,11 @@ async fn has_name(
 fn exchange(file: &File, manifest: Digest) -> Option<Commit> {
     let mut delete = DeleteFile::new(file.name.as_str().parse().ok()?);
     delete.expected = Some(Expected::Manifest(manifest));
+    // In this order, `gossamer gc --undo` takes the record away when it brings the file back.
+    Some(empty_commit()?.with(delete).with(record_of(file)?))
+}
 
+fn record_of(file: &File) -> Option<PutFile> {
     let facts = Facts {
         checksums: Checksums { sha256: file.content.digest.hex() },
         layers: file.metadata.iter().map(|blob| (METADATA_TYPE.to_owned(), blob.digest.hex())).collect(),
@@ -146,9 +168,11 @@ fn exchange(file: &File, manifest: Digest) -> Option<Commit> {
     put.facts = Some(serde_json::to_string(&facts).ok()?.parse().ok()?);
     // Who may delete need not be allowed to create.
     put.as_plugin = true;
+    Some(put)
+}
 
+fn empty_commit() -> Option<Commit> {
     let mut commit = Commit::new(CONFIG_TYPE.parse().ok()?);
     commit.naming = Naming::Md5;
-    // In this order, `gossamer gc --undo` takes the record away when it brings the file back.
-    Some(commit.with(delete).with(put))
+    Some(commit)
 }

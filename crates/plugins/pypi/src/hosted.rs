@@ -143,13 +143,7 @@ impl Projects {
         let reference = (*manifest).into();
         // A fetched file leaves no record, so that it can be fetched again.
         let afterwards = if Place::of(part).is_some() { Afterwards::Taken } else { Afterwards::Free };
-        match deleted::delete(registry, part, &reference, afterwards).await.map_err(ApiError::from) {
-            // Or a full repository would stay full.
-            Err(ApiError::ResourceExhausted(_)) => {
-                deleted::delete(registry, part, &reference, Afterwards::Free).await?
-            }
-            result => result?,
-        };
+        deleted::delete(registry, part, &reference, afterwards).await?;
         info!(%part, name, "Deleted an old version");
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! Reads and writes the tables `history` and `history_cursor`.
 
+use std::sync::LazyLock;
+
 use gossamer_events::Sequence;
 
 use super::Applied;
@@ -10,8 +12,12 @@ use super::sql::{self, Batch, Connection, Optional, ValueRef, params};
 const KEPT: i64 = 1_000_000;
 
 /// Releases have stored no column that tells these entries from those about content.
-const OF_SETTINGS: &str = r#"AND (h.repository IS NULL OR h.record LIKE '%"resource":%'
+const OF_SETTINGS: &str = r#"(h.repository IS NULL OR h.record LIKE '%"resource":%'
     OR h.record LIKE '%"action":"configure"%' OR h.record LIKE '%"file":"settings"%')"#;
+
+static TRIM: LazyLock<String> = LazyLock::new(|| {
+    format!("DELETE FROM history AS h WHERE h.id > ?1 AND h.id <= ?2 AND NOT {OF_SETTINGS}")
+});
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryEntry {
@@ -39,7 +45,10 @@ pub enum HistoryOf {
     Team(String),
     Repository(String),
     /// Leaves out most entries about content, and none about resources or the settings that formats keep.
-    Settings,
+    Settings {
+        /// The id at which the search ends. No index has these entries, so it reads all others on its way.
+        after: u64,
+    },
 }
 
 /// The entries for the events after `after` and up to `through`.
@@ -63,11 +72,15 @@ pub(super) fn read(
     before: u64,
     entries: usize,
 ) -> sql::Result<Vec<HistoryRow>> {
-    let (filter, name) = match of {
-        HistoryOf::All => ("", None),
-        HistoryOf::Team(team) => ("AND h.team = ?3", Some(team)),
-        HistoryOf::Repository(repository) => ("AND h.repository = ?3", Some(repository)),
-        HistoryOf::Settings => (OF_SETTINGS, None),
+    let (filter, value) = match of {
+        HistoryOf::All => (String::new(), None),
+        HistoryOf::Team(team) => ("AND h.team = ?3".to_owned(), Some(ValueRef::Text(team))),
+        HistoryOf::Repository(repository) => {
+            ("AND h.repository = ?3".to_owned(), Some(ValueRef::Text(repository)))
+        }
+        HistoryOf::Settings { after } => {
+            (format!("AND h.id > ?3 AND {OF_SETTINGS}"), Some(ValueRef::Integer(signed(*after))))
+        }
     };
     let sql = format!(
         "SELECT h.id, h.item, h.record,
@@ -75,7 +88,7 @@ pub(super) fn read(
         FROM history h WHERE h.id < ?1 {filter} ORDER BY h.id DESC LIMIT ?2"
     );
     let mut parameters = vec![ValueRef::Integer(signed(before)), ValueRef::Integer(limit(entries))];
-    parameters.extend(name.map(|name| ValueRef::Text(name)));
+    parameters.extend(value);
     let statement = connection.prepare_cached(&sql)?;
     let rows = statement.query_map(parameters.as_slice(), |row| {
         Ok(HistoryRow {
@@ -109,8 +122,7 @@ pub(super) fn append(connection: &Connection, entries: &[HistoryEntry]) -> sql::
         let sql = "INSERT INTO history (id, team, repository, item, record) VALUES (?1, ?2, ?3, ?4, ?5)";
         writes.execute(sql, params![id, team, repository, item, record]);
     }
-    // Changes of resources stay, or a flood of pushes could hide them.
-    let sql = "DELETE FROM history WHERE id > ?1 AND id <= ?2 AND repository IS NOT NULL";
-    writes.execute(sql, [newest - KEPT, id - KEPT]);
+    // Changes of settings stay, or a flood of pushes could hide them.
+    writes.execute(&TRIM, [newest - KEPT, id - KEPT]);
     writes.run(connection)
 }

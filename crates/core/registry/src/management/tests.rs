@@ -75,9 +75,10 @@ async fn the_entries_about_settings_are_read_without_those_about_content() {
             .unwrap()
     );
 
-    let rows = registry.history_rows(HistoryOf::Settings, u64::MAX, 10).await.unwrap();
+    let rows = registry.history_rows(HistoryOf::Settings { after: 0 }, u64::MAX, 10).await.unwrap();
     let items: Vec<_> = rows.iter().map(|row| row.item.as_str()).collect();
     assert_eq!(items, ["team/a", "settings", "settings", "settings"]);
+    assert_eq!(registry.history_rows(HistoryOf::Settings { after: 2 }, u64::MAX, 10).await.unwrap().len(), 2);
 }
 
 #[tokio::test]

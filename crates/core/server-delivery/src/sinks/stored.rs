@@ -88,6 +88,12 @@ impl Sinks {
         self.stored().get(name).is_some_and(|subscriber| subscriber.team.is_some())
     }
 
+    /// Whether it is a webhook of the catalog that belongs to no team.
+    #[doc(hidden)]
+    pub fn is_of_registry(&self, name: &SubscriberName) -> bool {
+        self.stored().get(name).is_some_and(|subscriber| subscriber.team.is_none())
+    }
+
     pub(super) fn stored(&self) -> std::sync::MutexGuard<'_, Stored> {
         self.stored.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -89,6 +89,9 @@ pub(super) async fn show_current(State(state): State<super::AppState>, request: 
     }
     state.health.update_metrics(super::admin::of_plugins_and_agents(state.admin.cluster.clone())).await;
     let shares = state.gateway.registry.team_shares();
-    let is_owned = |prefix: &str| shares.owner(prefix).is_some();
-    answer(&state.admin.agents, |text| if sees_teams { text } else { teams::leave_out(&text, &is_owned) })
+    let owners = teams::Owners {
+        owns_prefix: &|prefix| shares.owner(prefix).is_some(),
+        is_of_registry: &|sink| sink.parse().is_ok_and(|sink| state.admin.events.sinks.is_of_registry(&sink)),
+    };
+    answer(&state.admin.agents, |text| if sees_teams { text } else { teams::leave_out(&text, &owners) })
 }

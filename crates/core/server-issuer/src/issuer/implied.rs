@@ -1,7 +1,7 @@
-//! The media types that the name of a bundled plugin implies, for that plugin alone.
+//! The media types that the name of a bundled plugin implies.
 //!
-//! Cores before 0.4.0 know only what a certificate lists. So a plugin's grant lists them, and an agent's grant does
-//! while such a core is in the mesh.
+//! A grant also lists them in the room that is left. Cores before 0.4.0 know only what a certificate lists, and an
+//! agent's other plugins may claim only that.
 
 use std::collections::BTreeMap;
 
@@ -80,10 +80,6 @@ impl Issuer {
 fn complete(mut grant: Grant, bundled: &Bundled, older_core: Option<NodeId>) -> Result<Completed, String> {
     if grant.media_types.len() > Grant::MEDIA_TYPES_MAX {
         return Err(TokenError::TooBroad.to_string());
-    }
-    // Every plugin of an agent may claim what the agent's grant lists.
-    if grant.role == Role::Agent && older_core.is_none() {
-        return Ok(Completed { grant, shortfall: None });
     }
     let left_out = list_implied(&mut grant, bundled);
     let shortfall = older_core.filter(|_| !left_out.is_empty()).map(|core| {

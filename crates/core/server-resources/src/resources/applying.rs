@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
 use gossamer_node::Chain;
-use gossamer_registry::management::HistoryOf;
+use gossamer_registry::management::{HistoryEntry, HistoryOf};
 use gossamer_server_access::access::Action;
 use gossamer_server_api::api;
 use gossamer_server_base::warn;
@@ -21,6 +21,9 @@ const PAGE: usize = 200;
 
 /// With more changes than this since a file's export, all that it changes counts as undone.
 const ENTRIES_MAX: usize = 200_000;
+
+/// A file without a stamp lists what it has undone among this many of the newest entries of the history.
+const WINDOW_WITHOUT_STAMP: u64 = 100_000;
 
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
@@ -44,10 +47,8 @@ pub(super) struct Applying<'a> {
 /// What a file was found to undo, before it was applied.
 pub(super) struct Checked {
     pub(super) undone: Vec<String>,
-    /// The resources that it names or changes.
-    items: BTreeSet<String>,
-    /// The newest entry of the history at that time.
-    through: u64,
+    /// What the history gets once the file is applied.
+    pub(super) applied: Option<HistoryEntry>,
 }
 
 impl Resources {
@@ -91,6 +92,7 @@ impl Resources {
         applying: &Applying<'_>,
         wanted: &[Document],
         plan: &[api::ResourceChange],
+        by: &str,
     ) -> Result<Checked, Error> {
         let recorded = applying.recorder.record_all().await;
         let changes_repository = plan.iter().any(|change| change.kind == Kind::Repository.word());
@@ -101,7 +103,6 @@ impl Resources {
         let items = named.chain(plan.iter().map(|it| undone::item(&it.kind, &it.name))).collect();
         let since = self.changes_since(applying.stamp.as_ref(), &items).await?;
         let undone = since.undone_by(plan);
-        let through = since.newest();
         let unagreed: Vec<_> =
             undone.iter().filter(|line| !applying.agreed.contains(*line)).cloned().collect();
         if applying.stamp.is_some() && !applying.is_dry_run && !unagreed.is_empty() {
@@ -110,22 +111,32 @@ impl Resources {
                 "the file would undo changes that were made since it was exported or applied: {first}"
             )));
         }
-        Ok(Checked { undone, items, through })
+        Ok(Checked { undone, applied: since.as_applied(plan, by, super::seconds(OffsetDateTime::now_utc())) })
     }
 
     /// Without this record the file is still applied, and the next time only asks about more.
-    pub(super) async fn record_applied(&self, applying: &Applying<'_>, checked: &Checked, by: &str) {
+    pub(super) async fn record_applied(&self, applying: &Applying<'_>, entry: HistoryEntry) {
         let recorded = async {
+            // It must follow the file's own changes.
             applying.recorder.record_all().await?;
-            let since = self.changes_since(applying.stamp.as_ref(), &checked.items).await?;
-            match since.as_applied(checked.through, by) {
-                Some(entry) => self.append(entry).await,
-                None => Ok(()),
-            }
+            self.append(entry).await
         };
         if let Err(error) = recorded.await {
             warn!(error = %Chain(&error), "Cannot record that a file of resources was applied");
         }
+    }
+
+    /// The id of an entry after which the history has all that the file needs to know.
+    async fn start_in_history(&self, stamp: Option<&Stamp>) -> Result<u64, Error> {
+        let before = stamp.map_or(u64::MAX, |stamp| stamp.position().saturating_add(1));
+        let Some(row) = self.registry.history_rows(HistoryOf::All, before, 1).await?.pop() else {
+            return Ok(0);
+        };
+        let Some(stamp) = stamp else { return Ok(row.id.saturating_sub(WINDOW_WITHOUT_STAMP)) };
+        // An entry from after the export is at its position only in another registry, or after a restore.
+        let entry = serde_json::from_str::<api::ActivityEntry>(&row.record);
+        let is_same_history = entry.is_ok_and(|entry| !stamp.is_before(row.id, entry.time));
+        Ok(if is_same_history { row.id } else { 0 })
     }
 
     async fn changes_since<'a>(
@@ -133,10 +144,11 @@ impl Resources {
         stamp: Option<&'a Stamp>,
         items: &'a BTreeSet<String>,
     ) -> Result<ChangesSince<'a>, Error> {
+        let after = self.start_in_history(stamp).await?;
         let mut since = ChangesSince::new(stamp, items);
         let mut before = u64::MAX;
         for _ in 0..ENTRIES_MAX / PAGE {
-            let rows = self.registry.history_rows(HistoryOf::Settings, before, PAGE).await?;
+            let rows = self.registry.history_rows(HistoryOf::Settings { after }, before, PAGE).await?;
             // The times of entries are only roughly in their order, so one that is old does not end the reading.
             let newer = rows.iter().filter(|row| since.add(row)).count();
             match rows.last() {

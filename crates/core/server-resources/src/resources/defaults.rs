@@ -21,12 +21,9 @@ pub async fn record_defaults(registry: &Registry) -> Result<(), gossamer_registr
 }
 
 impl Resources {
-    /// Those that a new registry would have, and about which the configuration says nothing.
+    /// Those that a new registry would have. A key of this core's may make up for one, but another core can lack it.
     pub fn missing_defaults(&self) -> Vec<SafeDefault> {
-        let is_missing = |default: &SafeDefault| {
-            !self.access.has_default(*default) && self.deciding_key(*default).is_none()
-        };
-        SafeDefault::ALL.into_iter().filter(is_missing).collect()
+        SafeDefault::ALL.into_iter().filter(|default| !self.access.has_default(*default)).collect()
     }
 
     pub async fn adopt_default(&self, by: &Principal, name: &str) -> Result<api::ResourceChanges, Error> {
@@ -41,7 +38,7 @@ impl Resources {
         report.changes.extend(self.store_default(by, default).await?);
         report.notes.extend(
             self.deciding_key(default).map(|key| {
-                format!("{name} has no effect until you remove {key} from the core's configuration")
+                format!("while the core's configuration has {key}, that decides in place of {name}")
             }),
         );
         Ok(report)

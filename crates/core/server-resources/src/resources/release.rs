@@ -35,6 +35,10 @@ impl Draft<'_> {
         if !exists && !self.has_edits() {
             return Err(Error::unknown(Kind::User, name));
         }
+        if name.contains('/') {
+            self.delete_user_of_provider(name);
+            return Ok(());
+        }
         self.delete_user(name)
     }
 

@@ -23,6 +23,10 @@ impl Stamp {
         Self { release: env!("CARGO_PKG_VERSION").to_owned(), time, position }
     }
 
+    pub(super) fn position(&self) -> u64 {
+        self.position
+    }
+
     /// Whether the export came before this entry of the history. Only the position is exact, and only the time means
     /// anything in another registry, or after a restore.
     pub(super) fn is_before(&self, position: u64, seconds: u64) -> bool {

@@ -28,6 +28,8 @@ type Differences = BTreeMap<Path, String>;
 #[derive(Debug, Serialize, Deserialize)]
 struct Applied {
     stamp: Option<String>,
+    /// In seconds since 1970, as in all entries.
+    time: u64,
     /// The newest entry of the history that the file was checked against.
     through: u64,
     /// Who has applied it. The file's own changes follow `through`, and have this name.
@@ -63,10 +65,6 @@ pub(super) fn item(kind: &str, name: &str) -> String {
 impl<'a> ChangesSince<'a> {
     pub(super) fn new(stamp: Option<&'a Stamp>, items: &'a BTreeSet<String>) -> Self {
         Self { stamp, items, applied: Vec::new(), changes: BTreeMap::new(), newest: 0, is_complete: false }
-    }
-
-    pub(super) fn newest(&self) -> u64 {
-        self.newest
     }
 
     /// Returns whether the entry is newer than the stamp.
@@ -135,15 +133,27 @@ impl<'a> ChangesSince<'a> {
         is_in_doubt.then(|| "the file is too old to tell who has changed it".to_owned())
     }
 
-    /// The entry which says that the file knows these changes. None if there are none.
-    pub(super) fn as_applied(&self, through: u64, by: &str) -> Option<HistoryEntry> {
+    /// The entry which says that the file knows these changes, and has made those of `plan`. None if there are neither.
+    pub(super) fn as_applied(
+        &self,
+        plan: &[api::ResourceChange],
+        by: &str,
+        time: u64,
+    ) -> Option<HistoryEntry> {
         let is_in_doubt = self.stamp.is_some() && !self.is_complete;
-        let items: BTreeSet<_> =
+        let mut items: BTreeSet<_> =
             if is_in_doubt { self.items.clone() } else { self.changes.keys().cloned().collect() };
+        items.extend(plan.iter().map(|change| item(&change.kind, &change.name)));
         if items.is_empty() {
             return None;
         }
-        let applied = Applied { stamp: self.stamp.map(Stamp::to_string), through, by: by.to_owned(), items };
+        let applied = Applied {
+            stamp: self.stamp.map(Stamp::to_string),
+            time,
+            through: self.newest,
+            by: by.to_owned(),
+            items,
+        };
         let record = json!(applied).to_string();
         Some(HistoryEntry { team: None, repository: None, item: APPLIED.to_owned(), record })
     }

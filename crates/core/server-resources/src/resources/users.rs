@@ -221,10 +221,6 @@ impl Draft<'_> {
     }
 
     pub(super) fn delete_user(&mut self, name: &str) -> Result<(), Error> {
-        if name.contains('/') && self.is_of_person(name) {
-            self.delete_user_of_provider(name);
-            return Ok(());
-        }
         let mut user = self.view().current_user(name);
         if user.is_disabled && (name.contains('/') || self.view().is_of_file(name)) {
             return Err(Error::Conflict(format!(
@@ -237,14 +233,14 @@ impl Draft<'_> {
             name,
             User { enabled_at: user.enabled_at, line: user.line, is_removed: true, ..User::default() },
         );
-        if self.is_of_person(name) && !self.view().is_of_file(name) {
+        if self.is_of_person(name) && !name.contains('/') && !self.view().is_of_file(name) {
             self.mark_released(name);
         }
         Ok(())
     }
 
     /// A lock-out stays, because the provider may still sign the user in.
-    fn delete_user_of_provider(&mut self, name: &str) {
+    pub(super) fn delete_user_of_provider(&mut self, name: &str) {
         let is_disabled = self.view().current_user(name).is_disabled;
         if is_disabled {
             self.notes.push(format!("{name} stays disabled until you run `gossamer user enable {name}`"));

@@ -50,7 +50,8 @@ impl Resources {
         if let Some(applying) = applying {
             let mut whole = tried.clone();
             planned.iter().for_each(|(_, described)| add_to_report(&mut whole, described.clone()));
-            checked = Some(self.check_undoing(applying, wanted, &whole.changes).await?);
+            checked =
+                Some(self.check_undoing(applying, wanted, &whole.changes, &client.principal().name()).await?);
             request.planned = applying.stamp.as_ref().map(|_| tried.changes.as_slice());
         }
         // The catalog comes first, because a format needs the leave to reach its upstream.
@@ -69,8 +70,8 @@ impl Resources {
             report.notes.extend(change.notes);
         }
         if let Some((applying, checked)) = applying.zip(checked) {
-            if !is_dry_run {
-                self.record_applied(applying, &checked, &client.principal().name()).await;
+            if let Some(entry) = checked.applied.filter(|_| !is_dry_run) {
+                self.record_applied(applying, entry).await;
             }
             report.undone = checked.undone;
         }

@@ -27,7 +27,7 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
         ("name", json!(plugin.name)),
         ("command", json!([layout.program()?, "plugin", "run", plugin.name])),
     ];
-    if WITH_UPSTREAMS.contains(&plugin.name) && is_of_earlier_release(&layout.directory) {
+    if WITH_UPSTREAMS.contains(&plugin.name) {
         document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
     }
     let document = serde_json::Value::from_iter(document);
@@ -36,13 +36,6 @@ pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> i
         format!("{document:#}\n").as_bytes(),
         Readers::Everybody,
     )
-}
-
-/// Before 0.4.0, `init` gave its safe defaults to each plugin, and not to the registry.
-fn is_of_earlier_release(directory: &Path) -> bool {
-    let core = gossamer_disk::text::read(directory.join("core.toml")).ok();
-    let core = core.and_then(|text| text.parse::<toml::Table>().ok());
-    core.is_some_and(|core| !core.contains_key("safe_defaults"))
 }
 
 /// Its entry in `agent.toml`.

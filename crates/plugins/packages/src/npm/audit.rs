@@ -110,12 +110,6 @@ fn advisories(used: &ByPackage<BTreeSet<String>>, upstream: &Upstream) -> Result
         return Ok(super::advisories::affecting(used, own));
     }
     let public = upstream.public(used.keys().cloned())?;
-    // Clients show an empty answer as "0 vulnerabilities", and they would repeat a request that gets a 5xx.
-    if upstream.url.is_empty() && public.is_empty() && !used.is_empty() {
-        let reason = "nothing was checked: the repository has no upstream, and the registry no advisories for npm \
-            (see `gossamer advisories add`)";
-        return Err(Error::new(409, reason));
-    }
     let used: BTreeMap<_, _> = used.iter().filter(|(name, _)| public.contains(*name)).collect();
     if used.is_empty() {
         return Ok(Advisories::new());

@@ -130,17 +130,6 @@ async fn keys_and_attestations_pass_but_nothing_of_a_local_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_audit_without_advisories_and_an_upstream_says_that_nothing_was_checked() {
-    let npm = Instance::start::<Npm>().await;
-    publish(&npm, "team/own", "1.0.0", "").await.ok();
-    npm.set("all", json!({ "includes": ["npm/team"] })).await;
-    for repository in ["team", "all"] {
-        let path = format!("{repository}/-/npm/v1/security/advisories/bulk");
-        npm.send("POST", &path, &[], r#"{"e": ["1.0.0"]}"#).await.is_refused(409, "nothing was checked");
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_audit_fails_if_the_upstream_does() {
     let (npm, upstream) = with_upstream().await;
     upstream.handle(|_, _| Reply::status(501));

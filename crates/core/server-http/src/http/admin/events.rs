@@ -38,7 +38,7 @@ const TAILS_MAX: usize = 64;
 /// What this part of the admin API needs besides the registry and the directory.
 pub struct Events {
     fanout: Fanout,
-    pub(super) sinks: Sinks,
+    pub(in crate::http) sinks: Sinks,
     /// Set while the core is stopping, which ends the streams.
     leaving: Arc<AtomicBool>,
     tails: Arc<Semaphore>,

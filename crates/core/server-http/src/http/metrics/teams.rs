@@ -1,12 +1,16 @@
 //! Leaves out the series whose labels can name a team. Pure.
 
-/// The name of a webhook is cut at this length in that of its sink, which may then be the team's alone.
-const CUT_AT: usize = 26;
+/// Tells what belongs to teams.
+pub(super) struct Owners<'a> {
+    /// Whether a team owns the repositories with this prefix.
+    pub(super) owns_prefix: &'a dyn Fn(&str) -> bool,
+    /// Whether this sink is that of a webhook in the catalog which belongs to no team.
+    pub(super) is_of_registry: &'a dyn Fn(&str) -> bool,
+}
 
-/// `is_owned` says whether a team owns the repositories with a prefix.
-pub(super) fn leave_out(metrics: &str, is_owned: &dyn Fn(&str) -> bool) -> String {
+pub(super) fn leave_out(metrics: &str, owners: &Owners<'_>) -> String {
     let is_shown =
-        |line: &&str| line.starts_with('#') || !labels(line).any(|label| names_team(label, is_owned));
+        |line: &&str| line.starts_with('#') || !labels(line).any(|label| names_team(label, owners));
     metrics.split_inclusive('\n').filter(is_shown).collect()
 }
 
@@ -18,20 +22,18 @@ fn labels(line: &str) -> impl Iterator<Item = (&str, &str)> {
     pairs.map(|(name, value)| (name, value.trim_matches('"')))
 }
 
-fn names_team((name, value): (&str, &str), is_owned: &dyn Fn(&str) -> bool) -> bool {
+fn names_team((name, value): (&str, &str), owners: &Owners<'_>) -> bool {
     match name {
         // The quota of the whole registry has no name.
         "below" => !value.is_empty(),
-        "cache" => is_owned(value),
-        "upstream" => value.strip_prefix("cache/").is_some_and(is_owned),
-        "plugin" | "sink" => value.strip_prefix("sink:").is_some_and(is_of_catalog),
+        "cache" => (owners.owns_prefix)(value),
+        "upstream" => value.strip_prefix("cache/").is_some_and(owners.owns_prefix),
+        // The sink of a webhook in the catalog is called `NAME--ID`. Its series outlast it, and may be a team's then.
+        "plugin" | "sink" => {
+            value.starts_with("sink:") && value.contains("--") && !(owners.is_of_registry)(value)
+        }
         _ => false,
     }
-}
-
-/// The sink of a webhook in the catalog is called `TEAM-NAME--ID`. Its series outlast it, so only that name can tell.
-fn is_of_catalog(sink: &str) -> bool {
-    sink.rsplit_once("--").is_some_and(|(name, _)| name.contains('-') || name.len() >= CUT_AT)
 }
 
 #[cfg(test)]
@@ -46,7 +48,7 @@ mod tests {
             (r#"gossamer_registry_quota_used{below="",what="bytes"} 1"#, true),
             (r#"gossamer_sinks_deliveries_total{sink="sink:shop-chat--0a1b",outcome="later"} 1"#, false),
             (r#"gossamer_fanout_lag_seconds_bucket{plugin="sink:shop-chat--0a1b",le="1"} 1"#, false),
-            (r#"gossamer_events_due{plugin="sink:audit--0a1b"} 1"#, true),
+            (r#"gossamer_events_due{plugin="sink:audit-log--0a1b"} 1"#, true),
             (r#"gossamer_events_due{plugin="sink:of-the-file"} 1"#, true),
             (r#"gossamer_events_due{plugin="npm"} 1"#, true),
             (r#"gossamer_cache_stored_bytes{cache="shop/hub"} 1"#, false),
@@ -57,6 +59,10 @@ mod tests {
         let all: String = lines.iter().map(|(line, _)| format!("{line}\n")).collect();
         let shown: String =
             lines.iter().filter(|(_, is_shown)| *is_shown).map(|(line, _)| format!("{line}\n")).collect();
-        assert_eq!(leave_out(&all, &|prefix| prefix.starts_with("shop/")), shown);
+        let owners = Owners {
+            owns_prefix: &|prefix| prefix.starts_with("shop/"),
+            is_of_registry: &|sink| sink == "sink:audit-log--0a1b",
+        };
+        assert_eq!(leave_out(&all, &owners), shown);
     }
 }

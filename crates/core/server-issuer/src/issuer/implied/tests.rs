@@ -39,6 +39,12 @@ fn the_media_types_of_bundled_plugins_take_no_room() {
 }
 
 #[test]
+fn where_there_is_room_an_agents_other_plugins_may_claim_them_too() {
+    let completed = complete(grant(Role::Agent, &["yum", "indexer"], 1), &bundled(), None).unwrap();
+    assert!(lists(&completed.grant, "yum") && !lists(&completed.grant, "npm"));
+}
+
+#[test]
 fn an_older_core_gets_them_listed_and_what_does_not_fit_is_named() {
     let older = Some(NodeId::from_bytes([1; 16]));
     let roomy = complete(grant(Role::Agent, &["helm", "yum"], 1), &bundled(), older).unwrap();
@@ -52,13 +58,13 @@ fn an_older_core_gets_them_listed_and_what_does_not_fit_is_named() {
 }
 
 #[tokio::test]
-async fn a_name_gives_an_agent_the_media_types_of_that_plugin_for_that_plugin_only() {
+async fn in_a_full_grant_a_name_gives_an_agent_the_media_types_of_that_plugin_for_that_plugin_only() {
     let directory = tempfile::tempdir().unwrap();
     let settings = Settings { bundled: bundled(), ..Settings::default() };
     let mesh = "dev".parse().unwrap();
     let issuer = Issuer::open_with(directory.path(), &mesh, Lifetimes::of(HOUR), settings).unwrap();
     issuer.advertise(vec!["192.0.2.1:7946".parse().unwrap()]);
-    let granted = issuer.completed(grant(Role::Agent, &["helm", "npm", "notes"], 1)).unwrap();
+    let granted = issuer.completed(grant(Role::Agent, &["helm", "npm", "notes"], 29)).unwrap();
     let (key, now) = (NodeKey::generate().unwrap(), OffsetDateTime::now_utc());
     let agent = issuer.state.authority.load().enrol(key, &granted, HOUR, now).unwrap().peer();
     let enrol = async |plugin: &str, claimed: &[&str]| {

@@ -95,6 +95,14 @@ fn a_release_ends_what_was_issued_and_lets_no_disabled_user_in() {
 }
 
 #[test]
+fn a_file_that_prunes_does_not_free_a_disabled_name_whose_roles_it_keeps() {
+    let mut world = with_sign_on(&json!([]));
+    world.apply(grants(SAM), false).unwrap();
+    world.put(Kind::User, SAM, json!({ "disabled": true })).unwrap();
+    assert_refused(world.apply(grants(SAM), true), "would let the user in again");
+}
+
+#[test]
 fn a_robot_is_no_longer_bound_to_a_released_name() {
     let mut world = with_sign_on(&json!([]));
     let binding = |issuer, login| json!({ "robot": "ci", "issuer": issuer, "claims": { "login": login } });

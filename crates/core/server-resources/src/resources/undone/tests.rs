@@ -50,22 +50,34 @@ impl History {
     }
 
     fn undone(&self, stamp: Option<&Stamp>, item: &str, before: &Value, after: &Value) -> Vec<String> {
-        let (kind, name) = item.split_once('/').unwrap();
-        let plan = json!([{ "kind": kind, "name": name, "before": before, "after": after }]);
-        let plan: Vec<api::ResourceChange> = serde_json::from_value(plan).unwrap();
-        let lines = self.since(stamp, &[item.to_owned()].into()).undone_by(&plan);
+        let lines = self.since(stamp, &[item.to_owned()].into()).undone_by(&plan(item, before, after));
         lines.iter().map(|line| line.split(" at 1970").next().unwrap().to_owned()).collect()
     }
 
     fn apply(&mut self, stamp: Option<&Stamp>, item: &str, before: &Value, after: &Value) {
-        let through = self.0.len() as u64;
+        let entry = self.plan(stamp, item, before, after);
         if before != after {
             self.change("ada", item, before, after);
         }
-        if let Some(entry) = self.since(stamp, &[item.to_owned()].into()).as_applied(through, "ada") {
+        if let Some(entry) = entry {
             self.append(&entry.item, entry.record);
         }
     }
+
+    /// The entry with which ada's application of the file will end.
+    fn plan(&self, stamp: Option<&Stamp>, item: &str, before: &Value, after: &Value) -> Option<HistoryEntry> {
+        self.since(stamp, &[item.to_owned()].into()).as_applied(
+            &plan(item, before, after),
+            "ada",
+            self.next(),
+        )
+    }
+}
+
+fn plan(item: &str, before: &Value, after: &Value) -> Vec<api::ResourceChange> {
+    let (kind, name) = item.split_once('/').unwrap();
+    let change = json!({ "kind": kind, "name": name, "before": before, "after": after });
+    Vec::from_iter((before != after).then(|| serde_json::from_value(change).unwrap()))
 }
 
 #[test]
@@ -134,10 +146,9 @@ fn a_change_by_somebody_else_while_a_file_is_applied_stays_unknown_to_it() {
     let mut history = History::default();
     let stamp = history.export(0);
     let [open, closed] = [json!({ "readers": ["anonymous"] }), json!({})];
+    let entry = history.plan(Some(&stamp), "repository/a", &closed, &open).unwrap();
     history.change("ada", "repository/a", &closed, &open);
     history.change("olga", "repository/a", &open, &closed);
-    let entry =
-        history.since(Some(&stamp), &["repository/a".to_owned()].into()).as_applied(0, "ada").unwrap();
     history.append(&entry.item, entry.record);
     assert_eq!(history.undone(Some(&stamp), "repository/a", &closed, &open).len(), 1);
 }
