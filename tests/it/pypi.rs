@@ -221,6 +221,28 @@ async fn removed_files_leave_the_index_and_the_name_of_a_removed_project_is_free
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn another_spelling_of_a_name_gets_no_other_content() {
+    let mesh = core().await.plugin("pypi").await;
+    let first = Distribution::wheel("my_demo", "1.0", &[]);
+    publish(&mesh, &first).await;
+    publish(&mesh, &Distribution::wheel("my_demo", "2.0", &[])).await;
+    publish_to(&mesh, "/artifacts/pypi/other/", &Distribution::wheel("My_Demo", "1.0", &[])).await;
+    for is_deleted in [false, true] {
+        for (project, version) in [("My_Demo", "1.0"), ("my.demo", "1.0"), ("my_demo", "1.0.0")] {
+            let answer = upload(&mesh, TEAM, &Distribution::wheel(project, version, &[])).await;
+            let said = answer.text().await.unwrap();
+            assert!(said.contains("another spelling"), "{project} {version}, deleted {is_deleted}: {said}");
+        }
+        let call = json!({ "repository": "artifacts/pypi/team", "from": "artifacts/pypi/other" });
+        let promotion = mesh.request(Method::POST, "/artifacts/pypi/api/v1/repository/promote").json(&call);
+        let said = promotion.send().await.unwrap().text().await.unwrap();
+        assert!(said.contains("another spelling"), "deleted {is_deleted}: {said}");
+        let file = format!("{TEAM}simple/my-demo/{}", first.file);
+        mesh.request(Method::DELETE, &file).send().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_is_deleted_although_the_quota_has_no_room_for_its_record() {
     let mesh = core().await.plugin("pypi").await;
     let wheel = Distribution::wheel("demo", "1.0", &[]);

@@ -94,7 +94,9 @@ async fn a_new_registry_has_all_defaults_and_its_configuration_still_decides() {
     assert!(adopted["notes"].to_string().contains("access.update_includes_configure"), "{adopted}");
 
     std::fs::write(mesh.path("short"), "x\n").unwrap();
+    admin.run("rule set earlier --principals user/eve --repositories shop/** --rights pull");
     let added = admin.output("user add eve --password-file short");
+    assert!(String::from_utf8_lossy(&added.stderr).contains("the rule earlier already names"), "{added:?}");
     assert!(
         added.status.success() && String::from_utf8_lossy(&added.stderr).contains("easy to guess"),
         "{added:?}"

@@ -10,6 +10,8 @@ async fn readers_open_their_repository_and_no_other() {
     for repository in ["data", "data/internal", "data/files"] {
         mesh.put(&format!("/artifacts/static/{repository}/file/a.txt"), repository).await;
     }
+    std::fs::write(mesh.path("a.txt"), "private").unwrap();
+    admin.is_refused("push static --repo data/file/private a.txt", "cannot be a repository");
     let ways = async |repository: &str| {
         let mut statuses = Vec::new();
         for path in [

@@ -73,6 +73,9 @@ pub(super) async fn run(command: Push, api: &Api, output: Output) -> anyhow::Res
 /// The uploads for each argument.
 async fn static_files(api: &Api, PushFiles { repo, files }: PushFiles) -> anyhow::Result<Vec<Vec<Upload>>> {
     let repository = Managed::resolve(api, "static", &repo).await?;
+    // In a URL, the first `file` ends the name, so the files would go to another repository and its readers.
+    let has_separator = repository.name.split('/').skip(3).any(|component| component == "file");
+    anyhow::ensure!(!has_separator, "{repo} cannot be a repository, because `file` ends its name in URLs");
     let place = format!("/{}/file", repository.name);
     let uploads = |given: &PathBuf| {
         let found = walk::files(given)?;

@@ -54,6 +54,11 @@ impl Record {
         let facts = serde_json::from_str(annotations.get(FACTS)?).ok()?;
         Some(Self { name, facts })
     }
+
+    /// The checksum of the deleted file, in hex.
+    pub(crate) fn sha256(&self) -> &str {
+        &self.facts.checksums.sha256
+    }
 }
 
 /// Why this content cannot have this name, if a deleted file had it with other content.

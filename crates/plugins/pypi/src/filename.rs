@@ -60,6 +60,23 @@ impl FileName {
     pub(crate) fn tag(&self) -> Option<Tag> {
         tag(&self.text)
     }
+
+    /// Whether installers take both for the same file, as they do `Demo-1.0.tar.gz` and `demo-1.0.0.tar.gz`.
+    pub(crate) fn is_other_spelling_of(&self, other: &Self) -> bool {
+        self.text != other.text
+            && self.project == other.project
+            && self.version == other.version
+            && self.variant().eq_ignore_ascii_case(other.variant())
+    }
+
+    /// What follows the version: a wheel's build and tags, or the ending of a source archive.
+    fn variant(&self) -> &str {
+        let variant = match self.kind {
+            Kind::Wheel => self.text.splitn(3, '-').nth(2),
+            Kind::Source => SOURCES.into_iter().find(|ending| self.text.ends_with(ending)),
+        };
+        variant.unwrap_or_default()
+    }
 }
 
 /// The md5 of a file's name, in hex. The name itself may contain a `+`, which tags do not allow.

@@ -16,8 +16,8 @@ use crate::file::{File, TITLE};
 use crate::filename::FileName;
 use crate::index::{Changed, Index, IndexError};
 use crate::names::{Format, Place, Repository};
-use crate::page;
 use crate::upstream::{self, Upstreams};
+use crate::{page, spellings};
 use gossamer_format::embedded::in_api;
 
 const DELETES_AT_ONCE: usize = 16;
@@ -61,6 +61,13 @@ impl Hosted for Projects {
             if let Some(reason) =
                 deleted::refusal(&self.context.registry, &part, name, &content.digest).await?
             {
+                return Err(ApiError::Aborted(reason));
+            }
+        }
+        if let Some(there) = Place::of(&part) {
+            let named: Vec<_> = files.iter().map(|file| (&file.name, &file.content.digest)).collect();
+            let refusal = spellings::refusal(&self.index, &self.context.registry, &there, &named).await;
+            if let Some(reason) = refusal.map_err(crate::error::ApiError::from)? {
                 return Err(ApiError::Aborted(reason));
             }
         }

@@ -17,6 +17,7 @@ mod names;
 mod page;
 mod page_format;
 mod plugin;
+mod spellings;
 mod spool;
 mod upload;
 mod upstream;

@@ -12,7 +12,6 @@ use pep440_rs::Version;
 use time::OffsetDateTime;
 use tracing::{info, warn};
 
-use crate::deleted;
 use crate::error::ApiError;
 use crate::file::{Blob, File};
 use crate::filename::FileName;
@@ -22,6 +21,7 @@ use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
 use crate::plugin::Pypi;
 use crate::spool::{self, Spooled};
+use crate::{deleted, spellings};
 
 /// A file that was received and has passed inspection.
 struct Upload {
@@ -56,6 +56,7 @@ impl Pypi {
         if present.is_none() {
             self.require_retained(&place, &name).await?;
             self.require_unused(&place, &name, &content).await?;
+            self.require_one_spelling(&place, &name, &content).await?;
             self.upstreams
                 .proxy
                 .admit_name(
@@ -94,6 +95,17 @@ impl Pypi {
     async fn require_unused(&self, place: &Place, name: &FileName, content: &Blob) -> Result<(), ApiError> {
         let refusal =
             deleted::refusal(&self.context.registry, place.registry(), name, &content.digest).await?;
+        refusal.map_or(Ok(()), |reason| Err(ApiError::Invalid(reason)))
+    }
+
+    async fn require_one_spelling(
+        &self,
+        place: &Place,
+        name: &FileName,
+        content: &Blob,
+    ) -> Result<(), ApiError> {
+        let files = [(name, &content.digest)];
+        let refusal = spellings::refusal(&self.index, &self.context.registry, place, &files).await?;
         refusal.map_or(Ok(()), |reason| Err(ApiError::Invalid(reason)))
     }
 

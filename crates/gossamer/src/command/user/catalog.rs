@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, Session};
+use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, Resources, Session};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -29,6 +29,7 @@ pub(super) async fn run(
             let mut fields = with_password(password, temporary)?;
             fields.insert("groups".to_owned(), json!(groups));
             user(api, &name).create(fields).await?;
+            warn_of_rules(api, &name).await;
             say(&name, "added", output)
         }
         UserCommand::Passwd(options) => passwd(options, api, output).await,
@@ -92,6 +93,18 @@ async fn remove(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {
     }
     notes.iter().for_each(|note| eprintln!("gossamer: {}", print::visible(note)));
     say(&name, "removed", output)
+}
+
+/// A rule may be older than the user: a file keeps its rules after a deletion, and so did the catalog before 0.4.0.
+async fn warn_of_rules(api: &Api, name: &str) {
+    let principal = format!("user/{}", account(name));
+    let Ok(answer) = api.read::<Resources>("/api/v1/rules").await else { return };
+    for rule in answer.typed.rules.iter().filter(|rule| rule.principals.contains(&principal)) {
+        eprintln!(
+            "Warning: the rule {} already names {principal}. If it was meant for an earlier user, remove the name there.",
+            print::visible(&rule.name)
+        );
+    }
 }
 
 /// The change is made, also if they cannot be listed.
