@@ -353,7 +353,7 @@ allowed("plain") := true"#;
         let name = repository(name);
         assert!(access.may(&alice, Action::Pull, &name).await, "{name}");
         assert_eq!(
-            access.rules.load().memo.get(&Question::of(&alice, Action::Pull, Some(&name))),
+            access.rules.load().memo.get(&access.question(&alice, Action::Pull, Some(&name))),
             remembered
         );
     }
