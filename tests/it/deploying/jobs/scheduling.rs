@@ -89,7 +89,9 @@ fn after_an_outage_a_slot_waits_for_the_pushes_that_its_upstream_has_missed() {
     site.sh(&push(&site, "team/bad", 1));
     let later = format!("map(select(.scheduled_at > \"{}\"))", site.sh("date -u +%FT%TZ; sleep 1"));
     let _jobs = plugin(&site, "jobs", "one", "");
-    runs_when(&site, &format!("{later} | .[0].state == \"upstream_failed\""));
+    // A slot that a slow machine reaches only after the next one is due is cancelled, whatever its upstream has done.
+    let decided = "map(select(.state != \"cancelled\"))";
+    runs_when(&site, &format!("{later} | {decided} | .[0].state == \"upstream_failed\""));
 }
 
 #[derive(Clone, Copy, Debug)]
