@@ -119,7 +119,7 @@ impl Pypi {
         Ok(files)
     }
 
-    /// Those of the files of a version, or of all.
+    /// The tags of the files of one version, or of all versions.
     async fn tags_of(&self, place: &Place, version: Option<&Version>) -> Result<BTreeSet<Tag>, ApiError> {
         let mut entries = self.index.files(place).await?;
         entries.retain(|entry| version.is_none() || entry.version().as_ref() == version);

@@ -33,7 +33,7 @@ requests! {
 
     #[doc(hidden)]
     struct GuardWarningsQuery {
-        /// Of a guard or a repository, in full. A cache of images is `PREFIX/**`.
+        /// The name of a guard or a repository, in full. A cache of images is `PREFIX/**`.
         name: String,
     }
 }

@@ -27,7 +27,7 @@ impl Home {
     /// Creates the agent's home below `parent`, and removes those that killed agents have left empty there.
     pub(super) fn enter(parent: &Parent, data: &Path) -> Option<Self> {
         let (Parent::V1(above) | Parent::V2(above)) = parent;
-        // Of the groups of version 2, only the root lacks this file. Any other parent was delegated to this agent alone.
+        // In version 2, only the root group lacks this file. Any other parent was delegated to this agent alone.
         let is_own = above.join("cgroup.type").exists();
         if is_own || above.ancestors().any(is_home) {
             return None;

@@ -7,7 +7,7 @@ use crate::access::store::Record;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct BoundName {
-    /// Of the principal, exactly as rules spell it.
+    /// The name of the principal, exactly as rules spell it.
     name: String,
     /// None while the name is open.
     person: Option<String>,

@@ -22,7 +22,7 @@ pub struct OpenGroup {
     pub name: RepositoryName,
     /// At any depth.
     pub members: Vec<RepositoryName>,
-    /// Those of them that serve what the group refuses.
+    /// The members that serve what the group refuses.
     pub open: Vec<RepositoryName>,
 }
 

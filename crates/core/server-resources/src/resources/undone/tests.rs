@@ -124,7 +124,7 @@ fn the_settings_that_a_format_keeps_count_too() {
     let expected = expected.map(|line| format!("repository npm/shop: {line} (changed by olga"));
     assert_eq!(history.undone(Some(&stamp), item, &present, &wanted), expected);
 
-    // Of some formats, the history has only a digest.
+    // The history has only a digest of some formats' settings.
     history.configure("settings:tag", &json!("sha256:00"));
     assert_eq!(history.undone(Some(&stamp), item, &present, &wanted).len(), 4);
 }
