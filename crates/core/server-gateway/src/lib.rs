@@ -1,11 +1,9 @@
 #![doc = include_str!("../README.md")]
 
-pub mod admission;
 pub mod gateway;
 #[doc(hidden)]
 pub mod groups;
 pub mod listeners;
-pub mod lookups;
 pub mod overlaps;
 pub mod responses;
 #[cfg(test)]
@@ -13,6 +11,8 @@ pub mod responses;
 mod testing;
 #[doc(hidden)]
 pub mod withholding;
+
+pub use gossamer_server_admission::{admission, lookups};
 
 // Where the shared test helpers look for it.
 #[cfg(test)]

@@ -3,6 +3,7 @@
 pub mod content;
 #[doc(hidden)]
 pub mod downloads;
-pub mod problem;
 pub mod ranges;
 pub mod sandbox;
+
+pub use gossamer_server_admission::problem;

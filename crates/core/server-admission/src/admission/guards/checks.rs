@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 use super::sources::Edition;
 use super::{Guards, Selection};
 use crate::admission::keys::Keys;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// OSV has news every day, so after this a mirror or a copy of it has stopped.
 const QUIET_SECONDS_MAX: u64 = 7 * 86_400;

@@ -9,7 +9,7 @@ use super::classifier::Classifier;
 use super::package::{self, Package};
 use super::rpms::Rpms;
 use super::{Question, Source, artifact};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 pub(crate) struct Inspector {
     pub(crate) allowances: Allowances,

@@ -29,7 +29,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::admission::{Inspector, Question, Source};
-use crate::responses::problem::{Problem, REFUSED_BY_GUARD};
+use crate::problem::{Problem, REFUSED_BY_GUARD};
 use coverage::{Coverage, Coverages};
 pub use groups::OpenGroup;
 pub use inventory::{Entry, Extent, Selection, Unchecked};
@@ -53,7 +53,7 @@ const FLAWS_MAX: usize = 1000;
 pub struct Through(pub RepositoryName);
 
 /// What only the gateway can find out about formats.
-pub(crate) trait Formats: Send + Sync {
+pub trait Formats: Send + Sync {
     /// At any depth. Empty for a repository that is no group.
     fn members_of<'a>(
         &'a self,
@@ -88,7 +88,7 @@ pub(crate) struct Passed {
 }
 
 impl Guards {
-    pub(crate) fn new(
+    pub fn new(
         registry: &Registry,
         access: &Arc<Access>,
         directory: &Directory,

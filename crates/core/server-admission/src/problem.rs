@@ -13,7 +13,8 @@ use hyper::ext::ReasonPhrase;
 use serde::Serialize;
 
 /// How the reason of a guard's denial begins.
-pub(crate) const REFUSED_BY_GUARD: &str = "refused by the guard of";
+#[doc(hidden)]
+pub const REFUSED_BY_GUARD: &str = "refused by the guard of";
 
 /// The id of the routing decision, which `explain` accepts.
 pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
@@ -87,7 +88,8 @@ impl Problem {
     }
 
     /// Adds the member `error`, for the clients of a plugin in whose place the core refuses.
-    pub(crate) fn for_plugin(self) -> Self {
+    #[doc(hidden)]
+    pub fn for_plugin(self) -> Self {
         let code = match self.status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => "PermissionDenied",
             StatusCode::CONFLICT => "Aborted",

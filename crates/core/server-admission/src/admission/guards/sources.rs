@@ -17,7 +17,7 @@ use tokio::task::spawn_blocking;
 
 use super::memo::Memo;
 use super::verdicts::fingerprint;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 const SHARDS_AT_ONCE: usize = 4;
 /// The memory of an advisory, and of each version or alias in it.

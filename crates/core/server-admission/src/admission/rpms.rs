@@ -13,7 +13,7 @@ use hashlink::LruCache;
 use super::artifact::unread;
 use super::cannot_judge;
 use super::rpm_header::{self, BEGINNING_BYTES, Header, MAIN_BYTES};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 const REMEMBERED_MAX: usize = 16_384;
 

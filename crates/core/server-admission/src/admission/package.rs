@@ -19,13 +19,13 @@ const PYPI_SOURCES: [&str; 6] = [".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tar.xz
 
 /// The value of `input.access.artifact.package`.
 #[derive(Serialize)]
-pub(crate) struct Package {
+pub struct Package {
     pub(crate) format: PluginName,
-    pub(crate) name: String,
-    pub(crate) version: String,
+    pub name: String,
+    pub version: String,
     /// None if the manifest does not say.
     #[serde(with = "time::serde::rfc3339::option")]
-    pub(crate) published: Option<OffsetDateTime>,
+    pub published: Option<OffsetDateTime>,
     upstream: bool,
     #[serde(skip)]
     pub(crate) file: String,
@@ -45,7 +45,7 @@ struct Described {
 }
 
 impl Package {
-    pub(crate) fn of(repository: &RepositoryName, stored: &StoredManifest) -> Option<Self> {
+    pub fn of(repository: &RepositoryName, stored: &StoredManifest) -> Option<Self> {
         let manifest = &stored.manifest;
         let tag = &"untagged".parse().ok()?;
         let file =

@@ -13,7 +13,7 @@ use super::{Guards, unread};
 use crate::admission::keys::Keys;
 use crate::admission::verifier::{LAYER_BYTES_MAX, Verifier};
 use crate::admission::{UNNAMED_TYPE, artifact, attachment};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 const FLAW_BYTES: usize = 256;
 /// Of an index that lists attachments.

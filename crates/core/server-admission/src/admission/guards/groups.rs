@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Guards;
 use crate::admission::artifact::find;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 const FACTS: &str = "dev.gossamer.file.facts";
 /// The types of the layer in which pypi keeps its upstream. Other formats have it among the facts.

@@ -7,7 +7,7 @@ use http::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// The largest description: room for the largest manifest, and for a thousand referrers with certificates.
 const BYTES_MAX: usize = 16 << 20;

@@ -15,7 +15,7 @@ use super::Guards;
 use super::memo::Memo;
 use crate::admission::artifact::find;
 use crate::admission::verifier::Verifier;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// So that downloads share one look at teams, snapshots and groups. A change of a guard ends it at once.
 const LEASE: Duration = Duration::from_millis(200);
@@ -124,7 +124,7 @@ impl Guards {
     }
 
     /// Whether a guard may refuse what a format fetches for this repository or a member of it. In doubt, yes.
-    pub(crate) async fn apply_below(&self, repository: &RepositoryName) -> bool {
+    pub async fn apply_below(&self, repository: &RepositoryName) -> bool {
         let Ok(members) = self.formats.members_of(repository).await else { return true };
         let format = repository.plugin();
         let is_relevant =

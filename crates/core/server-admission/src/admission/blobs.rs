@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use super::allowance::busy;
 use super::artifact::{find, unread};
 use super::{Admission, Question, Refusal, Source};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// The artifact type under which the policy sees a blob that no manifest names.
 pub(crate) const UNNAMED_TYPE: &str = "application/vnd.gossamer.blob.v1";

@@ -16,7 +16,8 @@ use gossamer_registry::{Error, Page, Registry, StoredManifest};
 const TAGS_MAX: usize = 10_000;
 
 /// Begins the text of a lookup that failed in an outage. Clients may see only these: others can name repositories.
-pub(crate) const OUTAGE: &str = "the registry is unavailable: ";
+#[doc(hidden)]
+pub const OUTAGE: &str = "the registry is unavailable: ";
 
 /// Answers lookups from the registry of this core: from memory, or by one indexed read.
 #[derive(Clone)]

@@ -11,7 +11,8 @@ mod data;
 pub mod guards;
 mod inspector;
 mod keys;
-pub(crate) mod package;
+#[doc(hidden)]
+pub mod package;
 mod rpm_header;
 mod rpms;
 mod runtimes;
@@ -40,7 +41,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::lookups::RegistryLookups;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 pub(crate) use blobs::UNNAMED_TYPE;
@@ -55,7 +56,8 @@ pub use source::Source;
 use verifier::Verifier;
 
 /// How the reason of a denial begins.
-pub(crate) const REFUSED: &str = "refused by the admission policy";
+#[doc(hidden)]
+pub const REFUSED: &str = "refused by the admission policy";
 
 /// The `[admission]` table.
 #[derive(Clone, Debug, Deserialize)]
@@ -206,7 +208,8 @@ impl Admission {
         &self.0.guards
     }
 
-    pub(crate) fn has_policy(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_policy(&self) -> bool {
         self.0.compiled.load().is_some()
     }
 

@@ -13,7 +13,7 @@ use super::coverage::{Coverage, is_public};
 use super::{Guards, unread};
 use crate::admission::artifact::find;
 use crate::admission::package::{self, Package};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// The parts of each repository.
 type Parts = BTreeMap<String, Vec<RepositoryName>>;

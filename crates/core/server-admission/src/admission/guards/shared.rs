@@ -22,7 +22,7 @@ use super::{Guards, enforce, unread};
 use crate::admission::artifact::find;
 use crate::admission::blobs::{MANIFESTS_MAX, is_known_to_all};
 use crate::admission::{Question, Source, attachment};
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// So that the downloads of one file share a look into the catalog. It delays only the refusal of content that was
 /// served before a second manifest came to name it.

@@ -15,7 +15,7 @@ use super::cosign::{self, Verified};
 use super::package::Package;
 use super::source::Coming;
 use super::verifier::Verifier;
-use crate::responses::problem::Problem;
+use crate::problem::Problem;
 
 /// The most referrers of one manifest, indexes above it, and manifests below it. A policy cannot judge by a part of
 /// them, so an artifact with more is refused.
