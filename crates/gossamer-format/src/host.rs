@@ -107,7 +107,7 @@ impl Shared {
         format: Arc<dyn Format>,
         hosting: Hosting,
     ) -> Result<Arc<Self>, PluginError> {
-        Ok(Self::new(context, format, hosting, Client::from_env()?, HidingUploads::of_variable()?))
+        Ok(Self::new(context, format, hosting, Client::from_env()?, group::hiding_uploads_of_variable()?))
     }
 
     fn new(

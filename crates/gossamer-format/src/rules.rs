@@ -2,8 +2,8 @@
 
 use gossamer_wildcard::Syntax;
 pub use gossamer_wildcard::is_reserved;
+use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-use time::{Duration, OffsetDateTime};
 use url::Url;
 
 /// Of each list of patterns, and of each pattern.
@@ -66,17 +66,7 @@ pub fn split_version(text: &str) -> (&str, Option<&str>) {
     gossamer_wildcard::split_version(text)
 }
 
-/// When a version that is too young `now` will be old enough.
-pub fn withheld_until(
-    published: OffsetDateTime,
-    age_seconds: u32,
-    now: OffsetDateTime,
-) -> Option<OffsetDateTime> {
-    let until = published.saturating_add(Duration::seconds(age_seconds.into()));
-    (age_seconds > 0 && until > now).then_some(until)
-}
-
-/// The reason of the 403 for such a version.
+/// The reason of the 403 for a version that is too young.
 pub fn withholding(package: &str, version: &str, until: OffsetDateTime) -> String {
     let until = until.truncate_to_second().format(&Rfc3339).unwrap_or_default();
     format!(

@@ -6,6 +6,8 @@ mod inventory;
 mod pack;
 mod safeguards;
 mod scheduler;
+#[doc(hidden)]
+pub mod settings;
 mod staging;
 mod synchroniser;
 mod table;

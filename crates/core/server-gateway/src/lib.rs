@@ -6,6 +6,8 @@ pub mod groups;
 pub mod listeners;
 pub mod overlaps;
 pub mod responses;
+#[doc(hidden)]
+pub mod settings;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]
 mod testing;

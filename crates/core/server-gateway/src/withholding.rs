@@ -4,24 +4,20 @@
 //! lift the minimum age, and gets everything. All others get the same refusal for what is withheld and for what is not
 //! stored.
 
-mod minimum_age;
-
-use futures::TryStreamExt as _;
 use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, Registry, StoredManifest};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
+use gossamer_settings::Settings;
+use serde_json::Value;
 use time::OffsetDateTime;
 
 use crate::admission::package::Package;
 use crate::responses::problem::Problem;
-use minimum_age::MinimumAge;
+use crate::settings;
 
 /// The manifests of one blob that are judged. A blob with more is withheld, since one of the others may be young.
 const PARENTS_MAX: usize = 256;
-
-/// Of the layer with a repository's settings.
-const SETTINGS_BYTES_MAX: u64 = 2 << 20;
 
 /// Of the config that all files share, which is empty or `{}`.
 const CONFIG_BYTES_MAX: u64 = 2;
@@ -30,7 +26,7 @@ const CONFIG_BYTES_MAX: u64 = 2;
 pub struct Withholding<'a> {
     registry: &'a Registry,
     stored: &'a RepositoryName,
-    age: MinimumAge,
+    age: Settings,
     missing: Missing,
 }
 
@@ -129,17 +125,36 @@ impl<'a> Withholding<'a> {
     }
 }
 
-/// That of the part's repository, if it has one.
-async fn minimum_age(registry: &Registry, part: &Part) -> Result<Option<MinimumAge>, Error> {
-    let Some((stored, place)) = part.settings() else { return Ok(None) };
-    let settings = match registry.manifest(&stored, &place.tag.clone().into()).await {
-        Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Ok(None),
-        found => found?,
-    };
-    let layers = settings.manifest.layers();
-    let Some(media_type) = &place.layer else { return Ok(MinimumAge::of_facts(layers.first())) };
-    let Some(layer) = layers.iter().find(|layer| layer.media_type == *media_type) else { return Ok(None) };
-    let blob = registry.blob(&stored, &layer.digest).await?;
-    let content: Vec<_> = blob.read(0..blob.size().min(SETTINGS_BYTES_MAX)).await?.try_collect().await?;
-    Ok(MinimumAge::of_json(&content.concat()))
+/// The minimum age of the part's repository with its exceptions, if it has one.
+async fn minimum_age(registry: &Registry, part: &Part) -> Result<Option<Settings>, Error> {
+    let Some(stored) = settings::manifest(registry, part).await? else { return Ok(None) };
+    let layers = settings::in_layers(registry, part, &stored.manifest).await?;
+    Ok(minimum_age_in(layers.into_iter().next().unwrap_or_default()))
+}
+
+/// Settings that cannot be read withhold every version.
+fn minimum_age_in(stored: Value) -> Option<Settings> {
+    let read = Settings::of_keys(stored, &["minimum_age_seconds", "age_exceptions"]);
+    let age = read.unwrap_or_else(|_| Settings { minimum_age_seconds: u32::MAX, ..Settings::default() });
+    (age.minimum_age_seconds > 0).then_some(age)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn settings_that_cannot_be_read_withhold_everything() {
+        assert!(minimum_age_in(json!({ "reserved": ["a"], "of_a_later_release": 1 })).is_none());
+        for age in [Value::Null, json!({ "minimum_age_seconds": "3d" })].map(minimum_age_in) {
+            assert!(age.unwrap().withholds(
+                "a",
+                "1",
+                Some(OffsetDateTime::UNIX_EPOCH),
+                OffsetDateTime::now_utc()
+            ));
+        }
+    }
 }

@@ -9,6 +9,7 @@ use axum::routing::{delete, get, post};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
+use gossamer_settings::calls::{self, Shown};
 use serde::Deserialize;
 use serde_json::json;
 use tracing::info;
@@ -32,27 +33,6 @@ pub(super) enum Failure {
 #[derive(Deserialize)]
 struct Named {
     repository: String,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct NewSettings {
-    repository: String,
-    settings: Settings,
-    revision: Option<String>,
-    #[serde(default)]
-    dry_run: bool,
-    /// For a dry run, in place of the stored leave to reach private networks.
-    allow: Option<Vec<String>>,
-    #[serde(default)]
-    defaults: bool,
-}
-
-#[derive(Deserialize)]
-struct SettingsQuery {
-    repository: String,
-    #[serde(default)]
-    defaults: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -143,9 +123,9 @@ async fn describe(State(host): Host) -> Answer {
 
 async fn settings(
     State(host): Host,
-    Parameters(call, _): Parameters<SettingsQuery>,
+    Parameters(call, _): Parameters<calls::Query>,
 ) -> Result<Answer, Failure> {
-    show(&host, host.settings(&host.repository(&call.repository)?).await?, call.defaults).await
+    show(&host, host.settings(&host.repository(&call.repository)?).await?, call.defaults, Vec::new()).await
 }
 
 async fn last_sync(State(host): Host, Parameters(call, _): Parameters<Named>) -> Result<Answer, Failure> {
@@ -166,23 +146,26 @@ async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>)
     Ok(Answer(json!({ "url": url, "failure": failure })))
 }
 
-async fn show(host: &Shared, settings: Settings, has_defaults: bool) -> Result<Answer, Failure> {
-    let settings = &host.shown(settings).await?;
-    let mut answer = vec![("settings", json!(settings)), ("revision", json!(revision(settings)))];
-    answer.extend(has_defaults.then(|| ("defaults", json!(Settings::default()))));
-    Ok(Answer(answer.into_iter().collect()))
+async fn show(
+    host: &Shared,
+    settings: Settings,
+    has_defaults: bool,
+    warnings: Vec<String>,
+) -> Result<Answer, Failure> {
+    let manifest = settings.revision;
+    let shown = Shown::new(host.shown(settings).await?, manifest, has_defaults.then(Settings::default));
+    Ok(Answer(json!(Shown { warnings, ..shown })))
 }
 
-fn revision(settings: &Settings) -> String {
-    settings.revision.map(|revision| revision.to_string()).unwrap_or_default()
-}
-
-async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) -> Result<Answer, Failure> {
+async fn set(
+    State(host): Host,
+    Parameters(call, _): Parameters<calls::Change<Settings>>,
+) -> Result<Answer, Failure> {
     let repository = host.repository(&call.repository)?;
-    let settings = call.settings.checked(&host).map_err(Error::invalid)?;
+    let settings = host.checked(call.settings).map_err(Error::invalid)?;
     let settings = host.with_members(&repository, settings).await?;
     if call.allow.is_some() && !call.dry_run {
-        return Err(Error::invalid("allow is only for a dry run: store it with --upstream-allow").into());
+        return Err(Error::invalid(calls::ALLOW_NEEDS_DRY_RUN).into());
     }
     // Going offline must work whatever has become of the address.
     if let Some(url) = settings.upstream.as_ref().filter(|_| !settings.is_offline()) {
@@ -197,20 +180,17 @@ async fn set(State(host): Host, Parameters(call, _): Parameters<NewSettings>) ->
     };
     if call.dry_run {
         let stored = host.settings(&repository).await?;
-        if call.revision.is_some_and(|expected| expected != revision(&stored)) {
-            return Err(Error::conflict("the settings have changed since that revision").into());
+        if call.revision.is_some_and(|expected| expected != calls::revision(stored.revision)) {
+            return Err(Error::conflict(calls::OUTDATED).into());
         }
-        return show(&host, Settings { revision: stored.revision, ..settings }, call.defaults).await;
+        return show(&host, Settings { revision: stored.revision, ..settings }, call.defaults, Vec::new())
+            .await;
     }
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
     host.settings_changed(&repository);
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");
-    let mut shown = show(&host, host.settings(&repository).await?, call.defaults).await?;
-    let warnings = host.warnings_of_members(&repository).await;
-    if let Some(fields) = shown.0.as_object_mut().filter(|_| !warnings.is_empty()) {
-        fields.insert("warnings".to_owned(), warnings.into());
-    }
-    Ok(shown)
+    let stored = host.settings(&repository).await?;
+    show(&host, stored, call.defaults, host.warnings_of_members(&repository).await).await
 }
 
 async fn search(State(host): Host, Parameters(call, _): Parameters<Search>) -> Result<Answer, Failure> {

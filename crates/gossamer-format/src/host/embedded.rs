@@ -12,10 +12,11 @@ use futures::future::BoxFuture;
 
 use gossamer_sdk::lifecycle::Item;
 use gossamer_sdk::{Context, Finding, PluginError, RepositoryName, TaskScope};
+pub use gossamer_settings::{HidingUploads, Selection, Settings};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
-pub use super::group::{GROUP, HidingUploads, Selection};
+pub use super::group::{GROUP, hiding_uploads_of_variable};
 pub use super::lifecycle::in_api;
 pub use super::notes::noting;
 use super::origin::{self, CallOrigin};
@@ -23,8 +24,7 @@ use super::proxy::FETCHED;
 pub use super::publish::{PUBLISHED, stated_time};
 use super::requests::{RENDERING_MAX, late};
 pub use super::row::Row;
-use super::settings::LEASE;
-pub use super::settings::Settings;
+use super::settings::{LEASE, has_cache_to_freeze};
 use super::store::{part, query};
 use super::{Hosting, Shared, answer, api};
 use crate::{Download, Error, File, Format, Lookup, Result};
@@ -153,12 +153,12 @@ impl Proxy {
         let Ok(repository) = self.0.repository(repository) else { return Ok(false) };
         match self.0.settings(&repository).await {
             Err(error) if error.is_of_older_cores() => Ok(false),
-            settings => settings?.has_cache_to_freeze(),
+            settings => has_cache_to_freeze(&settings?),
         }
     }
 
     pub fn checked(&self, settings: Settings) -> Result<Settings, String> {
-        settings.checked(&self.0)
+        self.0.checked(settings)
     }
 
     /// Completes and checks what new settings say about the members of a group.
@@ -240,7 +240,7 @@ impl Proxy {
         let settings = self.0.settings(&repository).await?;
         let mut visit = |Row { mut file, manifest, .. }| {
             file.name = file.name.split_once('/').unwrap_or_default().1.to_owned();
-            if !settings.may_change(&file) {
+            if !file.may_change(&settings) {
                 items.push(Item { name: file.name, part: part.clone(), manifest });
             }
         };

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, try_join_all};
 use gossamer_sdk::Delegation;
+pub(super) use gossamer_settings::{HidingUploads, Selection};
 
 use super::Shared;
 use super::proxy::Remote;
@@ -27,8 +28,7 @@ use super::store::Repository;
 use crate::{Error, Result};
 pub(super) use findings::Findings;
 use member::{Member, Step};
-pub use settings::Selection;
-pub use uploads::{GROUP, HidingUploads};
+pub use uploads::{GROUP, hiding_uploads_of_variable};
 
 /// With the group itself. One that is included twice counts twice.
 const MEMBERS_MAX: usize = 128;

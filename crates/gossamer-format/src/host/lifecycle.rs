@@ -62,7 +62,11 @@ impl Hosted for Packages {
     }
 
     async fn has_upstream(&self, repository: &Repository) -> Result<bool, ApiError> {
-        self.0.settings(repository).await.and_then(|settings| settings.has_cache_to_freeze()).map_err(in_api)
+        self.0
+            .settings(repository)
+            .await
+            .and_then(|settings| super::settings::has_cache_to_freeze(&settings))
+            .map_err(in_api)
     }
 
     async fn freeze_upstream(&self, source: &Repository, copy: &Repository) -> Result<(), ApiError> {

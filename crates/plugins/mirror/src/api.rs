@@ -6,15 +6,16 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
 use axum::routing::{delete, get};
-use gossamer_sdk::Precondition;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters, logs, required, swagger};
 use gossamer_sdk::files::File;
 use gossamer_sdk::sync::Synchroniser as _;
+use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
+use gossamer_sdk::{Digest, PluginError, Precondition};
 use serde::Deserialize;
 use serde_json::json;
 
 use crate::entry::{Details, Record};
-use crate::plugin::{Mirror, Repository};
+use crate::plugin::{Format, Mirror, Repository};
 use crate::settings::{Change, Config, Properties, SETTINGS, sources};
 use crate::sync::Plan;
 
@@ -51,6 +52,7 @@ pub(crate) fn router(plugin: Arc<Mirror>) -> Router {
         .route("/repository/file:list", get(list))
         .route("/repository/file:count", get(count))
         .route("/repository/file:mode", delete(delete_by_mode))
+        .merge(gossamer_sdk::sync::settings::router())
         .route("/doc/swagger.yaml", swagger(include_str!("swagger.yaml")));
     Router::new().nest("/artifacts/mirror/api/v1", api).with_state(plugin)
 }
@@ -77,18 +79,6 @@ impl Mirror {
         }
     }
 
-    async fn store(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        precondition: Precondition,
-    ) -> Result<Answer, ApiError> {
-        let written = SETTINGS
-            .write(&self.files.context().registry, repository.metadata(), properties, precondition)
-            .await?;
-        self.files.until_handled(repository, written).await.map(done)
-    }
-
     async fn sync(
         &self,
         repository: &Repository,
@@ -107,6 +97,59 @@ impl Mirror {
     }
 }
 
+impl MirrorSettings<Format> for Mirror {
+    type Properties = Properties;
+    const KIND: MirrorKind = MirrorKind::Tree;
+
+    async fn read(&self, repository: &Repository) -> Result<(Option<Digest>, Properties), ApiError> {
+        let stored = SETTINGS.read(&self.files.context().registry, repository.metadata()).await?;
+        let (manifest, properties) = stored.unzip();
+        Ok((manifest, properties.unwrap_or_default()))
+    }
+
+    async fn check(
+        &self,
+        repository: &Repository,
+        old: &Properties,
+        new: &Properties,
+    ) -> Result<(), ApiError> {
+        new.clone().changed(Change::default())?;
+        if new.mirror && !old.mirror && self.files.has_files(repository).await? {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{repository} has files, and a mirror deletes all that its upstream lacks: mirror into another \
+                 repository, or accept that with --force of `gossamer mirror set` (in the API: force)"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn save(
+        &self,
+        repository: &Repository,
+        properties: &Properties,
+        expected: Precondition,
+    ) -> Result<Digest, ApiError> {
+        let registry = &self.files.context().registry;
+        let written = SETTINGS.write(registry, repository.metadata(), properties, expected).await?;
+        let manifest = written.manifest;
+        self.files.until_handled(repository, written).await?;
+        Ok(manifest)
+    }
+
+    async fn probe(
+        &self,
+        repository: &str,
+        url: &str,
+        probe: Probe<'_>,
+    ) -> Result<Option<String>, PluginError> {
+        let client = self.scheduler.synchroniser().client.for_repository(repository);
+        Ok(match probe {
+            Probe::Address(allow) => client.refusal_of(&url.parse()?, allow).await?,
+            Probe::Request => client.try_upstream(&url.parse()?).await?,
+        })
+    }
+}
+
 fn done((): ()) -> Answer {
     Answer(json!({}))
 }
@@ -114,7 +157,9 @@ fn done((): ()) -> Answer {
 async fn create(State(plugin): Plugin, Parameters(fields, _): Request) -> Result<Answer, ApiError> {
     let (repository, properties) = (fields.repository()?, Properties::default().changed(fields.change()?)?);
     match plugin.properties(&repository).await {
-        Err(ApiError::NotFound(_)) => plugin.store(&repository, &properties, Precondition::Nothing).await,
+        Err(ApiError::NotFound(_)) => {
+            plugin.save(&repository, &properties, Precondition::Nothing).await.map(drop).map(done)
+        }
         Err(error) => Err(error),
         Ok(_) => Err(ApiError::AlreadyExists(repository.to_string())),
     }
@@ -132,14 +177,11 @@ async fn change(State(plugin): Plugin, Parameters(fields, _): Request) -> Result
         }
         read => read?,
     };
-    let (was_mirror, new) = (old.mirror, old.changed(fields.change()?)?);
-    if new.mirror && !was_mirror && !fields.force && plugin.files.has_files(&repository).await? {
-        let advice = "mirror into another repository, or accept that with --force (in the API: force)";
-        return Err(ApiError::FailedPrecondition(format!(
-            "{repository} has files, and a mirror deletes all that its upstream lacks: {advice}"
-        )));
+    let new = old.clone().changed(fields.change()?)?;
+    if !fields.force {
+        plugin.check(&repository, &old, &new).await?;
     }
-    plugin.store(&repository, &new, precondition).await
+    plugin.save(&repository, &new, precondition).await.map(drop).map(done)
 }
 
 async fn delete_repository(

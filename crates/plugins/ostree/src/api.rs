@@ -6,14 +6,15 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use gossamer_sdk::Precondition;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters, required, swagger};
 use gossamer_sdk::sync::check_interval;
+use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
+use gossamer_sdk::{Digest, PluginError, Precondition};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::format::Repository;
+use crate::format::{Format, Repository};
 use crate::plugin::Ostree;
 use crate::settings::{Properties, Remote, Request, SETTINGS};
 use crate::store::Store;
@@ -53,6 +54,7 @@ pub(crate) fn router(plugin: Arc<Ostree>) -> Router {
         .route("/repository/summary", post(summarise))
         .route("/repository/sync", get(status).post(sync))
         .route("/repository/last-sync", get(last_sync))
+        .merge(gossamer_sdk::sync::settings::router())
         .route("/doc/swagger.yaml", swagger(include_str!("swagger.yaml")));
     Router::new().nest("/artifacts/ostree/api/v1", api).with_state(plugin)
 }
@@ -80,11 +82,12 @@ impl Ostree {
         repository: &Repository,
         properties: &Properties,
         precondition: Precondition,
-    ) -> Result<(), ApiError> {
-        let written = SETTINGS
-            .write(&self.files.context().registry, repository.metadata(), properties, precondition)
-            .await?;
-        self.files.until_handled(repository, written).await
+    ) -> Result<Digest, ApiError> {
+        let registry = &self.files.context().registry;
+        let written = SETTINGS.write(registry, repository.metadata(), properties, precondition).await?;
+        let manifest = written.manifest;
+        self.files.until_handled(repository, written).await?;
+        Ok(manifest)
     }
 
     async fn change(
@@ -94,7 +97,7 @@ impl Ostree {
     ) -> Result<Answer, ApiError> {
         let (mut properties, precondition) = self.store(repository).properties().await?;
         change(&mut properties)?;
-        self.write(repository, &properties, precondition).await.map(done)
+        self.write(repository, &properties, precondition).await.map(drop).map(done)
     }
 
     async fn refs(&self, repository: &Repository) -> Result<Value, ApiError> {
@@ -108,6 +111,58 @@ impl Ostree {
         self.scheduler
             .ensure_idle(repository)
             .map_err(|_| ApiError::Busy("repository is busy: syncing".to_owned()))
+    }
+}
+
+impl MirrorSettings<Format> for Ostree {
+    type Properties = Properties;
+    const KIND: MirrorKind = MirrorKind::Ostree;
+
+    async fn read(&self, repository: &Repository) -> Result<(Option<Digest>, Properties), ApiError> {
+        match self.store(repository).properties().await {
+            Ok((properties, Precondition::Only(manifest))) => Ok((Some(manifest), properties)),
+            Ok((properties, _)) => Ok((None, properties)),
+            Err(ApiError::NotFound(_)) => Ok((None, Properties::default())),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn check(&self, _: &Repository, _: &Properties, new: &Properties) -> Result<(), ApiError> {
+        let mut checked = Properties::default();
+        new.remotes.iter().try_for_each(|remote| checked.add(remote.clone()))?;
+        let Some(sync) = &new.sync else { return Ok(()) };
+        sync.safeguards()?;
+        check_interval(sync.sync_every_seconds.unwrap_or_default())
+    }
+
+    async fn save(
+        &self,
+        repository: &Repository,
+        properties: &Properties,
+        expected: Precondition,
+    ) -> Result<Digest, ApiError> {
+        let store = self.store(repository);
+        let is_new = matches!(store.properties().await, Err(ApiError::NotFound(_)));
+        let manifest = self.write(repository, properties, expected).await?;
+        // Clients need a config and a summary. A schedule has begun a sync by now, which brings the upstream's.
+        let is_scheduled = properties.sync.as_ref().is_some_and(|sync| sync.sync_every_seconds > Some(0));
+        if is_new && !is_scheduled {
+            push::summarise(&self.publisher, &store).await?;
+        }
+        Ok(manifest)
+    }
+
+    async fn probe(
+        &self,
+        repository: &str,
+        url: &str,
+        probe: Probe<'_>,
+    ) -> Result<Option<String>, PluginError> {
+        let client = self.scheduler.synchroniser().client.for_repository(repository);
+        Ok(match probe {
+            Probe::Address(allow) => client.refusal_of(&url.parse()?, allow).await?,
+            Probe::Request => client.try_upstream(&url.parse()?).await?,
+        })
     }
 }
 
@@ -135,7 +190,7 @@ async fn create(
         Err(ApiError::NotFound(_)) => plugin.write(&repository, &properties, Precondition::Nothing).await?,
         Err(error) => return Err(error),
         Ok(_) => return Err(ApiError::AlreadyExists(repository.to_string())),
-    }
+    };
     push::summarise(&plugin.publisher, &plugin.store(&repository)).await.map(published)
 }
 

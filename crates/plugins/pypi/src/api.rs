@@ -78,7 +78,8 @@ async fn read(
         Target::File(place, name) => plugin.upstreams.file(&place, &name, request).await,
         Target::Upstream(repository) => {
             let none = || ApiError::NotFound(format!("an upstream of {repository}"));
-            Ok(Json(plugin.upstreams.settings(&repository).await?.upstream.ok_or_else(none)?).into_response())
+            let document = crate::upstream::Document::of(&plugin.upstreams.settings(&repository).await?)?;
+            Ok(Json(document.ok_or_else(none)?).into_response())
         }
         Target::Repository(_) => Err(ApiError::NotFound(path)),
     }

@@ -10,14 +10,16 @@ use gossamer_format::embedded::in_api;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
 use gossamer_sdk::{Precondition, RepositoryName};
+use gossamer_settings::calls::{self, Shown};
+use gossamer_settings::{Settings, pypi};
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::deleted::Afterwards;
 use crate::error;
 use crate::names::{Place, Repository};
 use crate::plugin::Pypi;
-use crate::upstream::{Document, Rules, Settings};
+use crate::upstream::Document;
 
 /// Projects in one answer, and those whose pages are read at a time.
 const LIMIT_MAX: usize = 1000;
@@ -27,28 +29,6 @@ const READS_MAX: usize = 8;
 #[serde(deny_unknown_fields)]
 struct Named {
     repository: String,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Change {
-    repository: String,
-    settings: Map<String, Value>,
-    revision: Option<String>,
-    #[serde(default)]
-    dry_run: bool,
-    /// For a dry run, in place of the stored leave to reach private networks.
-    allow: Option<Vec<String>>,
-    #[serde(default)]
-    defaults: bool,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SettingsQuery {
-    repository: String,
-    #[serde(default)]
-    defaults: bool,
 }
 
 #[derive(Deserialize)]
@@ -91,19 +71,21 @@ pub(crate) fn router(plugin: Arc<Pypi>) -> Router {
 
 async fn settings(
     State(plugin): Plugin,
-    Parameters(query, _): Parameters<SettingsQuery>,
+    Parameters(query, _): Parameters<calls::Query>,
 ) -> Result<Answer, ApiError> {
-    answer(&plugin, plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults).await
+    answer(&plugin, plugin.upstreams.settings(&query.repository.parse()?).await?, query.defaults, Vec::new())
+        .await
 }
 
 async fn change(
     State(plugin): Plugin,
-    Parameters(change, _): Parameters<Change>,
+    Parameters(change, _): Parameters<calls::Change>,
 ) -> Result<Answer, ApiError> {
-    let (document, rules) = parse(change.settings).map_err(ApiError::InvalidArgument)?;
+    let given = pypi::read(change.settings)?;
+    let document = Document::of(&given)?;
     let repository: Repository = change.repository.parse()?;
-    let rules = plugin.upstreams.checked(&repository, document.as_ref(), rules).await?;
-    let outdated = || ApiError::Aborted("the settings have changed since that revision".to_owned());
+    let rules = plugin.upstreams.checked(&repository, given).await?;
+    let outdated = || ApiError::Aborted(calls::OUTDATED.to_owned());
     let expected = match change.revision.as_deref() {
         None => Precondition::Anything,
         Some("") => Precondition::Nothing,
@@ -120,59 +102,28 @@ async fn change(
             checked.await.map_err(in_api)?;
         }
         let stored = plugin.upstreams.settings(&repository).await?;
-        if change.revision.is_some_and(|expected| expected != revision(&stored)) {
+        if change.revision.is_some_and(|expected| expected != calls::revision(stored.revision)) {
             return Err(outdated());
         }
-        return answer(&plugin, Settings { upstream: document, rules, ..stored }, change.defaults).await;
+        return answer(&plugin, Settings { revision: stored.revision, ..rules }, change.defaults, Vec::new())
+            .await;
     } else if change.allow.is_some() {
-        return Err(ApiError::InvalidArgument(
-            "allow is only for a dry run: store it with --upstream-allow".to_owned(),
-        ));
+        return Err(ApiError::InvalidArgument(calls::ALLOW_NEEDS_DRY_RUN.to_owned()));
     }
     let stored = plugin.upstreams.store(&repository, document, Some(rules), expected).await?;
-    let mut shown = answer(&plugin, stored.ok_or_else(outdated)?, change.defaults).await?;
-    let warnings = plugin.upstreams.warnings(repository.as_str()).await;
-    if let Some(fields) = shown.0.as_object_mut().filter(|_| !warnings.is_empty()) {
-        fields.insert("warnings".to_owned(), warnings.into());
-    }
-    Ok(shown)
+    let stored = stored.ok_or_else(outdated)?;
+    answer(&plugin, stored, change.defaults, plugin.upstreams.proxy.warnings(repository.as_str()).await).await
 }
 
-fn parse(mut settings: Map<String, Value>) -> Result<(Option<Document>, Rules), String> {
-    for (key, empty) in [("changing", json!([])), ("options", json!({}))] {
-        if settings.remove(key).is_some_and(|value| value != empty) {
-            return Err(format!("pypi does not support the setting {key}"));
-        }
-    }
-    let document = match settings.remove("upstream") {
-        None | Some(Value::Null) => None,
-        Some(Value::String(url)) => Some(Document::new(&url)?),
-        Some(_) => return Err("upstream must be a URL or null".to_owned()),
-    };
-    let rules: Rules =
-        serde_json::from_value(settings.into()).map_err(|error| format!("settings: {error}"))?;
-    Ok((document, rules))
-}
-
-async fn answer(plugin: &Pypi, settings: Settings, has_defaults: bool) -> Result<Answer, ApiError> {
-    let revision = revision(&settings);
-    let rules = plugin.upstreams.shown(settings.rules).await?;
-    let mut answer =
-        vec![("settings", shown(settings.upstream.as_ref(), &rules)), ("revision", revision.into())];
-    answer.extend(has_defaults.then(|| ("defaults", shown(None, &Rules::default()))));
-    Ok(Answer(answer.into_iter().collect()))
-}
-
-fn revision(stored: &Settings) -> String {
-    stored.revision.map(|digest| digest.to_string()).unwrap_or_default()
-}
-
-fn shown(document: Option<&Document>, rules: &Rules) -> Value {
-    let mut settings = json!(rules);
-    if let Some(settings) = settings.as_object_mut() {
-        settings.insert("upstream".to_owned(), json!(document.map(|document| &document.url)));
-    }
-    settings
+async fn answer(
+    plugin: &Pypi,
+    settings: Settings,
+    has_defaults: bool,
+    warnings: Vec<String>,
+) -> Result<Answer, ApiError> {
+    let settings = plugin.upstreams.proxy.shown(settings).await.map_err(in_api)?;
+    let defaults = has_defaults.then(|| pypi::shown(&pypi::defaults()));
+    Ok(Answer(json!(Shown { warnings, ..Shown::new(pypi::shown(&settings), settings.revision, defaults) })))
 }
 
 async fn search(
@@ -223,7 +174,7 @@ async fn purge(State(plugin): Plugin, Parameters(purge, _): Parameters<Purge>) -
         Some(place) => vec![place.clone()],
         None => parts.iter().filter_map(Place::of_upstream).collect(),
     };
-    let has_minimum_age = plugin.upstreams.settings(&repository).await?.rules.have_minimum_age();
+    let has_minimum_age = plugin.upstreams.settings(&repository).await?.minimum_age_seconds > 0;
     let mut deleted = 0;
     for place in places {
         deleted += plugin.upstreams.stored.purge(&place, has_minimum_age).await?;

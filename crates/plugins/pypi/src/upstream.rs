@@ -24,8 +24,7 @@ use crate::index::Index;
 use crate::names::{Place, Repository};
 use crate::page::RootPage;
 use crate::page_format::PageFormat;
-pub(crate) use rules::Rules;
-pub(crate) use setting::{Document, Settings};
+pub(crate) use setting::Document;
 
 /// The type of the manifests that hold content from an upstream. No plugin claims it, so they create no events.
 const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.upstream.v1.config+json";

@@ -34,6 +34,7 @@ pub(crate) fn router(plugin: Arc<Yum>) -> Router {
         .route("/repository/package", get(package).delete(delete_package))
         .route("/repository/package:bytag", get(package_by_tag).delete(delete_package_by_tag))
         .route("/repository/package:list", get(list_packages))
+        .merge(gossamer_sdk::sync::settings::router())
         .route("/doc/swagger.yaml", beskar::swagger(include_str!("swagger.yaml")));
     Router::new().nest("/artifacts/yum/api/v1", api).with_state(plugin)
 }

@@ -2,7 +2,6 @@
 //!
 //! This refuses nothing. Whatever might be withheld, might have changed or is not understood is left to the plugin.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
 use gossamer_oci::files::{Naming, Query};
@@ -11,29 +10,18 @@ use gossamer_policy::parts::Part;
 use gossamer_policy::routes::{FileRoute, TITLE};
 use gossamer_policy::{Answer, ArtifactReference, Decision, FoundBlob, Lookup, Selector, Trail};
 use gossamer_server_routing::directory::{Route, Snapshot};
-use gossamer_wildcard::{Syntax, is_reserved};
+use gossamer_settings::Settings;
+use gossamer_wildcard::is_reserved;
 use http::request::Parts;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 
 use super::{Gateway, access};
 use crate::admission::Admission;
 
 const FACTS: &str = "dev.gossamer.file.facts";
 const PACKAGE: &str = "dev.gossamer.file.package";
-
-/// The settings that withhold nothing. An unknown one may be a later release's guard.
-const HARMLESS: [&str; 8] = [
-    "merged",
-    "age_exceptions",
-    "refresh_seconds",
-    "options",
-    "offline",
-    "frozen",
-    "checksum_exceptions",
-    "hiding_uploads",
-];
 
 /// A decision for the file's blob, as if the policy had found it.
 pub(super) struct StoredFile {
@@ -54,18 +42,6 @@ struct Facts<T> {
     facts: T,
 }
 
-#[derive(Deserialize)]
-struct Settings {
-    upstream: String,
-    cache_of: Option<String>,
-    reserved: Vec<String>,
-    #[serde(default)]
-    changing: Vec<String>,
-    minimum_age_seconds: u32,
-    #[serde(flatten)]
-    others: BTreeMap<String, IgnoredAny>,
-}
-
 impl Gateway {
     /// For a request that a route `file` has not found among the repository's own.
     pub(super) async fn stored_file(
@@ -81,13 +57,13 @@ impl Gateway {
         let part = snapshot.part(&fetched).filter(Part::is_fetched)?;
         let (stored, place) = part.settings()?;
         let (_, Facts::<Settings> { facts: settings, .. }) = self.file(&stored, place.tag.clone()).await?;
-        let title = settings.stored_name(name.as_str());
+        let title = stored_name(&settings, name.as_str())?;
         let tag = Naming::Sha256.tag(&title);
         let (layer, facts) = self.file::<IgnoredAny>(&fetched, tag.clone()).await?;
         let package = layer.annotations.get(PACKAGE)?;
         let needs_date = facts.undated
             && Admission::for_pulls(head, access::principal(head).ok()?).is_some_and(Admission::has_policy);
-        let is_free = settings.release(name.as_str(), package, &facts, OffsetDateTime::now_utc());
+        let is_free = is_released(&settings, name.as_str(), package, &facts, OffsetDateTime::now_utc());
         if needs_date || !is_free || self.may_be_local(&own, package).await? {
             return None;
         }
@@ -144,21 +120,22 @@ pub(super) fn trail_to(
     Trail { lookups: [(lookup, Answer::BlobDigest(Some(found)))].into(), decision, ..trail.clone() }
 }
 
-impl Settings {
-    fn stored_name(&self, name: &str) -> String {
-        let url = self.cache_of.as_ref().unwrap_or(&self.upstream);
-        format!("{:.16}/{name}", Digest::sha256(url.as_bytes()).hex())
-    }
+fn stored_name(settings: &Settings, name: &str) -> Option<String> {
+    let url = settings.cache_of.as_ref().unwrap_or(settings.upstream.as_ref()?);
+    Some(format!("{:.16}/{name}", Digest::sha256(url.as_bytes()).hex()))
+}
 
-    /// Whether it is certain that they let a file pass as it is stored. Pure.
-    fn release(&self, name: &str, package: &str, file: &Facts<IgnoredAny>, now: OffsetDateTime) -> bool {
-        let age = Duration::seconds(self.minimum_age_seconds.into());
-        let is_old = age.is_zero() || file.published.is_some_and(|published| now - published >= age);
-        let may_change = file.kind != "immutable"
-            || self.changing.iter().any(|pattern| Syntax::Package.matches(pattern, name));
-        let are_understood = self.others.keys().all(|key| HARMLESS.contains(&key.as_str()));
-        are_understood && is_old && !may_change && !is_reserved(&self.reserved, package)
-    }
+/// Whether it is certain that the settings let a file pass as it is stored. Exceptions are left to the plugin. Pure.
+fn is_released(
+    settings: &Settings,
+    name: &str,
+    package: &str,
+    file: &Facts<IgnoredAny>,
+    now: OffsetDateTime,
+) -> bool {
+    let is_old = settings.withheld_until(file.published, now, |_| false).is_none();
+    let may_change = file.kind != "immutable" || settings.is_changing(name);
+    settings.includes.is_empty() && is_old && !may_change && !is_reserved(&settings.reserved, package)
 }
 
 #[cfg(test)]
@@ -169,7 +146,7 @@ mod tests {
 
     #[test]
     fn any_doubt_leaves_a_file_to_the_plugin() {
-        let now = OffsetDateTime::UNIX_EPOCH + Duration::MINUTE;
+        let now = OffsetDateTime::UNIX_EPOCH + time::Duration::MINUTE;
         for (kind, key, value, is_released) in [
             ("immutable", "offline", json!(true), true),
             ("mutable", "offline", json!(true), false),
@@ -177,17 +154,24 @@ mod tests {
             ("immutable", "minimum_age_seconds", json!(61), false),
             ("immutable", "reserved", json!(["@Acme"]), false),
             ("immutable", "changing", json!(["*.tgz"]), false),
+            ("immutable", "includes", json!(["npm/a"]), false),
             ("immutable", "a_later_guard", json!(true), false),
         ] {
             let mut settings =
                 json!({ "upstream": "https://a.example/", "reserved": [], "minimum_age_seconds": 0 });
             settings[key] = value;
-            let settings: Settings = serde_json::from_value(settings).unwrap();
+            let settings = serde_json::from_value(settings);
             let file =
                 json!({ "format": 1, "kind": kind, "published": "1970-01-01T00:00:00Z", "facts": null });
             let file = serde_json::from_value(file).unwrap();
             assert_eq!(
-                settings.release("@acme/ui/-/ui-1.tgz", "@acme/ui", &file, now),
+                settings.is_ok_and(|it| super::is_released(
+                    &it,
+                    "@acme/ui/-/ui-1.tgz",
+                    "@acme/ui",
+                    &file,
+                    now
+                )),
                 is_released,
                 "{kind} {key}"
             );

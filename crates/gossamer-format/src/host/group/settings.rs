@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_sdk::files::calls::Survey;
-use serde::{Deserialize, Serialize};
+use gossamer_settings::Selection;
 
 use super::{Group, MEMBERS_MAX, short};
 use crate::host::settings::Settings;
@@ -14,38 +14,6 @@ use crate::{Error, Result, rules};
 
 /// In place of a member that the caller may not read.
 const HIDDEN: &str = "(hidden)";
-
-/// A repository and some of its names, written as `npm/vendor=@vendor/*,tools`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
-pub struct Selection {
-    pub(super) repository: String,
-    pub(super) names: Vec<String>,
-}
-
-impl From<String> for Selection {
-    fn from(text: String) -> Self {
-        match text.split_once('=') {
-            Some((repository, names)) => Self {
-                repository: repository.to_owned(),
-                names: names.split(',').map(|name| name.trim().to_owned()).collect(),
-            },
-            None => Self { repository: text, names: Vec::new() },
-        }
-    }
-}
-
-impl From<Selection> for String {
-    fn from(Selection { repository, names }: Selection) -> Self {
-        if names.is_empty() { repository } else { format!("{repository}={}", names.join(",")) }
-    }
-}
-
-impl Settings {
-    fn selections(&mut self) -> impl Iterator<Item = &mut Selection> {
-        self.includes.iter_mut().chain(&mut self.assigned).chain(&mut self.upload_to)
-    }
-}
 
 impl Shared {
     pub(super) fn member(&self, name: &str) -> Result<Repository> {

@@ -24,7 +24,7 @@ impl Group {
             return None;
         }
         let (supplier, earlier) = self.holder(choice, part).await?;
-        if supplier.settings.may_change(&row.file) {
+        if row.file.may_change(&supplier.settings) {
             return None;
         }
         let mut misses = Vec::new();

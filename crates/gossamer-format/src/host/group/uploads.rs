@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::PluginError;
-use serde::{Deserialize, Serialize};
+use gossamer_settings::HidingUploads;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -25,14 +25,6 @@ const READS_AT_ONCE: usize = 8;
 /// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.
 const KEPT_FACTOR: u32 = 20;
 
-/// What becomes of an upload whose name has been served from an upstream, and would hide that upstream's versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum HidingUploads {
-    Warn,
-    Refuse,
-}
-
 /// In the cache.
 struct Groups {
     until: Instant,
@@ -45,22 +37,16 @@ pub(super) struct Loss {
     rule: HidingUploads,
 }
 
-impl HidingUploads {
-    /// For repositories that are no groups, and do not say.
-    pub fn from_environment() -> Result<Self, PluginError> {
-        Ok(Self::of_variable()?.unwrap_or(Self::Warn))
-    }
-
-    pub(in crate::host) fn of_variable() -> Result<Option<Self>, PluginError> {
-        // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
-        // served from an upstream, unless the repository says otherwise: `warn` or `refuse`. Without the variable, a
-        // registry with the safe default `hiding-uploads` refuses it, and any other warns.
-        match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
-            "" => Ok(None),
-            "warn" => Ok(Some(Self::Warn)),
-            "refuse" => Ok(Some(Self::Refuse)),
-            other => Err(format!("GOSSAMER_HIDING_UPLOADS is {other:?}, but must be warn or refuse").into()),
-        }
+/// The rule for repositories that are no groups, and have none of their own.
+pub fn hiding_uploads_of_variable() -> Result<Option<HidingUploads>, PluginError> {
+    // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
+    // served from an upstream, unless the repository says otherwise: `warn` or `refuse`. Without the variable, a
+    // registry with the safe default `hiding-uploads` refuses it, and any other warns.
+    match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
+        "" => Ok(None),
+        "warn" => Ok(Some(HidingUploads::Warn)),
+        "refuse" => Ok(Some(HidingUploads::Refuse)),
+        other => Err(format!("GOSSAMER_HIDING_UPLOADS is {other:?}, but must be warn or refuse").into()),
     }
 }
 

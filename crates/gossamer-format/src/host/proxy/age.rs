@@ -22,7 +22,7 @@ const SIGHTING: &str = "sighting";
 impl Remote {
     /// The one place that withholds a version, from indexes and from downloads.
     pub(super) fn withheld_until(&self, file: &File, now: OffsetDateTime) -> Option<OffsetDateTime> {
-        rules::withheld_until(file.published.unwrap_or(now), self.minimum_age(file), now)
+        self.withheld_if_published(file, file.published, now)
     }
 
     pub(in crate::host) fn require_age(&self, file: &File) -> Result<()> {
@@ -49,19 +49,22 @@ impl Remote {
     }
 
     fn has_minimum_age(&self, file: &File) -> bool {
-        self.minimum_age(file) > 0
+        self.withheld_if_published(file, None, OffsetDateTime::UNIX_EPOCH).is_some()
     }
 
-    /// In seconds. An exception lifts only the minimum age of the repository that makes it.
-    fn minimum_age(&self, file: &File) -> u32 {
+    /// An exception lifts only the minimum age of the repository that makes it.
+    fn withheld_if_published(
+        &self,
+        file: &File,
+        published: Option<OffsetDateTime>,
+        now: OffsetDateTime,
+    ) -> Option<OffsetDateTime> {
         if !self.may_withhold() || file.version.is_empty() || file.kind == Kind::Pointer {
-            return 0;
+            return None;
         }
         let all = self.groups.iter().chain([&self.settings]);
-        let binding = all.filter(|settings| {
-            !settings.age_exceptions.iter().any(|pattern| self.host.is_named(pattern, file))
-        });
-        binding.map(|settings| settings.minimum_age_seconds).max().unwrap_or(0)
+        let is_named = |pattern: &str| self.host.is_named(pattern, file);
+        all.filter_map(|settings| settings.withheld_until(published, now, is_named)).max()
     }
 
     /// By the file's entry in its index, else by what the upstream says of the file, else by its version's entry. With a

@@ -55,7 +55,7 @@ impl Remote {
         let Download { name, package, version, .. } = download;
         let ((), mut stored) =
             futures::try_join!(self.require_public(package, version), self.fetched_file(package, name))?;
-        if stored.as_ref().is_none_or(|row| self.settings.may_change(&row.file)) {
+        if stored.as_ref().is_none_or(|row| row.file.may_change(&self.settings)) {
             if let Some(arriving) = self.make_current(download, stored).await? {
                 return Ok(Found::Arriving(arriving));
             }
@@ -205,7 +205,7 @@ impl Pull<'_> {
     async fn run(self) -> Result<(Option<Arriving>, Duration)> {
         let Self { remote, download, .. } = &self;
         // Another request's fetch may have ended since this one has looked.
-        if self.stored.as_ref().is_some_and(|row| !remote.settings.may_change(&row.file)) {
+        if self.stored.as_ref().is_some_and(|row| !row.file.may_change(&remote.settings)) {
             return Ok((None, Duration::ZERO));
         }
         let fetched = self.fetch().await;
@@ -218,7 +218,7 @@ impl Pull<'_> {
             remote.outdate_answers(); // the upstream has probably changed since its listing was fetched
         }
         let Some((verified, arriving)) = fetched? else { return Ok((None, remote.refresh())) };
-        let is_refreshed = remote.settings.may_change(&verified.file) && self.listed.is_none();
+        let is_refreshed = verified.file.may_change(&remote.settings) && self.listed.is_none();
         let arriving =
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !is_judged());
         match (self.store(verified).await, arriving) {
@@ -264,7 +264,7 @@ impl Pull<'_> {
         if has_content && received.size() == 0 && file.checksums.is_empty() {
             return Err(Error::new(502, "the upstream has sent an empty file in place of the stored one"));
         }
-        let etag = received.etag.clone().filter(|_| remote.settings.may_change(&file));
+        let etag = received.etag.clone().filter(|_| file.may_change(&remote.settings));
         let arriving = received.arriving(Some(received.size()));
         let verified = remote.verify(file, received).await?;
         if let Some(etag) = etag {

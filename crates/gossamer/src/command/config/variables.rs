@@ -44,7 +44,7 @@ fn check() -> Verdict {
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }
     gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
-    gossamer_format::embedded::HidingUploads::from_environment().map_err(|error| anyhow!(error))?;
+    gossamer_format::embedded::hiding_uploads_of_variable().map_err(|error| anyhow!(error))?;
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let mut warnings = Vec::new();
     for variable in variables.filter(|name| is_signing_key(name)) {

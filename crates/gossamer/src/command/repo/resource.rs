@@ -38,6 +38,11 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
     Ok(answer.await?.typed)
 }
 
+/// Makes a format's repository exist, and changes nothing of one that does.
+pub(super) async fn create(api: &Api, long_name: &str) -> anyhow::Result<()> {
+    Resource::new(api, "repository", long_name).change(|_| Ok(())).await.map(drop)
+}
+
 /// Whether the catalog has anything of it, such as a login for an earlier upstream.
 pub(super) fn is_stored(resource: &Fields) -> bool {
     resource.get("revision").and_then(Value::as_str).and_then(|it| it.split('.').next()) != Some("0")

@@ -9,27 +9,18 @@ use gossamer_sdk::{
     ClientError, Deleted, Descriptor, Digest, Format, Image, Manifest, Precondition, Reference,
     RegistryClient, Tag,
 };
+use gossamer_settings::pypi::{self, MERGED_TYPE, RESTRICTED_TYPE, RULES_TYPE, SETTING_TYPE, document_layer};
+use gossamer_settings::{Invalid, Settings};
 use serde::{Deserialize, Serialize};
 use tracing::info;
 use url::Url;
 
-use super::{CONFIG_TYPE, Rules, Stored, Upstreams};
+use super::{CONFIG_TYPE, Stored, Upstreams, rules};
 use crate::error::ApiError;
 use crate::names::Repository;
 
-/// The tag of the manifest, beside the list of projects, and the type of the document's layer. The policy looks for both.
+/// The tag of the manifest, beside the list of projects. The policy looks for it.
 const TAG: &str = "upstream";
-const SETTING_TYPE: &str = "application/vnd.gossamer.pypi.upstream.v1+json";
-
-/// The type of the same document while rules may withhold something. The policy then leaves fetched files to the plugin.
-/// Policies and instances that know no rules find no upstream, and so serve nothing of it.
-const RESTRICTED_TYPE: &str = "application/vnd.gossamer.pypi.upstream.restricted.v1+json";
-
-/// A layer of its own, because fetched files are tagged by the document's digest.
-const RULES_TYPE: &str = "application/vnd.gossamer.pypi.upstream.rules.v1+json";
-
-/// Tells the policy that some local projects are merged, or that this is a group. It then leaves pages to the plugin.
-const MERGED_TYPE: &str = "application/vnd.gossamer.pypi.upstream.merged.v1+json";
 
 /// The manifest that this one replaced, so that no revision comes back.
 const PREVIOUS: &str = "vnd.gossamer.pypi.previous";
@@ -51,15 +42,6 @@ pub(crate) struct Document {
     /// Not written while it is 1: the first release refuses unknown keys.
     #[serde(default, skip_serializing)]
     format: Option<u32>,
-}
-
-/// The settings of any repository.
-#[derive(Debug, Default)]
-pub(crate) struct Settings {
-    pub(crate) upstream: Option<Document>,
-    pub(crate) rules: Rules,
-    /// Digest of the manifest, if anything is stored.
-    pub(crate) revision: Option<Digest>,
 }
 
 // === impl Upstreams ===
@@ -99,7 +81,7 @@ impl Upstreams {
         let Some((digest, manifest)) = found else { return Ok(false) };
         match self.stored.rules(repository, &manifest).await? {
             Some(_) if document_layer(&manifest).is_none() => Ok(false),
-            Some(mut rules) if rules != Rules::default() => {
+            Some(mut rules) if rules != pypi::defaults() => {
                 rules.offline = false;
                 rules.cache_of = None;
                 let stored = self.store(repository, None, Some(rules), Precondition::Only(digest)).await?;
@@ -114,26 +96,17 @@ impl Upstreams {
         }
     }
 
-    /// The rules as they would be stored.
+    /// The settings as they would be stored. Names keep the spelling of their author.
     pub(crate) async fn checked(
         &self,
         repository: &Repository,
-        document: Option<&Document>,
-        rules: Rules,
-    ) -> Result<Rules, ApiError> {
-        rules.check().map_err(ApiError::Invalid)?;
-        let settings = self.proxy.checked(rules.for_proxy(document)).map_err(ApiError::Invalid)?;
-        Ok(rules.updated(self.proxy.with_members(repository.as_str(), settings).await?))
-    }
-
-    /// The rules as the caller may see them.
-    pub(crate) async fn shown(&self, rules: Rules) -> Result<Rules, ApiError> {
-        let shown = self.proxy.shown(rules.for_proxy(None)).await?;
-        Ok(rules.updated(shown))
-    }
-
-    pub(crate) async fn warnings(&self, repository: &str) -> Vec<String> {
-        self.proxy.warnings(repository).await
+        given: Settings,
+    ) -> Result<Settings, ApiError> {
+        rules::check(&given).map_err(ApiError::Invalid)?;
+        let checked = self.proxy.checked(rules::for_proxy(given.clone())).map_err(ApiError::Invalid)?;
+        let checked = self.proxy.with_members(repository.as_str(), checked).await?;
+        let Settings { reserved, merged, age_exceptions, .. } = given;
+        Ok(Settings { reserved, merged, age_exceptions, ..checked })
     }
 
     /// None if the stored settings are not the expected ones.
@@ -141,10 +114,10 @@ impl Upstreams {
         &self,
         repository: &Repository,
         document: Option<Document>,
-        rules: Option<Rules>,
+        rules: Option<Settings>,
         expected: Precondition,
     ) -> Result<Option<Settings>, ApiError> {
-        let is_offline = rules.as_ref().is_some_and(|rules| rules.offline || rules.frozen);
+        let is_offline = rules.as_ref().is_some_and(Settings::is_offline);
         if let Some(document) = document.as_ref().filter(|_| !is_offline) {
             self.proxy.check_address(repository.as_str(), document.url.as_str(), None).await?;
         }
@@ -155,9 +128,8 @@ impl Upstreams {
 
     /// Has a snapshot serve what its source has fetched.
     pub(crate) async fn freeze(&self, source: &Repository, snapshot: &Repository) -> Result<(), ApiError> {
-        let Settings { upstream, mut rules, .. } = self.settings(source).await?;
-        rules.frozen = true;
-        rules.offline = false;
+        let rules = Settings { frozen: true, offline: false, ..self.settings(source).await? };
+        let upstream = Document::of(&rules)?;
         write(&self.stored.registry, snapshot, upstream, Some(rules), Precondition::Anything).await?;
         self.proxy.settings_changed(snapshot.as_str()).await;
         Ok(())
@@ -173,7 +145,7 @@ impl Stored {
         repository: &Repository,
     ) -> Result<Settings, ApiError> {
         let found = reader.manifest(repository.content(), &Reference::Tag(tag()?)).await?;
-        let Some((revision, manifest)) = found else { return Ok(Settings::default()) };
+        let Some((revision, manifest)) = found else { return Ok(pypi::defaults()) };
         let rules = self.rules(repository, &manifest).await?;
         let upstream = match document_layer(&manifest) {
             Some(layer) => {
@@ -183,14 +155,20 @@ impl Stored {
             None if rules.is_some() => None,
             None => return Err(missing(SETTING_TYPE)),
         };
-        Ok(Settings { upstream, rules: rules.unwrap_or_default(), revision: Some(revision) })
+        Ok(joined(upstream, rules, revision))
     }
 
-    async fn rules(&self, repository: &Repository, manifest: &Manifest) -> Result<Option<Rules>, ApiError> {
+    async fn rules(
+        &self,
+        repository: &Repository,
+        manifest: &Manifest,
+    ) -> Result<Option<Settings>, ApiError> {
         let Some(layer) = manifest.layers().iter().find(|layer| layer.media_type == RULES_TYPE) else {
             return Ok(None);
         };
-        serde_json::from_slice(&self.read_layer(repository, layer).await?).map(Some).map_err(|error| {
+        let fields =
+            serde_json::from_slice(&self.read_layer(repository, layer).await?).map_err(Invalid::Json);
+        fields.and_then(pypi::read).map(Some).map_err(|error| {
             ApiError::UnreadableSetting(format!(
                 "its rules, which PUT /settings replaces, are invalid: {error}"
             ))
@@ -204,21 +182,26 @@ impl Stored {
     }
 }
 
+fn joined(document: Option<Document>, rules: Option<Settings>, revision: Digest) -> Settings {
+    let upstream = document.map(|document| document.url.into());
+    Settings { upstream, revision: Some(revision), ..rules.unwrap_or_else(pypi::defaults) }
+}
+
 async fn write(
     writer: &RegistryClient,
     repository: &Repository,
     upstream: Option<Document>,
-    rules: Option<Rules>,
+    rules: Option<Settings>,
     expected: Precondition,
 ) -> Result<Option<Settings>, ApiError> {
     let config_media_type = CONFIG_TYPE.parse().map_err(ApiError::internal)?;
     let mut image = Image { config_media_type, layers: Vec::new(), annotations: BTreeMap::new() };
     if let Some(document) = &upstream {
-        let kind = if rules.as_ref().is_some_and(Rules::restrict) { RESTRICTED_TYPE } else { SETTING_TYPE };
+        let kind = if rules.as_ref().is_some_and(rules::restrict) { RESTRICTED_TYPE } else { SETTING_TYPE };
         image.layers.push(write_layer(writer, repository, kind, document).await?);
     }
     if let Some(rules) = &rules {
-        image.layers.push(write_layer(writer, repository, RULES_TYPE, rules).await?);
+        image.layers.push(write_layer(writer, repository, RULES_TYPE, &pypi::rules(rules)).await?);
         if (upstream.is_some() && !rules.merged.is_empty()) || !rules.includes.is_empty() {
             image.layers.push(write_layer(writer, repository, MERGED_TYPE, &rules.merged).await?);
         }
@@ -230,7 +213,7 @@ async fn write(
     Ok(tagged.map(|tagged| {
         let url = upstream.as_ref().map(|document| document.url.as_str());
         info!(%repository, upstream = url, "The upstream index of a repository was set");
-        Settings { upstream, rules: rules.unwrap_or_default(), revision: Some(tagged.manifest) }
+        joined(upstream, rules, tagged.manifest)
     }))
 }
 
@@ -251,13 +234,6 @@ fn tag() -> Result<Tag, ClientError> {
     TAG.parse().map_err(|_| ClientError::Nonsense("invalid built-in tag of settings"))
 }
 
-fn document_layer(manifest: &Manifest) -> Option<&Descriptor> {
-    manifest
-        .layers()
-        .iter()
-        .find(|layer| [SETTING_TYPE, RESTRICTED_TYPE].contains(&layer.media_type.as_str()))
-}
-
 fn missing(kind: &str) -> ApiError {
     ApiError::UnreadableSetting(format!("it has no layer of the type {kind}"))
 }
@@ -269,6 +245,10 @@ fn contended() -> ApiError {
 // === impl Document ===
 
 impl Document {
+    pub(crate) fn of(settings: &Settings) -> Result<Option<Self>, ApiError> {
+        settings.upstream.as_deref().map(Self::new).transpose().map_err(ApiError::Invalid)
+    }
+
     pub(crate) fn new(url: &str) -> Result<Self, String> {
         Ok(Self { url: gossamer_format::rules::upstream_url(url)?, format: None })
     }

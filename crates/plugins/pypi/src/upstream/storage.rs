@@ -32,7 +32,7 @@ impl Storage for Stored {
         async move {
             let stored =
                 self.read_settings(&self.registry, &repository.parse().map_err(Error::invalid)?).await?;
-            Ok(Settings { revision: stored.revision, ..stored.rules.for_proxy(stored.upstream.as_ref()) })
+            Ok(super::rules::for_proxy(stored))
         }
         .boxed()
     }

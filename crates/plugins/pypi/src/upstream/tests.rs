@@ -116,7 +116,7 @@ fn a_setting_is_written_without_a_version_and_a_newer_one_is_refused() {
     assert!(parse(r#"{"urls": [], "format": 2}"#).unwrap_err().contains("format version 2"));
 }
 
-fn rules(settings: serde_json::Value) -> super::Rules {
+fn rules(settings: serde_json::Value) -> gossamer_settings::Settings {
     serde_json::from_value(settings).unwrap()
 }
 
@@ -125,8 +125,8 @@ fn rules_name_projects_and_versions_in_any_spelling() {
     let exceptions = ["My_.App@1.0.0", "my-app@2.*", "other*"];
     let rules =
         rules(json!({ "reserved": ["My__*"], "minimum_age_seconds": 60, "age_exceptions": exceptions }));
-    assert!(rules.check().is_ok());
-    let settings = rules.for_proxy(None);
+    assert!(super::rules::check(&rules).is_ok());
+    let settings = super::rules::for_proxy(rules);
     assert_eq!(settings.reserved, ["my-*"]);
     assert_eq!(settings.age_exceptions, ["my-app@1.0.0", "my-app@2.*", "other*"]);
     assert!(["1", "1.0"].iter().all(|version| super::is_same_version("1.0.0", version)));
@@ -137,7 +137,10 @@ fn rules_name_projects_and_versions_in_any_spelling() {
 fn a_pattern_that_cannot_match_is_refused() {
     for pattern in ["demo==1.0", "demo@", "demo@latest", "@acme/*", "acme-", "a,b", ""] {
         for key in ["reserved", "age_exceptions"] {
-            assert!(rules(json!({ key: [pattern] })).check().unwrap_err().contains(key), "{pattern}");
+            assert!(
+                super::rules::check(&rules(json!({ key: [pattern] }))).unwrap_err().contains(key),
+                "{pattern}"
+            );
         }
     }
 }

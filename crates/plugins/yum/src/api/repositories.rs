@@ -1,15 +1,17 @@
 //! The properties of repositories, and the syncs of mirrors.
 
 use axum::extract::State;
-use gossamer_sdk::Precondition;
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
+use gossamer_sdk::sync::settings::{MirrorKind, MirrorSettings, Probe};
+use gossamer_sdk::{Digest, PluginError, Precondition};
 use serde_json::json;
 
 use super::{Plugin, Request};
 use crate::parameters::Fields;
-use crate::properties::{Properties, PropertiesError};
-use crate::repository::Repository;
+use crate::properties::{Properties, PropertiesChange, PropertiesError};
+use crate::repository::{Format, Repository};
 use crate::state::Yum;
+use crate::variables::expand;
 
 pub(super) async fn create(
     State(plugin): Plugin,
@@ -20,7 +22,8 @@ pub(super) async fn create(
     if plugin.properties(&repository).await?.is_some() {
         return Err(ApiError::AlreadyExists(repository.to_string()));
     }
-    plugin.set_properties(&repository, &properties, Precondition::Nothing).await
+    plugin.save(&repository, &properties, Precondition::Nothing).await?;
+    Ok(Answer(json!({})))
 }
 
 pub(super) async fn read(
@@ -48,14 +51,12 @@ pub(super) async fn change(
         }
         Err(error) => return Err(error.into()),
     };
-    let (was_hosted, new) = (!old.mirror, old.changed(change)?);
-    if was_hosted && new.mirror && !parameters.force() && plugin.has_packages(&repository).await? {
-        return Err(ApiError::FailedPrecondition(format!(
-            "{repository} has packages, and a mirror deletes all that its upstream lacks: mirror into another \
-             repository, or accept that with --force (in the API: force)"
-        )));
+    let new = old.clone().changed(change)?;
+    if !parameters.force() {
+        plugin.check(&repository, &old, &new).await?;
     }
-    plugin.set_properties(&repository, &new, present).await
+    plugin.save(&repository, &new, present).await?;
+    Ok(Answer(json!({})))
 }
 
 pub(super) async fn sync(
@@ -95,6 +96,63 @@ pub(super) async fn last_sync(
     Ok(Answer(json!({ "sync_status": plugin.mirrors.status(&repository).await?.record("files") })))
 }
 
+impl MirrorSettings<Format> for Yum {
+    type Properties = Properties;
+    const KIND: MirrorKind = MirrorKind::Yum;
+
+    async fn read(&self, repository: &Repository) -> Result<(Option<Digest>, Properties), ApiError> {
+        let (manifest, properties) = Properties::read(&self.context, repository).await?.unzip();
+        Ok((manifest, properties.unwrap_or_default()))
+    }
+
+    async fn check(
+        &self,
+        repository: &Repository,
+        old: &Properties,
+        new: &Properties,
+    ) -> Result<(), ApiError> {
+        new.clone().changed(PropertiesChange::default())?;
+        if new.mirror && !old.mirror && self.has_packages(repository).await? {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{repository} has packages, and a mirror deletes all that its upstream lacks: mirror into another \
+                 repository, or accept that with --force of `gossamer yum mirror` (in the API: force)"
+            )));
+        }
+        Ok(())
+    }
+
+    async fn save(
+        &self,
+        repository: &Repository,
+        properties: &Properties,
+        expected: Precondition,
+    ) -> Result<Digest, ApiError> {
+        let tagged = properties.write(&self.context, repository, expected).await?;
+        // A mirror's metadata comes with its next sync.
+        if self.reconciler.is_handled(repository.metadata(), tagged.event).await? && !properties.mirror {
+            self.publisher.until_visible(repository).await?;
+        }
+        Ok(tagged.manifest)
+    }
+
+    async fn probe(
+        &self,
+        repository: &str,
+        url: &str,
+        probe: Probe<'_>,
+    ) -> Result<Option<String>, PluginError> {
+        let client = self.mirrors.synchroniser().client.for_repository(repository);
+        Ok(match probe {
+            Probe::Address(allow) => client.refusal_of(&url.parse()?, allow).await?,
+            Probe::Request => client.try_upstream(&url.parse()?).await?,
+        })
+    }
+
+    fn expanded(properties: &Properties, url: String) -> String {
+        expand(&url, &properties.variables).unwrap_or(url)
+    }
+}
+
 impl Yum {
     /// The properties of a repository. None if there is no such repository.
     async fn properties(&self, repository: &Repository) -> Result<Option<Properties>, ApiError> {
@@ -112,21 +170,6 @@ impl Yum {
             Some(_) => Err(ApiError::FailedPrecondition(format!("{repository} is not a mirror"))),
             None => Err(ApiError::NotFound(repository.to_string())),
         }
-    }
-
-    /// Stores properties and answers once they are in effect.
-    async fn set_properties(
-        &self,
-        repository: &Repository,
-        properties: &Properties,
-        present: Precondition,
-    ) -> Result<Answer, ApiError> {
-        let tagged = properties.write(&self.context, repository, present).await?;
-        // A mirror's metadata comes with its next sync.
-        if self.reconciler.is_handled(repository.metadata(), tagged.event).await? && !properties.mirror {
-            self.publisher.until_visible(repository).await?;
-        }
-        Ok(Answer(json!({})))
     }
 
     /// Starts a sync from this URL, or from those in the properties.

@@ -1,0 +1,171 @@
+//! The calls `/settings` and `/try-upstream` of yum, ostree and mirror, which store Beskar's properties.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::State;
+use axum::routing::{get, post};
+pub use gossamer_settings::MirrorKind;
+use gossamer_settings::calls::{self, Change, Query, Shown};
+use gossamer_settings::{Invalid, Settings};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::beskar::{Answer, ApiError, Parameters};
+use crate::layout::{Layout, Repository};
+use crate::{Digest, PluginError, Precondition};
+
+/// What is particular to the settings of one of these plugins.
+pub trait MirrorSettings<L: Layout>: Send + Sync + 'static {
+    type Properties: Default + Serialize + DeserializeOwned + Send + Sync;
+    const KIND: MirrorKind;
+
+    /// The stored properties, with their manifest. What Beskar has stored may have none.
+    fn read(
+        &self,
+        repository: &Repository<L>,
+    ) -> impl Future<Output = Result<(Option<Digest>, Self::Properties), ApiError>> + Send;
+
+    /// Refuses what the plugin's own calls would refuse.
+    fn check(
+        &self,
+        repository: &Repository<L>,
+        old: &Self::Properties,
+        new: &Self::Properties,
+    ) -> impl Future<Output = Result<(), ApiError>> + Send;
+
+    /// Returns the manifest once the properties are in effect.
+    fn save(
+        &self,
+        repository: &Repository<L>,
+        properties: &Self::Properties,
+        expected: Precondition,
+    ) -> impl Future<Output = Result<Digest, ApiError>> + Send;
+
+    /// Says why the upstream at this HTTP URL fails the probe, if it does.
+    fn probe(
+        &self,
+        repository: &str,
+        url: &str,
+        probe: Probe<'_>,
+    ) -> impl Future<Output = Result<Option<String>, PluginError>> + Send;
+
+    /// The URL that a sync asks for in place of the stored one.
+    fn expanded(_properties: &Self::Properties, url: String) -> String {
+        url
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Probe<'a> {
+    /// Only the address is checked. These private networks are allowed in place of the stored ones.
+    Address(Option<&'a [String]>),
+    /// The upstream gets one request.
+    Request,
+}
+
+/// The routes, below `/artifacts/PLUGIN/api/v1`.
+pub fn router<L: Layout, P: MirrorSettings<L>>() -> Router<Arc<P>> {
+    Router::new()
+        .route("/repository/settings", get(show::<L, P>).put(change::<L, P>))
+        .route("/repository/try-upstream", post(try_upstream::<L, P>))
+}
+
+async fn show<L: Layout, P: MirrorSettings<L>>(
+    State(plugin): State<Arc<P>>,
+    Parameters(query, _): Parameters<Query>,
+) -> Result<Answer, ApiError> {
+    // A core of 0.3.0 asks so. Given an answer, it would reset the mirror whenever it applies one of its own exports.
+    if query.defaults && !query.mirror {
+        return Err(ApiError::NotFound("defaults without mirror=true".to_owned()));
+    }
+    let (manifest, properties) = plugin.read(&Repository::from_parameter(Some(&query.repository))?).await?;
+    let defaults = query.defaults.then(|| P::KIND.defaults());
+    Ok(Answer(json!(Shown::new(P::KIND.shown(&json!(properties)), manifest, defaults))))
+}
+
+async fn change<L: Layout, P: MirrorSettings<L>>(
+    State(plugin): State<Arc<P>>,
+    Parameters(change, _): Parameters<Change>,
+) -> Result<Answer, ApiError> {
+    let repository = Repository::from_parameter(Some(&change.repository))?;
+    let settings = P::KIND.parse(change.settings)?;
+    let (mut manifest, old) = plugin.read(&repository).await?;
+    if change.allow.is_some() && !change.dry_run {
+        return Err(ApiError::InvalidArgument(calls::ALLOW_NEEDS_DRY_RUN.to_owned()));
+    } else if change.revision.is_some_and(|expected| expected != calls::revision(manifest)) {
+        return Err(ApiError::Aborted(calls::OUTDATED.to_owned()));
+    }
+    let new = serde_json::from_value(P::KIND.write(&settings, &json!(old))?).map_err(Invalid::Json)?;
+    plugin.check(&repository, &old, &new).await?;
+    let url = http_url::<L, P>(&new);
+    if url != http_url::<L, P>(&old)
+        && let Some(url) = url
+    {
+        let probed = plugin.probe(repository.as_str(), &url, Probe::Address(change.allow.as_deref())).await;
+        if let Some(refusal) = probed.map_err(unprobed)? {
+            return Err(ApiError::InvalidArgument(refusal));
+        }
+    }
+    if !change.dry_run {
+        let expected = manifest.map_or(Precondition::Nothing, Precondition::Only);
+        manifest = Some(plugin.save(&repository, &new, expected).await?);
+    }
+    let warnings = warnings(P::KIND, repository.as_str(), &P::KIND.read(&json!(old)), &settings);
+    let shown = Shown::new(P::KIND.shown(&json!(new)), manifest, change.defaults.then(|| P::KIND.defaults()));
+    Ok(Answer(json!(Shown { warnings, ..shown })))
+}
+
+async fn try_upstream<L: Layout, P: MirrorSettings<L>>(
+    State(plugin): State<Arc<P>>,
+    Parameters(query, _): Parameters<Query>,
+) -> Result<Answer, ApiError> {
+    let repository = Repository::from_parameter(Some(&query.repository))?;
+    let (_, properties) = plugin.read(&repository).await?;
+    let url = http_url::<L, P>(&properties)
+        .ok_or_else(|| ApiError::NotFound(format!("an HTTP upstream of {repository}")))?;
+    let failure = plugin.probe(repository.as_str(), &url, Probe::Request).await.map_err(unprobed)?;
+    Ok(Answer(json!({ "url": url, "failure": failure })))
+}
+
+fn http_url<L: Layout, P: MirrorSettings<L>>(properties: &P::Properties) -> Option<String> {
+    let url = P::expanded(properties, P::KIND.read(&json!(properties)).upstream?);
+    url.starts_with("http").then_some(url)
+}
+
+fn unprobed(error: PluginError) -> ApiError {
+    ApiError::Busy(format!("cannot check the upstream: {error}"))
+}
+
+/// What the author of a new upstream still has to do or know.
+fn warnings(kind: MirrorKind, repository: &str, old: &Settings, new: &Settings) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if new.upstream.is_none() || new.upstream == old.upstream {
+        return warnings;
+    }
+    let name = repository.trim_start_matches("artifacts/");
+    for key in ["more_upstreams", "http_url"] {
+        if new.options.contains_key(key) && new.options.get(key) == old.options.get(key) {
+            warnings.push(format!(
+                "{name} still has the URLs in its option {key}; `--option {key} --remove` drops them"
+            ));
+        }
+    }
+    if kind == MirrorKind::Ostree
+        && !["gpg_key", "no_gpg_verify"].iter().any(|key| new.options.contains_key(*key))
+    {
+        warnings.push(format!("{name} accepts only commits that the plugin's machine trusts: add --option gpg_key=BASE64, or --option no_gpg_verify=true"));
+    }
+    // A new schedule begins with a sync.
+    if [0, old.refresh_seconds].contains(&new.refresh_seconds) {
+        warnings.push(format!("{name} gets this upstream's content with its next sync: start that with `gossamer {} sync {name}`", kind.plugin()));
+    }
+    warnings
+}
+
+impl From<Invalid> for ApiError {
+    fn from(error: Invalid) -> Self {
+        Self::InvalidArgument(error.to_string())
+    }
+}

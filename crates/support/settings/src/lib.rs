@@ -1,0 +1,15 @@
+#![doc = include_str!("../README.md")]
+
+#[doc(hidden)]
+pub mod calls;
+mod mirrors;
+#[doc(hidden)]
+pub mod pypi;
+mod settings;
+#[cfg(test)]
+mod tests;
+
+#[doc(hidden)]
+pub use mirrors::MirrorKind;
+#[doc(hidden)]
+pub use settings::{HidingUploads, Invalid, LEASE, Selection, Settings};
