@@ -3,6 +3,7 @@
 mod applying;
 mod defaults;
 mod exchange;
+mod mirrors;
 mod namesakes;
 mod nested;
 mod repositories;

@@ -94,7 +94,7 @@ async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() 
     assert_eq!(admin.json("doctor")["missing_defaults"], json!({}));
 }
 
-/// A file leaves alone what its release could not export. That holds by itself as long as exports have these keys.
+/// A file leaves alone what its release could not export. A new key needs a rule with `Stamp::is_since`, as mirrors have.
 #[test]
 fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
     let released = [

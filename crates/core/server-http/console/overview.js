@@ -11,7 +11,7 @@ import { fileBadge, isOfFile, resourcePath } from "./forms.js";
 import { members } from "./group.js";
 import { guardsOf } from "./guards.js";
 import { counted } from "./listing.js";
-import { MIRRORING, mirroredUrl, startSync } from "./mirroring.js";
+import { MIRRORING, startSync } from "./mirroring.js";
 import { tryUpstream } from "./settings.js";
 
 /** @import { Content, Json } from "./dom.js" */
@@ -42,11 +42,10 @@ async function read(session, about) {
   }
   // To another plugin, these paths may mean anything.
   if (about.is_snapshot || !about.presentation?.sync) return {};
-  const mirrors = MIRRORING.includes(about.plugin);
-  const [answer, retention] = await Promise.all([manageIfOffered(about, mirrors ? "" : "settings"), manageIfOffered(about, "retention")]);
+  const [answer, retention] = await Promise.all([manageIfOffered(about, "settings"), manageIfOffered(about, "retention")]);
   const keep = retention && !["ostree", "mirror"].includes(about.plugin) && (retention.keep ?? { versions: retention.keep_versions || undefined });
-  const mirrored = mirrors && mirroredUrl({ mirror: answer ?? {} });
-  return mirrored ? { upstream: mirrored, isMirror: true } : { ...answer?.settings, keep };
+  const isMirror = MIRRORING.includes(about.plugin) && Boolean(answer?.settings?.upstream);
+  return { ...answer?.settings, isMirror, keep: !isMirror && keep };
 }
 
 /** @param {Json} about @param {Json} known @returns {Content} */
@@ -60,6 +59,7 @@ function describe(about, known) {
   return definitions([
     ["URL", [code(url), " ", copy(url)]],
     ["Upstream", upstream && [code(upstream), " ", known.isOfFile && fileBadge(), " ", about.may_configure && trial]],
+    ["Time between syncs", known.isMirror && known.refresh_seconds > 0 && duration(known.refresh_seconds)],
     ["Members", known.includes && members(about, known.includes)],
     ["Uploads go to", known.upload_to],
     ["Reserved names", known.reserved?.join(", ")],

@@ -1,26 +1,28 @@
 // Creates a repository, and changes its upstream, members and readers.
 
 import { get, post, put } from "./api.js";
-import { manage, manageIfOffered } from "./calls.js";
+import { manageIfOffered } from "./calls.js";
 import { advised, dialogButton } from "./dialog.js";
 import { card, empty, failure, form, h, link, nodes, path, shownName, table } from "./dom.js";
 import { formats } from "./formats.js";
 import { area, check, choice, fileBadge, input, isOfFile, lines, resourcePath, secret, typed, words } from "./forms.js";
 import { guardWarnings } from "./guards.js";
 import { placeOf } from "./listing.js";
-import { MIRRORING, mirrorFields, mirroredUrl, saveMirror } from "./mirroring.js";
+import { MIRRORING, mirrorFields, mirrorSettings } from "./mirroring.js";
 import { principalOf } from "./roles.js";
 import { DAY_SECONDS } from "./tokens.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
 /** A repository with all that is stored of its settings.
- * @typedef {{ repository: string, plugin?: string, resource: Json, ofFormat: Json | null, mirror: Json | null }} Stored */
+ * @typedef {{ repository: string, plugin?: string, resource: Json, url?: string, ofFormat: boolean, mirror: boolean }} Stored */
 
 const WITHOUT_GROUPS = ["apt", "static"];
 
 /** The core's advice names the flags of `gossamer repo set`. @type {[RegExp, string][]} */
 const FIELDS = [
+  [/`gossamer \w+ sync [^`]+`/g, "“Sync now” on the repository's page"],
+  [/--option gpg_key=.*/g, "the publisher's keys, or accept commits that are not signed"],
   [/`?--upstream-allow( [\w./:]*\w)?`?/g, "“Private networks” under “Login and network”"],
   [/`?--upstream-(password-file|token-file|user)( [A-Z]+\b)?`?/g, "the login under “Login and network”"],
   [/`?--upstream-ca[\w-]*( [A-Z]+\b)?`?/g, "“Certificate authority”"],
@@ -53,8 +55,9 @@ async function read(repository) {
   const about = { repository, plugin: repository.match(/^artifacts\/([^/]+)/)?.[1] };
   const resource = await get(resourcePath("repository-settings", repository));
   const mirrors = MIRRORING.includes(about.plugin ?? "");
-  const answer = about.plugin ? await manageIfOffered(about, mirrors ? "" : "settings") : null;
-  return { ...about, resource, ofFormat: answer?.settings ? answer : null, mirror: mirrors ? (answer ?? {}) : null };
+  const settings = about.plugin && (await manageIfOffered(about, "settings"))?.settings;
+  const url = settings ? settings.upstream : resource.upstream?.url;
+  return { ...about, resource, url, ofFormat: Boolean(settings) && !mirrors, mirror: Boolean(settings) && mirrors };
 }
 
 /** @param {string} repository @returns {Promise<{ hasFailed: boolean, content: Content }>} */
@@ -71,7 +74,7 @@ function upstreamFields(session, stored) {
   const { resource: { upstream = {} }, mirror, plugin } = stored;
   const hint = mirror ? "A mirror copies all that its upstream has, and takes no uploads." : "What the repository lacks is fetched from there, and cached.";
   return part("Upstream",
-    input("URL", { name: "url", value: mirror ? mirroredUrl(stored) : upstream.url, autofocus: "" }, [hint, plugin ? " Leave it empty for your own content alone." : " The name then is a prefix for all its images."]),
+    input("URL", { name: "url", value: stored.url, autofocus: "" }, [hint, plugin ? " Leave it empty for your own content alone." : " The name then is a prefix for all its images."]),
     mirror && mirrorFields(stored),
     stored.ofFormat && upstream.url && check("A new URL is a mirror of the present one, so keep what was fetched", "keep_cache"),
     h("details", { open: Object.keys(upstream).length > 1 && "" }, h("summary", {}, "Login and network"),
@@ -106,8 +109,8 @@ const origin = (url) => plain(url).split("/", 3).join("/");
 function upstreamOf(session, stored, values) {
   const { resource: { upstream: present }, mirror } = stored;
   let url = typed(values, "url");
-  // A mirror keeps its URLs itself, and its login may be for any of them.
-  if (mirror) url = present && url === mirroredUrl(stored) ? present.url : url && origin(url);
+  // The login of a mirror may be for any of its servers.
+  if (mirror && present && plain(url) === plain(stored.url ?? "") && origin(url) !== origin(present.url)) url = present.url;
   if (!url) {
     if (values.has("secret") || (!present && ["username", "authority", "allow"].some((name) => values.has(name)))) throw new Error("A login or a network needs the upstream's URL.");
     return undefined;
@@ -122,8 +125,6 @@ function upstreamOf(session, stored, values) {
     client_certificate: kept.client_certificate, ...login,
     authority: values.get("authority")?.replaceAll("\r", ""), allow: session.may_administer ? words(values, "allow") : kept.allow,
   };
-  if (mirror && !Object.values(rest).some((value) => value && value.length !== 0)) return undefined;
-  if (url.startsWith("rsync:")) throw new Error("For rsync, the operator gives the plugin its login and its networks: see the manual's page on mirrors.");
   return { ...rest, url };
 }
 
@@ -147,25 +148,19 @@ function settingsOf({ plugin, resource, ofFormat }, values) {
  * @param {Json} session @param {Stored} stored @param {URLSearchParams} values @returns {Promise<Content>} */
 async function save(session, stored, values) {
   const { repository, resource: before } = stored;
-  const wanted = { ...before, readers: words(values, "readers").map(principalOf), upstream: upstreamOf(session, stored, values), settings: settingsOf(stored, values) };
-  stored.resource = await put(resourcePath("repository-settings", repository), wanted);
+  const settings = stored.mirror ? mirrorSettings(stored, values) : settingsOf(stored, values);
+  const wanted = { ...before, readers: words(values, "readers").map(principalOf), upstream: upstreamOf(session, stored, values), settings };
+  const query = `?warnings=true&create=${stored.ofFormat || stored.mirror}`;
+  const { warnings = [], ...resource } = await put(resourcePath("repository-settings", repository) + query, wanted);
+  stored.resource = resource;
+  stored.url = typed(values, "url");
   try {
-    if (stored.mirror) return await saveMirror(stored, values);
-    const warnings = stored.ofFormat ? await confirmInFormat(stored, before) : [];
     warnings.push(...await guardWarnings(session, !stored.plugin && wanted.upstream ? `${repository}/**` : repository));
-    const tried = wanted.upstream && !wanted.settings.offline ? await tryUpstream(repository) : null;
-    return [warnings.map((text) => card("warn", text)), tried?.hasFailed && tried.content];
+    const tried = /^http/i.test(plain(stored.url)) && !settings.offline ? await tryUpstream(repository) : null;
+    return [warnings.map((/** @type {string} */ text) => card("warn", inFormWords(text))), tried?.hasFailed && tried.content];
   } catch (error) {
     throw advised(error, "The other settings are saved.");
   }
-}
-
-/** The core passes on only what differs from the defaults, and no warnings. This makes a repository without either exist.
- * @param {Stored} stored @param {Json} before @returns {Promise<string[]>} */
-async function confirmInFormat(stored, before) {
-  const { settings, revision } = (await manageIfOffered(stored, "settings")) ?? {};
-  if (revision && String(settings.includes) === String(before.settings?.includes)) return [];
-  return (await manage(stored, "PUT", "settings", { repository: stored.repository, settings, revision })).warnings ?? [];
 }
 
 /** A cache of images has no repository of its own name, so only this list has it. */
@@ -173,7 +168,7 @@ async function overview() {
   /** @param {Json} one */
   const row = (one) => [
     [link(placeOf(one.name), path(shownName(one.name))), " ", isOfFile(one) && fileBadge()],
-    path(one.upstream?.url ?? ""), path(one.settings?.includes?.join(", ") ?? ""),
+    path(one.settings?.upstream ?? one.upstream?.url ?? ""), path(one.settings?.includes?.join(", ") ?? ""),
   ];
   const all = (await get("repository-settings")).repositories.filter((/** @type {Json} */ one) => one.upstream || one.settings?.includes);
   return [h("h1", {}, "Caches and groups"), table(["Repository", "Upstream", "Members"], all.map(row), empty("There is none that you may configure."))];
@@ -186,6 +181,7 @@ export async function settings({ rest, query, session }) {
   const isNew = query.has("new");
   const title = h("h1", {}, isNew ? ["New repository ", shownName(rest)] : ["Settings of ", link(placeOf(rest), shownName(rest))]);
   if (isOfFile(stored.resource)) return [title, empty("The core's configuration file defines this cache, so change it there.")];
+  if (MIRRORING.includes(stored.plugin ?? "") && !stored.mirror) return [title, empty("Its plugin has not joined, or is older than 0.4.0. Upgrade it, or use the command line.")];
   if (!stored.plugin && stored.resource.upstream && !session.may_administer) return [title, empty("Only an administrator changes a cache of images.")];
   const said = h("div", { "aria-live": "polite" });
   const button = h("button", { type: "submit" }, isNew ? "Create" : "Save");

@@ -11,12 +11,14 @@ use gossamer_events::{
     Action, ContentKind, Event, EventLog as _, Found, Origin, Sequence, Summary, owner_key,
 };
 use gossamer_node::Chain;
+use gossamer_oci::Manifest;
 use gossamer_registry::Error;
 use gossamer_registry::management::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_base::debug;
 use gossamer_server_delivery::fanout::summarise;
 use gossamer_server_gateway::gateway::Gateway;
+use gossamer_server_gateway::settings;
 use gossamer_server_resources::resources::Recorder;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -34,9 +36,8 @@ const FILTER_STEPS_MAX: usize = 20;
 /// How long a reader waits for the latest events to be recorded.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// Where manifests have settings as JSON that holds no secret: those of a format, and how many versions are kept.
-const SETTINGS: [&str; 2] =
-    ["/layers/0/annotations/dev.gossamer.file.facts", "/annotations/dev.gossamer.retention"];
+/// The annotation that has a clean-up as JSON.
+const RETENTION: &str = "dev.gossamer.retention";
 
 /// Larger settings are named by their digest.
 const SETTINGS_BYTES_MAX: usize = 16 << 10;
@@ -116,7 +117,7 @@ impl Activity {
             let mut entries = Vec::new();
             for head in &heads {
                 if let Found::Whole(event) = registry.event(&head.repository, head.sequence).await? {
-                    entries.extend(self.entry(&event, summarise(registry, &*snapshot, &event).await?));
+                    entries.extend(self.entry(&event, summarise(registry, &*snapshot, &event).await?).await);
                 }
             }
             if registry.record_events(RecordedEvents { after, through, entries }).await? && heads.len() < STEP
@@ -127,14 +128,12 @@ impl Activity {
     }
 
     /// None for what no user has done, such as writing an index or fetching from an upstream.
-    fn entry(&self, event: &Event, summary: Summary) -> Option<HistoryEntry> {
+    async fn entry(&self, event: &Event, summary: Summary) -> Option<HistoryEntry> {
         let Event { repository: stored, tag, digest, .. } = event;
         let is_settings = tag.as_ref().is_some_and(|tag| self.gateway.access.is_settings(stored, tag));
         let action = action(event, &summary, is_settings)?;
-        let state = is_settings
-            .then(|| settings(&event.payload))
-            .flatten()
-            .unwrap_or_else(|| digest.to_string().into());
+        let settings = if is_settings { self.settings(event).await } else { None };
+        let state = settings.unwrap_or_else(|| digest.to_string().into());
         let repository = owner_key(stored).to_owned();
         let team =
             self.gateway.registry.team_shares().owner(stored.as_str()).map(|share| share.team.to_string());
@@ -162,6 +161,15 @@ impl Activity {
         let record = serde_json::json!(entry.build()).to_string();
         Some(HistoryEntry { team, repository: Some(repository), item, record })
     }
+
+    async fn settings(&self, event: &Event) -> Option<Value> {
+        let manifest = Manifest::parse(&event.payload, None).ok()?;
+        let shown: Value = match manifest.annotations().get(RETENTION) {
+            Some(text) => serde_json::from_str(text).ok()?,
+            None => settings::shown(&self.gateway.registry, &event.repository, &manifest).await?,
+        };
+        (shown.to_string().len() <= SETTINGS_BYTES_MAX).then_some(shown)
+    }
 }
 
 impl Recorder for Activity {
@@ -183,14 +191,6 @@ fn action(event: &Event, summary: &Summary, is_settings: bool) -> Option<&'stati
         Action::ManifestPut | Action::TagPut if event.tag.is_none() => None,
         Action::ManifestPut | Action::TagPut => Some(if summary.replaces { "change" } else { "publish" }),
     }
-}
-
-fn settings(manifest: &[u8]) -> Option<Value> {
-    let manifest: Value = serde_json::from_slice(manifest).ok()?;
-    let text = SETTINGS.into_iter().find_map(|place| manifest.pointer(place)?.as_str())?;
-    let stored: Value = serde_json::from_str(text).ok().filter(|_| text.len() <= SETTINGS_BYTES_MAX)?;
-    // A format stores them as the facts of a file.
-    Some(stored.get("facts").cloned().unwrap_or(stored))
 }
 
 /// An event does not say what a tag had before, but the previous entry about that tag does.

@@ -16,6 +16,8 @@ pub use gossamer_registry::backup::{BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
+#[doc(hidden)]
+pub use gossamer_server_resources::resources::repository_of_record;
 use serde::Serialize;
 
 use crate::layout::Layout;

@@ -57,6 +57,9 @@ pub(crate) struct Restore {
     /// Leave the tags that have changed since the backup as they are, and restore the rest.
     #[arg(long, requires = "repository", conflicts_with_all = ["overwrite", "reuse_store", "identity_only"])]
     pub only_missing: bool,
+    /// Also let those read the repository again who were its readers at the time of the backup.
+    #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
+    pub with_readers: bool,
     /// Only say what would be restored of the repository.
     #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
     pub dry_run: bool,

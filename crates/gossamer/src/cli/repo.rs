@@ -104,7 +104,7 @@ pub(crate) struct RepoSet {
     /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`. For a
     /// guard also a pattern: `prod/**`, or `**` for the whole registry.
     pub repository: String,
-    /// Where the packages or images come from that the repository does not have.
+    /// Where the packages or images come from that the repository does not have. yum, ostree and mirror copy all of it.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
     pub upstream: Option<String>,
     /// Use no upstream any longer.
@@ -152,7 +152,8 @@ pub(crate) struct RepoSet {
     /// Do not withhold this package or version. May be repeated.
     #[arg(long, value_name = "NAME[@VERSION]", group = "lists")]
     pub age_exception: Vec<String>,
-    /// How long an index of the upstream is used before it is asked for again, such as 5m.
+    /// How long an index of the upstream is used before it is asked for again, such as 5m. For yum, ostree and
+    /// mirror, the time between syncs; 0 for none.
     #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
     pub refresh: Option<String>,
     /// One of the format's own settings, or of a cache for images. May be repeated.

@@ -4,6 +4,7 @@ mod formats;
 mod order;
 pub(super) mod repair;
 mod repository;
+mod resources;
 
 use std::num::NonZeroUsize;
 

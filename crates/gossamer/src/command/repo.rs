@@ -4,9 +4,10 @@ pub(super) mod catalog;
 mod images;
 pub(super) mod keep;
 mod members;
-mod resource;
+pub(super) mod resource;
 mod settings;
 mod tags;
+pub(super) mod writing;
 
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -44,6 +44,10 @@ impl<'a> Resource<'a> {
         Self { api, path: format!("/api/v1/{kind}s/{}", escape::component(name)) }
     }
 
+    pub(super) fn with_query(self, query: &str) -> Self {
+        Self { path: format!("{}?{query}", self.path), ..self }
+    }
+
     pub(super) async fn read<T: DeserializeOwned>(&self) -> anyhow::Result<Answer<T>> {
         call(self.api, self.api.request(Method::GET, &self.path)).await
     }

@@ -127,6 +127,7 @@ fn mirrors_a_cache_of_images_and_a_webhook(browser: &Browser<'_>) {
     for format in ["mirror", "yum"] {
         browser.site.until_instances(HOST, format, 1);
         create(browser, format, "copy", &upstream);
+        browser.click("a", "open the repository");
         browser.confirm("Sync now");
         browser
             .find("p", if format == "yum" { "Mirror. The last sync failed" } else { "Mirror. Last synced" });

@@ -45,6 +45,19 @@ impl Snapshot {
         Ok(entries.collect::<sql::Result<_>>()?)
     }
 
+    /// The names and records of the resources of a repository, and of those below it.
+    pub fn repository_records(
+        &self,
+        repository: &RepositoryName,
+    ) -> Result<Vec<(String, String)>, BackupError> {
+        let sql = "SELECT name, record FROM resources
+            WHERE kind = 'repository' AND substr(name || '/', 1, length(?1)) = ?1 ORDER BY name";
+        let select = self.catalog.database.prepare_cached(sql)?;
+        let records =
+            select.query_map([format!("{repository}/")], |row| Ok((row.get("name")?, row.get("record")?)))?;
+        Ok(records.collect::<sql::Result<_>>()?)
+    }
+
     /// `None` if the repository lacked it, as it may lack a child of an index.
     pub fn manifest(&self, repository: &str, digest: Digest) -> Result<Option<StoredManifest>, BackupError> {
         let select = self.catalog.database.prepare_cached(MANIFEST)?;

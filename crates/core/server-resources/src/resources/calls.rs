@@ -14,13 +14,19 @@ use gossamer_server_base::warn;
 use time::OffsetDateTime;
 use tokio::task::spawn_blocking;
 
-use super::repositories::Repository;
+use super::repositories::{Repository, is_of_format};
 use super::writing::Writing;
 use super::{ATTEMPTS_MAX, Client, Document, Error, Kind, Request, Resources, history_entry};
 
 impl Resources {
-    /// Creates or replaces a resource, and returns it as it is then.
-    pub async fn put(&self, client: &dyn Client, mut wanted: Document) -> Result<Document, Error> {
+    /// Creates or replaces a resource, and returns it as it is then, with warnings. If it `creates`, a format's
+    /// repository exists afterwards.
+    pub async fn put(
+        &self,
+        client: &dyn Client,
+        mut wanted: Document,
+        creates: bool,
+    ) -> Result<(Document, Vec<String>), Error> {
         if let Document::User(user) = &mut wanted
             && let Some(password) = user.password.take()
             && self.access.may_everywhere(client.principal(), Action::Administer).await
@@ -33,15 +39,25 @@ impl Resources {
         if wanted.has_secret() {
             self.store_keys().await?;
         }
-        self.write(client, std::slice::from_ref(&wanted), Writing::Put).await?;
         let kind = wanted.kind();
         let name = wanted.name();
-        if kind == Kind::Repository {
-            return self.whole_repository(client, name).await.map(Document::Repository);
+        // A name alone that resets nothing can only be meant to create the repository.
+        let is_only_name =
+            wanted.is_only_name() && self.read(|view| view.document(kind, name).is_none()).await?;
+        let writing = if creates || is_only_name { Writing::Create } else { Writing::Put };
+        let report = self.write(client, std::slice::from_ref(&wanted), writing).await?;
+        let document = if kind == Kind::Repository {
+            if creates && is_of_format(name) && !self.has_parts(name).await? {
+                let reason = "its plugin takes no settings, so the repository begins with its first upload";
+                return Err(Error::Conflict(reason.to_owned()).about(kind, name));
+            }
+            Document::Repository(self.whole_repository(client, name).await?)
         } else if kind == Kind::Guard {
-            return self.whole_guard(client, name).await;
-        }
-        self.read(|view| view.document(kind, name)).await?.ok_or_else(|| Error::unknown(kind, name))
+            self.whole_guard(client, name).await?
+        } else {
+            self.read(|view| view.document(kind, name)).await?.ok_or_else(|| Error::unknown(kind, name))?
+        };
+        Ok((document, report.notes))
     }
 
     pub async fn delete(

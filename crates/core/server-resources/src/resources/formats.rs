@@ -8,16 +8,21 @@ use futures::future::BoxFuture;
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
+use gossamer_settings::MirrorKind;
+use gossamer_settings::calls::Shown;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Error, upstreams};
+use super::mirrors::{self, Knowledge, Present};
+use super::{Error, Kind, upstreams};
 
 const SETTINGS: &str = "/settings";
 const RETENTION: &str = "/retention";
 
-/// The plugins that use a login, but get their URLs from other calls.
-const WITH_OWN_URLS: [&str; 3] = ["yum", "ostree", "mirror"];
+/// The key of the URL among a format's settings.
+pub(super) const UPSTREAM: &str = "upstream";
+
+pub(super) type Values = BTreeMap<String, Value>;
 
 /// Who has sent a request, and a way to call formats in their name.
 pub trait Client: Sync {
@@ -42,18 +47,12 @@ pub struct FormatCall<'a> {
 }
 
 /// A format's answer about its settings.
-#[derive(Clone, Debug, Deserialize)]
-struct Settings {
-    settings: BTreeMap<String, Value>,
-    revision: String,
-    /// None from a plugin before 0.3.0.
-    defaults: Option<BTreeMap<String, Value>>,
-}
+type Settings = Shown<Values>;
 
 #[derive(Clone, Debug)]
 pub(super) struct FormatPart {
     repository: RepositoryName,
-    /// None for a plugin that has no such call, such as yum.
+    /// None for a plugin that has no such call.
     settings: Option<Settings>,
     keep: api::KeepRule,
 }
@@ -62,16 +61,17 @@ pub(super) struct FormatPart {
 pub(super) struct FormatChange {
     pub(super) before: FormatPart,
     pub(super) after: FormatPart,
-    pub(super) notes: Vec<String>,
+    /// Whether the settings are stored even if they are the defaults, which makes a repository exist.
+    pub(super) creates: bool,
 }
 
 // === impl FormatPart ===
 
 impl FormatPart {
     pub(super) async fn read(client: &dyn Client, repository: RepositoryName) -> Result<Self, Error> {
-        let settings = find(client, &repository, SETTINGS, json!({ "defaults": true })).await?;
+        let settings = read_settings(client, &repository).await?;
         let retention = find(client, &repository, RETENTION, json!({})).await?;
-        Ok(Self { settings: serde_json::from_value(settings).ok(), keep: keep_of(&retention)?, repository })
+        Ok(Self { settings, keep: keep_of(&retention)?, repository })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -85,7 +85,7 @@ impl FormatPart {
         format!("{:x}", hasher.finish())
     }
 
-    fn values(&self) -> Option<&BTreeMap<String, Value>> {
+    fn values(&self) -> Option<&Values> {
         self.settings.as_ref().map(|it| &it.settings)
     }
 
@@ -94,18 +94,64 @@ impl FormatPart {
         document.keep = Some(self.keep.clone()).filter(|keep| *keep != api::KeepRule::default());
         document.revision = document.revision.take().map(|stored| format!("{stored}.{}", self.revision()));
         let Some(Settings { mut settings, defaults, .. }) = self.settings.clone() else { return };
-        let url = settings.remove("upstream");
-        let stored = document.upstream.take();
-        if let Some(Value::String(url)) = url {
-            let origin = upstreams::origin(&url).ok();
-            let mut upstream =
-                stored.filter(|it| upstreams::origin(&it.url).ok() == origin).unwrap_or_default();
-            upstream.url = url;
-            document.upstream = Some(upstream);
-        }
-        let defaults = defaults.unwrap_or_default();
+        let url = settings.remove(UPSTREAM);
+        let mirror = MirrorKind::of(self.name());
+        let defaults =
+            defaults.unwrap_or_else(|| mirror.into_iter().flat_map(MirrorKind::defaults).collect());
         settings.retain(|key, value| !value.is_null() && defaults.get(key) != Some(value));
         document.settings = settings;
+        match url {
+            Some(Value::String(url)) if mirror.is_some() => mirrors::add_url(document, url),
+            Some(Value::String(url)) => {
+                document
+                    .upstream
+                    .take_if(|it| upstreams::origin(&it.url).ok() != upstreams::origin(&url).ok());
+                document.upstream.get_or_insert_default().url = url;
+            }
+            Some(_) | None if mirror.is_some() => {}
+            Some(_) | None => document.upstream = None,
+        }
+    }
+
+    /// Whether its plugin takes settings from a core.
+    pub(super) fn is_writable(&self) -> bool {
+        self.settings.as_ref().is_some_and(|it| it.defaults.is_some())
+    }
+
+    /// The settings that the format is to have. `login` is the origin of the upstream that the catalog has.
+    pub(super) fn wanted_settings(
+        &self,
+        wanted: &api::RepositoryResource,
+        login: Option<&str>,
+        knowledge: Knowledge,
+        notes: &mut Vec<String>,
+    ) -> Result<Values, Error> {
+        let Some(stored) = &self.settings else {
+            if wanted.settings.is_empty() && wanted.upstream.is_none() {
+                return Ok(Values::new());
+            }
+            return Err(Error::invalid("its plugin has not joined, or has no such settings"));
+        };
+        if let Some(kind) = MirrorKind::of(self.name()) {
+            let present = Present { settings: &stored.settings, login, is_writable: self.is_writable() };
+            let settings =
+                kind.defaults().into_iter().chain(present.replaced_by(wanted, knowledge)?).collect();
+            if !self.is_writable() && settings != stored.settings {
+                return Err(Error::Conflict(format!(
+                    "its plugin has not joined, or is older than 0.4.0: upgrade it, or see `gossamer {} --help`",
+                    kind.plugin()
+                )));
+            }
+            notes.extend(present.note(wanted, &settings));
+            return Ok(settings);
+        }
+        let mut settings = stored.defaults.clone().ok_or_else(too_old)?;
+        if wanted.settings.contains_key(UPSTREAM) {
+            return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
+        }
+        settings.extend(wanted.settings.clone());
+        settings.insert(UPSTREAM.to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));
+        Ok(settings)
     }
 
     /// Has the format check what differs. Changes nothing.
@@ -113,12 +159,15 @@ impl FormatPart {
         self,
         client: &dyn Client,
         wanted: &api::RepositoryResource,
+        settings: Values,
+        notes: &mut Vec<String>,
     ) -> Result<FormatChange, Error> {
-        let mut notes = Vec::new();
         let mut after = self.clone();
-        match &mut after.settings {
-            Some(stored) => stored.settings = self.checked_settings(client, stored, wanted).await?,
-            None => self.check_only_login(wanted)?,
+        if let Some(stored) = after.settings.as_mut().filter(|stored| stored.settings != settings) {
+            let allow = wanted.upstream.as_ref().map(|it| it.allow.as_slice()).unwrap_or_default();
+            let fields = json!({ "settings": settings, "dry_run": true, "allow": allow });
+            let checked = serde_json::from_value::<Settings>(self.put(client, SETTINGS, fields).await?);
+            stored.settings = checked.map_err(|_| too_old())?.settings;
         }
         after.keep = wanted.keep.clone().unwrap_or_default();
         if after.keep != self.keep {
@@ -130,52 +179,13 @@ impl FormatPart {
                 (count > 0).then(|| format!("the clean-up of {name} deletes {count} versions or files")),
             );
         }
-        Ok(FormatChange { before: self, after, notes })
+        Ok(FormatChange { before: self, after, creates: false })
     }
 
-    /// As the format would store them.
-    async fn checked_settings(
-        &self,
-        client: &dyn Client,
-        stored: &Settings,
-        wanted: &api::RepositoryResource,
-    ) -> Result<BTreeMap<String, Value>, Error> {
-        if stored.defaults.is_none() {
-            return Err(too_old());
-        }
-        let mut settings = stored.defaults.clone().unwrap_or_default();
-        settings.extend(wanted.settings.clone());
-        if wanted.settings.contains_key("upstream") {
-            return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
-        }
-        settings.insert("upstream".to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));
-        if settings == stored.settings {
-            return Ok(settings);
-        }
-        let allow = wanted.upstream.as_ref().map(|it| it.allow.as_slice()).unwrap_or_default();
-        let fields = json!({ "settings": settings, "dry_run": true, "allow": allow });
-        let checked = serde_json::from_value::<Settings>(self.put(client, SETTINGS, fields).await?);
-        checked.map(|checked| checked.settings).map_err(|_| too_old())
-    }
-
-    /// Refuses what a plugin without such settings would never see.
-    fn check_only_login(&self, wanted: &api::RepositoryResource) -> Result<(), Error> {
-        let is_only_login = |upstream: &api::UpstreamSettings| {
-            let is_origin =
-                upstreams::origin(&upstream.url).is_ok_and(|it| it == upstream.url.trim_end_matches('/'));
-            let mut bare = api::UpstreamSettings::default();
-            bare.url.clone_from(&upstream.url);
-            let has_own_urls =
-                self.repository.plugin().is_some_and(|it| WITH_OWN_URLS.contains(&it.as_str()));
-            has_own_urls && is_origin && *upstream != bare
-        };
-        if wanted.settings.is_empty() && wanted.upstream.as_ref().is_none_or(is_only_login) {
-            return Ok(());
-        }
-        Err(Error::invalid(
-            "its plugin has not joined, or has no such settings. yum, ostree and mirror get their URLs from their own \
-             commands; here they take a login, an authority or a network for a URL without a path",
-        ))
+    /// Tells a concurrent change from a conflict that would come again, such as that of a snapshot.
+    async fn is_outdated(&self, client: &dyn Client) -> bool {
+        let present = read_settings(client, &self.repository).await.ok().flatten();
+        present.zip(self.settings.as_ref()).is_some_and(|(present, read)| present.revision != read.revision)
     }
 
     async fn put(&self, client: &dyn Client, path: &'static str, fields: Value) -> Result<Value, Error> {
@@ -190,21 +200,46 @@ impl FormatChange {
         self.before.values() == self.after.values() && self.before.keep == self.after.keep
     }
 
-    /// It takes two calls, so it can fail after it `has_changed` something.
-    pub(super) async fn make(&self, client: &dyn Client, has_changed: &mut bool) -> Result<(), Error> {
-        let Self { before, after, .. } = self;
+    /// Returns the format's warnings. It takes two calls, so it can fail after it `has_changed` something.
+    pub(super) async fn make(
+        &self,
+        client: &dyn Client,
+        has_changed: &mut bool,
+    ) -> Result<Vec<String>, Error> {
+        let Self { before, after, creates } = self;
+        let mut warnings = Vec::new();
         if let Some(Settings { settings, revision, .. }) = &after.settings
-            && before.values() != after.values()
+            && (*creates || before.values() != after.values())
         {
-            after.put(client, SETTINGS, json!({ "settings": settings, "revision": revision })).await?;
+            let answer =
+                after.put(client, SETTINGS, json!({ "settings": settings, "revision": revision })).await;
+            if matches!(answer, Err(Error::Format(409, _))) && before.is_outdated(client).await {
+                return Err(Error::outdated(Kind::Repository, before.name()));
+            }
+            warnings = serde_json::from_value::<Settings>(answer?).map(|it| it.warnings).unwrap_or_default();
             *has_changed = true;
         }
         if before.keep != after.keep {
             after.put(client, RETENTION, json!({ "keep": after.keep })).await?;
             *has_changed = true;
         }
-        Ok(())
+        Ok(warnings)
     }
+}
+
+async fn read_settings(client: &dyn Client, repository: &RepositoryName) -> Result<Option<Settings>, Error> {
+    let Some(kind) = MirrorKind::of(repository.as_str()) else {
+        let answer = find(client, repository, SETTINGS, json!({ "defaults": true })).await?;
+        return Ok(serde_json::from_value(answer).ok());
+    };
+    let answer = find(client, repository, SETTINGS, json!({ "defaults": true, "mirror": true })).await?;
+    if let Ok(settings) = serde_json::from_value(answer) {
+        return Ok(Some(settings));
+    }
+    // An export that lacked the mirrors of a plugin before 0.4.0 would reset them after its upgrade.
+    let answer = find(client, repository, "", json!({})).await?;
+    let settings = kind.shown(answer.get("properties").unwrap_or(&Value::Null));
+    Ok(Some(Shown::new(settings.into_iter().collect(), None, None)))
 }
 
 /// Null if the plugin has no such call.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
+use gossamer_settings::MirrorKind;
 use serde_json::{Map, Value};
 
 use super::draft::UNSET;
@@ -252,7 +253,9 @@ impl Resources {
                 let Some((repository, part)) = stored.as_str().rsplit_once('/') else { continue };
                 let declared = self.access.part(stored).and_then(|part| Some(part.settings()?.0));
                 let is_known = stored.plugin().is_some_and(|format| formats.contains(format.as_str()));
-                let has_settings = part == "gossamer.retention" || declared.as_ref() == Some(stored);
+                let has_properties = MirrorKind::of(repository).is_some_and(|kind| kind.part() == part);
+                let has_settings =
+                    part == "gossamer.retention" || has_properties || declared.as_ref() == Some(stored);
                 if part == "gossamer.snapshot" {
                     snapshots.insert(repository.to_owned());
                 } else if is_known && has_settings && parse_name(repository).is_ok() {

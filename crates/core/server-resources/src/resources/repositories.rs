@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_api::api;
+use gossamer_settings::MirrorKind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::draft::{Caller, Draft};
 use super::state::{Kind, Record};
-use super::upstreams::Upstream;
+use super::upstreams::{Upstream, is_only_url};
 use super::users::PRINCIPAL_BYTES_MAX;
 use super::{Document, Error, checks};
 
@@ -51,6 +52,12 @@ pub(super) fn parse_name(name: &str) -> Result<RepositoryName, Error> {
         return Err(Error::invalid("name one repository of the format, such as artifacts/npm/shop"));
     }
     Ok(parsed)
+}
+
+/// The resource in a record of a backup's catalog, without its secrets.
+#[doc(hidden)]
+pub fn repository_of_record(name: &str, record: &str) -> serde_json::Result<api::RepositoryResource> {
+    Ok(serde_json::from_str::<Repository>(record)?.document(name, None))
 }
 
 // === impl Repository ===
@@ -105,9 +112,12 @@ impl Draft<'_> {
         }
         let present = state.repository(name).cloned().unwrap_or_default();
         let upstream = |wanted| Upstream::of(name, wanted, present.upstream.as_ref(), &state.keys);
+        // A mirror checks its URL itself, which may be one of rsync or have variables.
+        let reached =
+            wanted.upstream.as_ref().filter(|it| MirrorKind::of(name).is_none() || !is_only_url(it));
         let mut repository = Repository {
             readers: wanted.readers.clone(),
-            upstream: wanted.upstream.as_ref().map(upstream).transpose()?,
+            upstream: reached.map(upstream).transpose()?,
             ..Repository::default()
         };
         if is_of_format(name) {

@@ -27,6 +27,12 @@ impl Stamp {
         self.position
     }
 
+    /// Whether the export is of the release with these first two numbers, or of a later one. A file leaves alone what its
+    /// release could not export.
+    pub(super) fn is_since(&self, release: [u64; 2]) -> bool {
+        self.release.split('.').map_while(|number| number.parse::<u64>().ok()).ge(release)
+    }
+
     /// Whether the export came before this entry of the history. Only the position is exact, and only the time means
     /// anything in another registry, or after a restore.
     pub(super) fn is_before(&self, position: u64, seconds: u64) -> bool {

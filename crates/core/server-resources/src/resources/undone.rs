@@ -185,8 +185,9 @@ fn changed_in_format(row: &HistoryRow, after: Option<&Value>) -> Vec<Path> {
         return vec![path(&["settings"]), path(&["upstream", "url"])];
     }
     let as_resource = |settings: Option<&Value>| {
-        let mut settings = settings.and_then(Value::as_object).cloned().unwrap_or_default();
-        let url = settings.remove("upstream");
+        let settings = settings.and_then(Value::as_object).cloned().unwrap_or_default();
+        // The resource of a mirror may have the URL in either place.
+        let url = settings.get("upstream");
         json!({ "upstream": { "url": url }, "settings": settings })
     };
     let [before, after] = [before.as_ref(), after].map(as_resource);

@@ -33,6 +33,17 @@ pub(super) fn origin(url: &str) -> Result<String, Error> {
     Ok(url.origin().ascii_serialization())
 }
 
+pub(super) fn has_no_path(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| url.path() == "/" && url.query().is_none())
+}
+
+/// Whether it says no more than where the upstream is.
+pub(super) fn is_only_url(upstream: &api::UpstreamSettings) -> bool {
+    let mut rest = upstream.clone();
+    rest.url.clear();
+    rest == api::UpstreamSettings::default()
+}
+
 impl Upstream {
     /// Takes the secrets that `wanted` leaves out from `present`, unless they were given for something else.
     pub(super) fn of(
@@ -57,6 +68,10 @@ impl Upstream {
             return Err(Error::invalid("a secret needs username, or bearer = true"));
         } else if client_key.is_some() && client_certificate.is_none() {
             return Err(Error::invalid("client_key needs client_certificate"));
+        } else if url.starts_with("rsync:") {
+            return Err(Error::invalid(
+                "only the plugin mirror speaks rsync, with the login in its GOSSAMER_NETRC and the networks in its GOSSAMER_EGRESS_ALLOW",
+            ));
         }
         let origin = origin(&url)?;
         let present = present.filter(|present| present.origin == origin);

@@ -5,13 +5,19 @@ use gossamer_server_api::api;
 use super::applying::Applying;
 use super::draft::{Caller, Draft};
 use super::formats::{Client, FormatChange, FormatPart};
+use super::mirrors::Knowledge;
 use super::repositories::{is_of_format, parse_name};
 use super::users::Passwords;
 use super::{Document, Error, Kind, Request, Resources};
 
+/// The first release that exports the settings of yum, ostree and mirror.
+const EXPORTS_MIRRORS: [u64; 2] = [0, 4];
+
 #[derive(Clone, Copy)]
 pub(super) enum Writing<'a> {
     Put,
+    /// Like `Put`, and a format's repository that does not exist is created.
+    Create,
     Apply(&'a Applying<'a>),
 }
 
@@ -23,7 +29,9 @@ impl Resources {
         writing: Writing<'_>,
     ) -> Result<api::ResourceChanges, Error> {
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| match writing {
-            Writing::Put => wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace)),
+            Writing::Put | Writing::Create => {
+                wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))
+            }
             Writing::Apply(applying) => draft.apply(caller, wanted, applying.prune),
         };
         let applying = if let Writing::Apply(applying) = writing { Some(applying) } else { None };
@@ -43,7 +51,7 @@ impl Resources {
         let mut planned = Vec::new();
         let mut notes = Vec::new();
         for repository in repositories {
-            let plan = self.plan(client, repository, &mut notes).await;
+            let plan = self.plan(client, repository, writing, &mut notes).await;
             planned.extend(plan.map_err(|error| error.about(Kind::Repository, &repository.name))?);
         }
         let mut checked = None;
@@ -62,12 +70,15 @@ impl Resources {
         }
         let mut has_changed = !report.changes.is_empty();
         for (change, described) in planned {
-            if !is_dry_run && let Err(error) = change.make(client, &mut has_changed).await {
-                let error = error.about(Kind::Repository, change.before.name());
-                return Err(if has_changed { Error::Partial(Box::new(error)) } else { error });
+            if !is_dry_run {
+                let made = change.make(client, &mut has_changed).await;
+                match made.map_err(|error| error.about(Kind::Repository, change.before.name())) {
+                    Ok(warnings) => report.notes.extend(warnings),
+                    Err(error) if has_changed => return Err(Error::Partial(Box::new(error))),
+                    Err(error) => return Err(error),
+                }
             }
             add_to_report(&mut report, described);
-            report.notes.extend(change.notes);
         }
         if let Some((applying, checked)) = applying.zip(checked) {
             if let Some(entry) = checked.applied.filter(|_| !is_dry_run) {
@@ -83,6 +94,7 @@ impl Resources {
         &self,
         client: &dyn Client,
         wanted: &api::RepositoryResource,
+        writing: Writing<'_>,
         notes: &mut Vec<String>,
     ) -> Result<Option<(FormatChange, api::ResourceChange)>, Error> {
         let stored = self.stored_repository(&wanted.name).await?;
@@ -100,9 +112,37 @@ impl Resources {
         if expected.is_some_and(|(_, expected)| expected != part.revision()) {
             return Err(Error::outdated(Kind::Repository, &wanted.name));
         }
-        let change = part.plan(client, wanted).await?;
+        let knowledge = match writing {
+            _ if expected.is_some() => Knowledge::Present,
+            Writing::Apply(Applying { stamp: Some(stamp), .. }) if stamp.is_since(EXPORTS_MIRRORS) => {
+                Knowledge::Exported
+            }
+            Writing::Put | Writing::Create | Writing::Apply(_) => Knowledge::Unknown,
+        };
+        let login = stored.upstream.as_ref().map(|it| it.url.as_str());
+        let settings = part.wanted_settings(wanted, login, knowledge, notes)?;
+        let mut change = part.plan(client, wanted, settings, notes).await?;
+        change.creates = matches!(writing, Writing::Create)
+            && change.before.is_writable()
+            && !self.has_parts(&wanted.name).await?;
         let described = describe(&change, stored, Box::new(wanted.clone()));
-        Ok((!change.is_empty()).then_some((change, described)))
+        Ok((change.creates || !change.is_empty()).then_some((change, described)))
+    }
+
+    /// Whether a format's repository exists. The parts of repositories below it do not count.
+    pub(super) async fn has_parts(&self, name: &str) -> Result<bool, Error> {
+        let mut after = String::new();
+        loop {
+            let rows = self.registry.repository_rows(format!("{name}/"), after).await?;
+            let Some(last) = rows.last() else { return Ok(false) };
+            if rows
+                .iter()
+                .any(|row| row.name.as_str().rsplit_once('/').is_some_and(|(owner, _)| owner == name))
+            {
+                return Ok(true);
+            }
+            after = last.name.to_string();
+        }
     }
 
     /// A cache evicts what is below its prefix. What an earlier cache has left there is known by that one's notes.

@@ -10,6 +10,7 @@ use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Digest, RepositoryName};
+use gossamer_server::api::RepositoryResource;
 use gossamer_server::backup::{Progress, ProgressCallback, Snapshot, SnapshotEntry, Target};
 use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, RequestBuilder};
@@ -17,7 +18,7 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::order::{Phase, phases};
-use super::{formats, with_progress};
+use super::{formats, resources, with_progress};
 use crate::api::Api;
 use crate::cli::{Output, Restore};
 use crate::command::repo::catalog::is_nested_repository;
@@ -47,6 +48,10 @@ struct Report {
     kept: Vec<String>,
     conflicts: Vec<String>,
     failures: Vec<String>,
+    /// The repositories whose resources were restored.
+    settings: Vec<String>,
+    /// What those resources lack, and why others were not restored.
+    notes: Vec<String>,
     /// The files behind such tags, which are hashes.
     #[serde(skip)]
     files: BTreeMap<String, String>,
@@ -87,12 +92,7 @@ pub(super) async fn restore(
     let report = report.await.context("nothing was restored")?;
     match output {
         Output::Json => print::json(&report)?,
-        Output::Text => {
-            report.print(address);
-            eprintln!(
-                "This leaves out readers, an upstream's login, authority and networks, and the clean-up of images: see `gossamer repo show`."
-            );
-        }
+        Output::Text => report.print(address),
     }
     report.check()
 }
@@ -121,13 +121,33 @@ impl Restorer {
         let entries = formats::sparing_signed_summaries(&self.api, entries).await?;
         let plan = self.plan(entries, &mut report).await?;
         if report.conflicts.is_empty() {
+            let resources =
+                resources::plan(&self.api, &self.snapshot, &name, &self.options, &mut report.notes).await?;
             self.apply(&plan, &mut report).await;
+            if report.failures.is_empty() {
+                self.restore_resources(resources, &mut report).await;
+            }
             if report.failures.is_empty() && !report.dry_run {
                 let summarised = formats::summarise(&self.api, &report.repositories).await;
                 report.failures.extend(summarised.err().map(|error| format!("{error:#}")));
             }
         }
         Ok(report)
+    }
+
+    async fn restore_resources(&self, resources: Vec<RepositoryResource>, report: &mut Report) {
+        for old in resources {
+            let restored = if report.dry_run {
+                Ok(true)
+            } else {
+                resources::restore(&self.api, &old, &mut report.notes).await
+            };
+            match restored {
+                Ok(true) => report.settings.push(old.name),
+                Ok(false) => {}
+                Err(error) => report.failures.push(format!("{error:#}")),
+            }
+        }
     }
 
     /// True also if the snapshot cannot be read, so that the failure is reported and does not change what a name means.
@@ -318,6 +338,8 @@ impl Report {
             kept,
             conflicts,
             failures,
+            settings,
+            notes,
             files,
         } = self;
         if conflicts.is_empty() {
@@ -327,9 +349,14 @@ impl Report {
             );
             repositories.iter().for_each(|name| println!("repository: {}", names::short(name)));
         }
-        for (label, listed) in
-            [("replaced", replaced), ("kept", kept), ("changed", conflicts), ("failed", failures)]
-        {
+        notes.iter().for_each(|note| eprintln!("gossamer: {}", print::visible(note)));
+        for (label, listed) in [
+            ("settings", settings),
+            ("replaced", replaced),
+            ("kept", kept),
+            ("changed", conflicts),
+            ("failed", failures),
+        ] {
             for name in listed {
                 println!("{label}: {}", names::shortened(name));
                 files.get(name).iter().for_each(|file| println!("  the file {file:?}"));

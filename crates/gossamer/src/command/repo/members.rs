@@ -1,17 +1,11 @@
 //! What `gossamer repo set` changes of a group's members. Pure.
 
+use gossamer_settings::Selection;
 use serde_json::{Map, Value, json};
 
 use super::settings::absent;
 use crate::cli::RepoSet;
 use crate::exit::Failure;
-
-/// `REPOSITORY[=PATTERN,...]`
-#[derive(Clone)]
-struct Entry {
-    repository: String,
-    patterns: Vec<String>,
-}
 
 pub(super) fn change(settings: &mut Map<String, Value>, change: &RepoSet) -> Result<(), Failure> {
     for (key, given) in [("includes", &change.include), ("assigned", &change.assign)] {
@@ -19,14 +13,14 @@ pub(super) fn change(settings: &mut Map<String, Value>, change: &RepoSet) -> Res
             continue;
         }
         let stored = settings.get(key).and_then(Value::as_array).into_iter().flatten();
-        let stored: Vec<_> = stored.filter_map(Value::as_str).map(Entry::parse).collect();
-        let given = with_patterns(Vec::new(), given.iter().map(|text| Entry::parse(text)));
+        let stored: Vec<_> = stored.filter_map(Value::as_str).map(parse).collect();
+        let given = with_patterns(Vec::new(), given.iter().map(|text| parse(text)));
         let entries = match key {
             _ if change.remove => without(stored, &given, key)?,
             "includes" => with_members(&stored, &given),
             _ => with_patterns(stored, given),
         };
-        settings.insert(key.to_owned(), entries.iter().map(Entry::text).collect());
+        settings.insert(key.to_owned(), json!(entries));
     }
     for (key, given) in [("upload_to", &change.upload_to), ("hiding_uploads", &change.hiding_uploads)] {
         settings.extend(given.as_ref().map(|value| (key.to_owned(), json!(value))));
@@ -37,27 +31,17 @@ pub(super) fn change(settings: &mut Map<String, Value>, change: &RepoSet) -> Res
     Ok(())
 }
 
-impl Entry {
-    fn parse(text: &str) -> Self {
-        let mut parts = text.splitn(2, '=');
-        let repository =
-            parts.next().unwrap_or_default().trim().trim_matches('/').trim_start_matches("artifacts/");
-        let patterns =
-            parts.flat_map(|patterns| patterns.split(',')).map(|pattern| pattern.trim().to_owned());
-        Self { repository: repository.to_owned(), patterns: patterns.collect() }
-    }
-
-    fn text(&self) -> String {
-        let Self { repository, patterns } = self;
-        if patterns.is_empty() { repository.clone() } else { format!("{repository}={}", patterns.join(",")) }
-    }
+fn parse(text: &str) -> Selection {
+    let Selection { repository, names } = text.to_owned().into();
+    let repository = repository.trim().trim_matches('/').trim_start_matches("artifacts/");
+    Selection { repository: repository.to_owned(), names }
 }
 
-fn with_patterns(mut entries: Vec<Entry>, given: impl IntoIterator<Item = Entry>) -> Vec<Entry> {
+fn with_patterns(mut entries: Vec<Selection>, given: impl IntoIterator<Item = Selection>) -> Vec<Selection> {
     for mut new in given {
         if let Some(known) = entries.iter_mut().find(|known| known.repository == new.repository) {
-            new.patterns.retain(|pattern| !known.patterns.contains(pattern));
-            known.patterns.append(&mut new.patterns);
+            new.names.retain(|pattern| !known.names.contains(pattern));
+            known.names.append(&mut new.names);
         } else {
             entries.push(new);
         }
@@ -67,8 +51,9 @@ fn with_patterns(mut entries: Vec<Entry>, given: impl IntoIterator<Item = Entry>
 
 /// The given members come in the given order. Those that are stored share the places that they had, and a new one comes
 /// just before the next of those, or else at the end.
-fn with_members(stored: &[Entry], given: &[Entry]) -> Vec<Entry> {
-    let has = |entries: &[Entry], entry: &Entry| entries.iter().any(|it| it.repository == entry.repository);
+fn with_members(stored: &[Selection], given: &[Selection]) -> Vec<Selection> {
+    let has =
+        |entries: &[Selection], entry: &Selection| entries.iter().any(|it| it.repository == entry.repository);
     let mut runs = given.split_inclusive(|entry| has(stored, entry));
     let mut entries = Vec::new();
     for entry in stored {
@@ -83,20 +68,20 @@ fn with_members(stored: &[Entry], given: &[Entry]) -> Vec<Entry> {
 }
 
 /// An entry goes with its last pattern, or it would be for all names.
-fn without(mut entries: Vec<Entry>, given: &[Entry], key: &str) -> Result<Vec<Entry>, Failure> {
+fn without(mut entries: Vec<Selection>, given: &[Selection], key: &str) -> Result<Vec<Selection>, Failure> {
     for old in given {
-        let has_all = |entry: &Entry| {
-            entry.repository == old.repository && old.patterns.iter().all(|it| entry.patterns.contains(it))
+        let has_all = |entry: &Selection| {
+            entry.repository == old.repository && old.names.iter().all(|it| entry.names.contains(it))
         };
         if !entries.iter().any(has_all) {
-            return Err(absent(&old.text(), key));
+            return Err(absent(&String::from(old.clone()), key));
         }
         entries.retain_mut(|entry| {
             if entry.repository != old.repository {
                 return true;
             }
-            entry.patterns.retain(|pattern| !old.patterns.is_empty() && !old.patterns.contains(pattern));
-            !entry.patterns.is_empty()
+            entry.names.retain(|pattern| !old.names.is_empty() && !old.names.contains(pattern));
+            !entry.names.is_empty()
         });
     }
     Ok(entries)
@@ -106,12 +91,12 @@ fn without(mut entries: Vec<Entry>, given: &[Entry], key: &str) -> Result<Vec<En
 mod tests {
     use super::*;
 
-    fn entries(text: &str) -> Vec<Entry> {
-        text.split(' ').map(Entry::parse).collect()
+    fn entries(text: &str) -> Vec<Selection> {
+        text.split(' ').map(parse).collect()
     }
 
-    fn text(entries: &[Entry]) -> String {
-        entries.iter().map(Entry::text).collect::<Vec<_>>().join(" ")
+    fn text(entries: &[Selection]) -> String {
+        entries.iter().cloned().map(String::from).collect::<Vec<_>>().join(" ")
     }
 
     #[test]

@@ -8,20 +8,21 @@ use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
 
 use super::settings::{changed, changed_list, find_resource};
+use super::writing::{self, Intent, Written};
 use crate::api::Api;
 use crate::cli::RepoSet;
-use crate::command::resource::{Fields, Resource};
+use crate::command::resource::Fields;
 use crate::exit::Failure;
 use crate::{duration, print};
 
 /// The keys of an upstream that a new login replaces.
 const LOGIN: [&str; 2] = ["username", "bearer"];
 
-/// `name` is the long one. Returns the resource as it is then.
-pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<Fields> {
+/// `name` is the long one.
+pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<Written> {
     let given = read_files(change)?;
-    let resource = Resource::new(api, "repository", name);
-    let answer = resource.change(|fields| {
+    let intent = if change.access.is_empty() { Intent::Settings } else { Intent::Whole };
+    let edit = |fields: &mut Fields| {
         let readers = changed_list(&json!(fields), "readers", &change.access.readers, change.remove)?;
         fields.insert("readers".to_owned(), readers.into());
         let mut settings = if name.starts_with("artifacts/") {
@@ -29,23 +30,29 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
         } else {
             changed_for_cache(fields, change)?
         };
+        // The core keeps the URL that a mirror has here, unless `upstream` replaces or removes it.
         settings.remove("upstream");
         fields.insert("settings".to_owned(), settings.into());
         let upstream = changed_upstream(fields.remove("upstream"), change, &given)?;
         fields.extend(upstream.map(|upstream| ("upstream".to_owned(), upstream.into())));
         Ok(())
-    });
-    Ok(answer.await?.typed)
+    };
+    writing::change(api, name, intent, &edit).await
 }
 
 /// Makes a format's repository exist, and changes nothing of one that does.
 pub(super) async fn create(api: &Api, long_name: &str) -> anyhow::Result<()> {
-    Resource::new(api, "repository", long_name).change(|_| Ok(())).await.map(drop)
+    writing::change(api, long_name, Intent::Settings, &|_| Ok(())).await.map(drop)
 }
 
 /// Whether the catalog has anything of it, such as a login for an earlier upstream.
-pub(super) fn is_stored(resource: &Fields) -> bool {
+pub(in crate::command) fn is_stored(resource: &Fields) -> bool {
     resource.get("revision").and_then(Value::as_str).and_then(|it| it.split('.').next()) != Some("0")
+}
+
+pub(in crate::command) fn is_same_origin(one: &str, other: &str) -> bool {
+    let origin = |url: &str| Url::parse(url.trim_start_matches("sparse+")).ok().map(|url| url.origin());
+    origin(one) == origin(other)
 }
 
 /// Once, because one of them may be standard input.
@@ -84,9 +91,10 @@ fn changed_upstream(
 ) -> anyhow::Result<Option<Fields>> {
     let mut upstream = stored.and_then(|stored| stored.as_object().cloned()).unwrap_or_default();
     if let Some(url) = &change.upstream {
-        let origin = |url: &str| Url::parse(url.trim_start_matches("sparse+")).ok().map(|url| url.origin());
         let before = upstream.remove("url");
-        if !upstream.is_empty() && before.and_then(|before| origin(before.as_str()?)) != origin(url) {
+        if !upstream.is_empty()
+            && !before.as_ref().and_then(Value::as_str).is_some_and(|before| is_same_origin(before, url))
+        {
             eprintln!(
                 "gossamer: the earlier upstream's login, authority and networks do not hold for this one"
             );
@@ -176,11 +184,14 @@ pub(super) fn reach(resource: &Fields, cache_above: Option<&Value>) -> Fields {
     rows
 }
 
-/// What a format's own answer lacks, as settings for people.
-pub(super) fn rows(resource: &Fields) -> Fields {
+/// What a format's own answer lacks, as settings for people. `of_format` is the upstream in that answer.
+pub(super) fn rows(resource: &Fields, of_format: Option<&Value>) -> Fields {
     let mut rows = Fields::new();
     for (key, value) in resource.get("upstream").and_then(Value::as_object).into_iter().flatten() {
         let (key, value) = match key.as_str() {
+            "url" if of_format.is_some_and(|url| url != value) => {
+                ("upstream_login_for".to_owned(), value.clone())
+            }
             "url" => ("upstream".to_owned(), value.clone()),
             "bearer" => ("upstream_token".to_owned(), json!("(set)")),
             "authority" | "client_certificate" => (format!("upstream_{key}"), json!("(set)")),

@@ -1,26 +1,19 @@
 //! `gossamer repo set` and `settings`: the upstream of a repository, and the rules for it.
 
-use std::hash::{BuildHasher as _, RandomState};
-use std::time::Duration;
-
 use anyhow::{Context as _, ensure};
 use gossamer_guards::Guard;
-use reqwest::{Method, StatusCode};
 use serde_json::{Map, Value, json};
 
+use super::writing::Written;
 use super::{members, resource};
 use crate::api::Api;
 use crate::cli::{Output, RepoSet};
-use crate::command::answer::{items, text};
+use crate::command::answer::items;
 use crate::command::guard;
 use crate::command::managed::Managed;
 use crate::command::resource::Resource;
 use crate::exit::{Class, Failure};
 use crate::{duration, names, print};
-
-/// An attempt fails only if somebody else's has succeeded, so this many commands can run at once.
-const ATTEMPTS_MAX: u32 = 100;
-const PAUSE_MILLIS_MAX: u64 = 100;
 
 /// Not a struct, so that keys which only a newer plugin knows are sent back as they came.
 type Settings = Map<String, Value>;
@@ -105,19 +98,18 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
     let is_image = !change.is_about_packages() && names::is_image(api, &change.repository).await?;
     let of_format = (!is_image).then(|| Managed::parse(api, &change.repository)).transpose()?;
     let name = of_format.as_ref().map_or(change.repository.trim_matches('/'), |it| &it.name);
-    let (mut answer, resource) = match &of_format {
-        // Every release of the core and of the plugin takes this call.
-        Some(repository) if is_only_for_format(api, name, change).await? => {
-            (set_in_format(repository, change).await?, None)
-        }
-        Some(repository) => {
-            let resource = resource::set(api, name, change).await?;
-            (repository.settings().await.unwrap_or_else(|_| json!({})), Some(resource))
-        }
-        None => (json!({}), Some(resource::set(api, name, change).await?)),
+    let Written { resource, warnings } = resource::set(api, name, change).await?;
+    let mut answer = match &of_format {
+        Some(repository) => repository.settings().await.unwrap_or_else(|_| json!({})),
+        None => json!({}),
     };
-    for warning in items(&answer, "warnings").filter_map(Value::as_str) {
+    for warning in &warnings {
         eprintln!("Warning: {}", print::visible(warning));
+    }
+    if !warnings.is_empty()
+        && let Some(fields) = answer.as_object_mut()
+    {
+        fields.insert("warnings".to_owned(), warnings.into());
     }
     let is_offline = answer.pointer("/settings/offline") == Some(&json!(true));
     if (change.upstream.is_some() || change.access.is_about_upstream())
@@ -133,14 +125,6 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
     print_answer(answer, resource, guards, output)
 }
 
-/// A login must go when its upstream does.
-async fn is_only_for_format(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<bool> {
-    if !change.access.is_empty() || (change.upstream.is_none() && !change.no_upstream) {
-        return Ok(change.access.is_empty());
-    }
-    Ok(!find_resource(api, name).await?.as_ref().is_some_and(resource::is_stored))
-}
-
 /// None at an older core, and for a user who may only read what the format keeps.
 pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
     match Resource::new(api, "repository", name).read().await {
@@ -150,46 +134,22 @@ pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Optio
     }
 }
 
-/// A plugin such as yum has no such settings, which is an error only if there is nothing else to show.
+/// An older or a third party's plugin may have no settings, which is an error only if there is nothing else to show.
 async fn settings_beside(
     repository: &Managed<'_>,
     resource: Option<&Settings>,
     guards: &[Guard],
 ) -> anyhow::Result<Value> {
     let has_more =
-        !guards.is_empty() || resource.is_some_and(|resource| !resource::rows(resource).is_empty());
+        !guards.is_empty() || resource.is_some_and(|resource| !resource::rows(resource, None).is_empty());
     repository.settings().await.or_else(|error| if has_more { Ok(json!({})) } else { Err(error) })
 }
 
-async fn set_in_format(repository: &Managed<'_>, change: &RepoSet) -> anyhow::Result<Value> {
-    let mut stored = repository.settings().await?;
-    let mut attempt = 0;
-    let refusal = loop {
-        let fields = json!({ "settings": changed(&stored, change)?, "revision": text(&stored, "revision") });
-        let error = match repository.call(Method::PUT, "/settings", fields).await {
-            Ok(answer) => return Ok(answer),
-            Err(error) => error,
-        };
-        attempt += 1;
-        if Failure::status_of(&error) != Some(StatusCode::CONFLICT) || attempt == ATTEMPTS_MAX {
-            break error;
-        }
-        let pause = RandomState::new().hash_one(attempt) % PAUSE_MILLIS_MAX;
-        tokio::time::sleep(Duration::from_millis(pause)).await;
-        let before = std::mem::replace(&mut stored, repository.settings().await?);
-        if before == stored {
-            break error; // another conflict, such as that of a snapshot
-        }
-    };
-    Err(refusal.context(format!("cannot change the settings of {repository}")))
-}
-
-/// The settings of an answer with the change.
-pub(super) fn changed(answer: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
-    let stored = answer.get("settings").unwrap_or(&Value::Null);
+/// The settings of a resource with the change.
+pub(super) fn changed(resource: &Value, change: &RepoSet) -> anyhow::Result<Settings> {
+    let stored = resource.get("settings").unwrap_or(&Value::Null);
     let mut new = stored.as_object().cloned().unwrap_or_default();
-    // A resource has the URL beside its settings.
-    let url = stored.get("upstream").or(answer.pointer("/upstream/url")).and_then(Value::as_str);
+    let url = resource.pointer("/upstream/url").and_then(Value::as_str);
     change_upstream(&mut new, url, change)?;
     members::change(&mut new, change)?;
     for (key, given) in [("minimum_age_seconds", &change.minimum_age), ("refresh_seconds", &change.refresh)] {
@@ -228,7 +188,6 @@ fn change_upstream(settings: &mut Settings, old_url: Option<&str>, change: &Repo
     if !change.no_upstream && change.upstream.is_none() {
         return Ok(());
     }
-    settings.insert("upstream".to_owned(), json!(change.upstream));
     let [old, new] = [old_url, change.upstream.as_deref()]
         .map(|url| url.map(|url| url.trim_start_matches("sparse+").trim_end_matches('/')));
     if change.keep_cache {
@@ -291,9 +250,12 @@ fn print_answer(
 ) -> anyhow::Result<()> {
     let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
     if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
-        settings.extend(resource::rows(&resource));
+        settings.extend(resource::rows(&resource, settings.get("upstream")));
         settings.extend(resource::reach(&resource, fields.get("cache")));
         fields.insert("resource".to_owned(), resource.into());
+    }
+    if let Some(keys) = settings.get_mut("options").and_then(|options| options.get_mut("gpg_key")) {
+        *keys = json!("(set)");
     }
     if let Some(fields) = answer.as_object_mut().filter(|_| !guards.is_empty()) {
         fields.insert("guards".to_owned(), json!(guards));

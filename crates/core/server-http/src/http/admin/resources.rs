@@ -37,6 +37,15 @@ type OfKind = State<(Arc<Resources>, Formats, Kind)>;
 type WithFormats = State<(Arc<Resources>, Formats, Arc<Activity>)>;
 type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
 
+/// The query of a `PUT` of a repository's settings.
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct PutQuery {
+    create: bool,
+    /// The answer has warnings only on request, because programs of 0.3.0 refuse a key that they do not know.
+    warnings: bool,
+}
+
 pub(in crate::http) fn router(
     resources: &Arc<Resources>,
     gateway: &Arc<Gateway>,
@@ -106,12 +115,21 @@ async fn put(
     State((resources, formats, kind)): OfKind,
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
+    asked: QueryOf<PutQuery>,
     wanted: BodyOf<Value>,
 ) -> Result<Json<Value>, Problem> {
     let wanted = Document::parse(kind, &name, body(wanted)?).map_err(|error| problem(&by, error))?;
     let client = formats.client(by.clone());
-    let document = resources.put(&client, wanted).await.map_err(|error| problem(&by, error))?;
-    Ok(Json(document.json()))
+    let asked = query(asked)?;
+    let (document, warnings) =
+        resources.put(&client, wanted, asked.create).await.map_err(|error| problem(&by, error))?;
+    let mut answer = document.json();
+    if asked.warnings
+        && let Some(fields) = answer.as_object_mut()
+    {
+        fields.insert("warnings".to_owned(), warnings.into());
+    }
+    Ok(Json(answer))
 }
 
 async fn delete(

@@ -2,14 +2,15 @@
 
 use anyhow::{Context as _, ensure};
 use reqwest::Method;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::outcome::Tally;
 use super::plan::{Format, Repository, Role};
 use crate::api::Api;
 use crate::command::answer::text;
 use crate::command::managed::Managed;
-use crate::command::resource::Resource;
+use crate::command::repo::writing::{self, Intent};
+use crate::command::resource::Fields;
 
 /// Refuses a target in which imported files would not stay.
 pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::Result<()> {
@@ -53,11 +54,7 @@ pub(super) async fn bring(
     let wanted = match &repository.role {
         Role::Hosted => return Ok(()),
         Role::Proxy { upstream } if repository.format == Some(Format::Images) => {
-            let add = |fields: &mut Map<String, Value>| {
-                fields.entry("upstream").or_insert(json!({ "url": upstream }));
-                Ok(())
-            };
-            return Resource::new(api, "repository", &repository.name).change(add).await.map(drop);
+            return add(api, &repository.name, &[("upstream", json!(upstream))], tally).await;
         }
         Role::Proxy { upstream } => vec![(
             "upstream",
@@ -67,24 +64,30 @@ pub(super) async fn bring(
     };
     let target = Managed::new(api, repository.plugin(), &repository.name);
     let stored = target.settings().await?;
-    let mut settings = stored.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
     if let Some((key, value)) = wanted.first()
-        && let Some(own) = settings.get(*key).filter(|own| !own.is_null())
+        && let Some(own) = stored.pointer(&format!("/settings/{key}")).filter(|own| !own.is_null())
     {
         tally.warnings.extend(
             (own != value).then(|| format!("{target} keeps its own setting {key}; the source has {value}")),
         );
         return Ok(());
     }
-    settings.extend(wanted.into_iter().map(|(key, value)| (key.to_owned(), value)));
-    target
-        .call(
-            Method::PUT,
-            "/settings",
-            json!({ "settings": settings, "revision": text(&stored, "revision") }),
-        )
-        .await
-        .map(drop)
+    add(api, &target.name, &wanted, tally).await
+}
+
+async fn add(api: &Api, name: &str, wanted: &[(&str, Value)], tally: &mut Tally) -> anyhow::Result<()> {
+    let edit = |resource: &mut Fields| {
+        for (key, value) in wanted {
+            if *key == "upstream" {
+                resource.entry(*key).or_insert(json!({ "url": value }));
+            } else if let Value::Object(settings) = resource.entry("settings").or_insert(json!({})) {
+                settings.entry(*key).or_insert(value.clone());
+            }
+        }
+        Ok(())
+    };
+    tally.warnings.extend(writing::change(api, name, Intent::Settings, &edit).await?.warnings);
+    Ok(())
 }
 
 fn of_group(

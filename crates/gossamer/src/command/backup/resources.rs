@@ -1,0 +1,121 @@
+//! Brings back what the catalog had of restored repositories: how to reach the upstream, the clean-up of images, readers.
+
+use anyhow::Context as _;
+use gossamer_oci::RepositoryName;
+use gossamer_server::api::RepositoryResource;
+use gossamer_server::backup::{Snapshot, repository_of_record};
+use gossamer_settings::MirrorKind;
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+
+use crate::api::Api;
+use crate::cli::Restore;
+use crate::command::repo::resource::{is_same_origin, is_stored};
+use crate::command::repo::writing::{self, Intent};
+use crate::command::resource::{Fields, Resource};
+use crate::exit::Failure;
+use crate::names;
+
+/// The resources to restore. This must precede the pushes. `notes` get what is left out.
+pub(super) async fn plan(
+    api: &Api,
+    snapshot: &Snapshot,
+    name: &RepositoryName,
+    options: &Restore,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Vec<RepositoryResource>> {
+    let mut planned = Vec::new();
+    for (name, record) in snapshot.repository_records(name)? {
+        let short = names::short(&name);
+        let mut old = repository_of_record(&name, &record)
+            .with_context(|| format!("cannot read the settings of {short} in the backup"))?;
+        // A failure comes again with the write, which reports it.
+        let present = Resource::new(api, "repository", &name).read::<Fields>().await;
+        if present.is_ok_and(|present| is_stored(&present.typed)) {
+            notes.push(format!(
+                "{short} keeps its present readers, login and networks: see `gossamer repo show {short}`"
+            ));
+            continue;
+        }
+        if !options.with_readers && !old.readers.is_empty() {
+            let readers = std::mem::take(&mut old.readers).join(",");
+            notes.push(format!("without --with-readers, {short} lacks its readers: `gossamer repo set {short} --readers {readers}` adds them"));
+        }
+        if let Some(rule) = &old.keep
+            && has_tags(api, &name).await?
+        {
+            notes.push(format!(
+                "{short} gets no clean-up, which could delete its present images; it kept {rule}"
+            ));
+            old.keep = None;
+        }
+        if !old.readers.is_empty() || old.upstream.is_some() || old.keep.is_some() {
+            planned.push(old);
+        }
+    }
+    Ok(planned)
+}
+
+async fn has_tags(api: &Api, name: &str) -> anyhow::Result<bool> {
+    let request = api.request(Method::GET, &format!("/v2/{name}/tags/list?n=1"));
+    let Some(answer) = api.find(request).await? else { return Ok(false) };
+    Ok(answer.json::<Value>().await?.pointer("/tags/0").is_some())
+}
+
+/// Returns whether the resource was restored. This must follow the pushes, which bring back a format's URL.
+pub(super) async fn restore(
+    api: &Api,
+    old: &RepositoryResource,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<bool> {
+    let edit = |present: &mut Fields| {
+        anyhow::ensure!(!is_stored(present), "somebody has set others meanwhile");
+        complete(present, old);
+        Ok(())
+    };
+    let written = writing::change(api, &old.name, Intent::Whole, &edit);
+    match written
+        .await
+        .with_context(|| format!("the settings of {} are not restored", names::short(&old.name)))
+    {
+        Ok(written) => {
+            notes.extend(written.warnings);
+            Ok(true)
+        }
+        // Whoever may push could always restore the content.
+        Err(error)
+            if old.readers.is_empty()
+                && matches!(
+                    Failure::status_of(&error),
+                    Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
+                ) =>
+        {
+            notes.push(format!("{error:#}"));
+            Ok(false)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Adds the catalog's part to what a format has. The URL of its upstream stays as it is.
+fn complete(present: &mut Fields, old: &RepositoryResource) {
+    present.insert("readers".to_owned(), json!(old.readers));
+    let url = present.get("upstream").and_then(|upstream| upstream.get("url")?.as_str()).map(str::to_owned);
+    let mut upstream = old.upstream.clone();
+    if !old.name.starts_with("artifacts/") {
+        present.insert("keep".to_owned(), json!(old.keep));
+        present.insert("settings".to_owned(), json!(old.settings));
+    } else if MirrorKind::of(&old.name).is_some() {
+        // The login of a mirror may be for any of its servers.
+        if let Value::Object(settings) = present.entry("settings").or_insert(json!({})) {
+            settings.insert("upstream".to_owned(), json!(url));
+        }
+    } else if let Some((login, url)) = upstream.as_mut().zip(url)
+        && is_same_origin(&login.url, &url)
+    {
+        login.url = url;
+    } else {
+        upstream = None;
+    }
+    present.extend(upstream.map(|upstream| ("upstream".to_owned(), json!(upstream))));
+}

@@ -1,0 +1,125 @@
+//! Changes the resource of a repository. Where no core takes that, this alone writes to the repository's format.
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::time::Duration;
+
+use anyhow::bail;
+use gossamer_settings::MirrorKind;
+use reqwest::{Method, StatusCode, Url};
+use serde_json::{Value, json};
+
+use crate::api::Api;
+use crate::command::answer::{items, text};
+use crate::command::managed::Managed;
+use crate::command::resource::{Fields, Resource};
+use crate::exit::Failure;
+
+/// An attempt fails only if somebody else's has succeeded, so this many commands can run at once.
+const ATTEMPTS_MAX: u32 = 100;
+const PAUSE_MILLIS_MAX: u64 = 100;
+
+type Edit<'a> = &'a (dyn Fn(&mut Fields) -> anyhow::Result<()> + Sync);
+
+#[derive(Clone, Copy, PartialEq)]
+pub(in crate::command) enum Intent {
+    /// The edit may touch what only the catalog keeps.
+    Whole,
+    /// The edit touches only the upstream's URL and `settings`. A format's repository exists afterwards.
+    Settings,
+}
+
+pub(in crate::command) struct Written {
+    /// The resource as it is now, unless the format was written to.
+    pub resource: Option<Fields>,
+    pub warnings: Vec<String>,
+}
+
+/// `name` is the long one.
+pub(in crate::command) async fn change(
+    api: &Api,
+    name: &str,
+    intent: Intent,
+    edit: Edit<'_>,
+) -> anyhow::Result<Written> {
+    let query = format!("warnings=true&create={}", intent == Intent::Settings);
+    let has_fallback = intent == Intent::Settings && name.starts_with("artifacts/");
+    match Resource::new(api, "repository", name).with_query(&query).change(edit).await {
+        // A core of 0.3.0 ignores the query, so the format must create the repository and give the warnings.
+        Ok(answer) if has_fallback && !answer.typed.contains_key("warnings") => {
+            let repository = Managed::parse(api, name)?;
+            if MirrorKind::of(name).is_some() && repository.properties().await?.is_some() {
+                return Ok(Written { resource: Some(answer.typed), warnings: Vec::new() });
+            }
+            change_in_format(&repository, &|_| Ok(())).await
+        }
+        Ok(mut answer) => {
+            answer.typed.remove("warnings");
+            Ok(Written { warnings: warnings(&answer.json), resource: Some(answer.typed) })
+        }
+        Err(error) if has_fallback && may_suit_format(name, &error) => {
+            change_in_format(&Managed::parse(api, name)?, edit).await
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Resources need a core and a plugin of 0.3.0. They also refuse some users whom a format lets change its settings:
+/// visitors of an open registry, the users of a token server, and those with a right on the settings alone.
+fn may_suit_format(name: &str, error: &anyhow::Error) -> bool {
+    match Failure::status_of(error) {
+        Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND) => true,
+        // An older plugin of mirrors has no settings at all.
+        Some(StatusCode::CONFLICT) => MirrorKind::of(name).is_none(),
+        Some(_) | None => false,
+    }
+}
+
+/// A core would take a URL without a path for the place of a login, and never move a mirror there.
+fn moves_mirror_to_root(name: &str, stored: &Value, settings: &Fields) -> bool {
+    let old = stored.pointer("/settings/upstream").and_then(Value::as_str);
+    let new = settings.get("upstream").and_then(Value::as_str);
+    let is_root = new.and_then(|url| Url::parse(url).ok()).is_some_and(|url| url.path() == "/");
+    MirrorKind::of(name).is_some() && old.is_some() && old != new && is_root
+}
+
+async fn change_in_format(repository: &Managed<'_>, edit: Edit<'_>) -> anyhow::Result<Written> {
+    let mut stored = repository.settings().await?;
+    for attempt in 0..ATTEMPTS_MAX {
+        let settings = edited(&stored, edit)?;
+        if moves_mirror_to_root(&repository.name, &stored, &settings) {
+            bail!("{repository} is a mirror already: add the path to the URL, or first remove the upstream");
+        }
+        let fields = json!({ "settings": settings, "revision": text(&stored, "revision") });
+        let conflict = match repository.call(Method::PUT, "/settings", fields).await {
+            Ok(answer) => return Ok(Written { resource: None, warnings: warnings(&answer) }),
+            Err(error) => error.context(format!("cannot change the settings of {repository}")),
+        };
+        if Failure::status_of(&conflict) != Some(StatusCode::CONFLICT) {
+            return Err(conflict);
+        }
+        let pause = RandomState::new().hash_one(attempt) % PAUSE_MILLIS_MAX;
+        tokio::time::sleep(Duration::from_millis(pause)).await;
+        let before = std::mem::replace(&mut stored, repository.settings().await?);
+        if before == stored {
+            // The conflict has another cause, such as a snapshot.
+            return Err(conflict);
+        }
+    }
+    bail!("others keep changing {repository} at the same time: try again")
+}
+
+/// The settings in a format's answer, after an edit that sees them as a resource.
+fn edited(answer: &Value, edit: Edit<'_>) -> anyhow::Result<Fields> {
+    let mut settings = answer.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
+    let url = settings.remove("upstream").filter(Value::is_string);
+    let mut resource = Fields::from_iter([("settings".to_owned(), settings.into())]);
+    resource.extend(url.map(|url| ("upstream".to_owned(), json!({ "url": url }))));
+    edit(&mut resource)?;
+    let mut settings = resource.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
+    settings.insert("upstream".to_owned(), json!(resource.get("upstream").and_then(|it| it.get("url"))));
+    Ok(settings)
+}
+
+fn warnings(answer: &Value) -> Vec<String> {
+    items(answer, "warnings").filter_map(Value::as_str).map(str::to_owned).collect()
+}
