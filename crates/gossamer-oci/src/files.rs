@@ -30,9 +30,22 @@ pub use text::{Facts, InvalidText, Name, Package, Version};
 
 /// The annotation of a layer that has its file's name (image-spec, "Pre-Defined Annotation Keys").
 const TITLE: &str = "org.opencontainers.image.title";
-const PACKAGE: &str = "dev.gossamer.file.package";
-const VERSION: &str = "dev.gossamer.file.version";
-const FACTS: &str = "dev.gossamer.file.facts";
+
+/// The annotations in which a layer states its file's package, version and facts.
+#[doc(hidden)]
+pub const PACKAGE: &str = "dev.gossamer.file.package";
+#[doc(hidden)]
+pub const VERSION: &str = "dev.gossamer.file.version";
+#[doc(hidden)]
+pub const FACTS: &str = "dev.gossamer.file.facts";
+
+/// The fact in which a file states that it is `mirrored`. It is no annotation, since older cores refuse a commit with
+/// further fields, and older mirrors download a file again if it has further annotations.
+#[doc(hidden)]
+pub const ORIGIN_FACT: &str = "dev.gossamer.origin";
+/// The fact with the `name` and the `version` of the package from which a file was built.
+#[doc(hidden)]
+pub const SOURCE_FACT: &str = "dev.gossamer.source";
 
 /// The first layers of a manifest, which can be files. Each tag repeats them in a table, and no quota counts that.
 const LAYERS_MAX: u32 = 100;

@@ -41,6 +41,8 @@ pub mod calls {
         Change, Commit, Committed, CopyFile, Cursor, DeleteFile, Expected, Facts, File, InvalidCommit,
         InvalidText, List, Name, Naming, Outcome, Package, PutFile, Query, Unmet, Version,
     };
+    #[doc(hidden)]
+    pub use gossamer_oci::files::{FACTS, PACKAGE, VERSION};
 }
 
 /// The annotation of a manifest in which a format keeps more about a file, such as its mode. With it, the layer may have

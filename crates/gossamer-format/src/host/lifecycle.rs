@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, Selection};
 use gossamer_sdk::{RepositoryName, TagEntry};
@@ -16,8 +17,6 @@ use super::Shared;
 use super::row::Stored;
 use super::store::{Parts, Repository};
 use crate::{Error, Kind, Result};
-
-const FACTS: &str = "dev.gossamer.file.facts";
 
 pub(super) struct Packages(pub(super) Arc<Shared>);
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_oci::files::{Commit, PATH, PutFile, blobs};
+use gossamer_oci::files::{Commit, FACTS, Facts, PATH, PutFile, blobs};
 use gossamer_oci::{Descriptor, RepositoryName, Tag};
 
 use super::copy::may_succeed_singly;
@@ -79,7 +79,12 @@ pub(crate) fn put_of(
     put.media_type = Some(layer.media_type.clone());
     put.annotations.clone_from(annotations);
     put.tag = Some(tag.clone());
-    (layer.annotations.len() == 1 && layer.artifact_type.is_none()).then_some(put)
+    put.facts = layer
+        .annotations
+        .get(FACTS)
+        .and_then(|text| text.parse().ok().filter(|facts: &Facts| facts.as_str() == text));
+    let known_annotations = 1 + usize::from(put.facts.is_some());
+    (layer.annotations.len() == known_annotations && layer.artifact_type.is_none()).then_some(put)
 }
 
 #[cfg(test)]
@@ -92,7 +97,9 @@ mod tests {
     #[test]
     fn a_commit_creates_the_manifest_that_a_push_would() {
         let plain = Image::of_file(("a/b", "c/d"), "x/ü", (Digest::sha256(b"1"), 1)).unwrap();
-        for image in [plain.clone(), plain.annotated("key", "\"value\"")] {
+        let mut with_facts = plain.clone();
+        with_facts.layers[0].annotations.insert(FACTS.to_owned(), r#"{"a": 1}"#.to_owned());
+        for image in [with_facts, plain.clone(), plain.annotated("key", "\"value\"")] {
             let commit = commit_of(&[("tag".parse().unwrap(), image.clone())]).unwrap();
             let Change::Put(put) = &commit.changes[0] else { panic!("{commit:?}") };
             assert_eq!(commit.manifest(put).unwrap(), image.manifest());

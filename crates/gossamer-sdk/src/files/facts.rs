@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 /// The annotation of the first layer in which cores look for facts.
-pub const FACTS: &str = "dev.gossamer.file.facts";
+pub const FACTS: &str = gossamer_oci::files::FACTS;
 
 /// JSON takes at most six bytes for each.
 const CHARACTERS_MAX: usize = 1000;

@@ -10,6 +10,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::budget::{Reservation, UPLOADS};
 use gossamer_sdk::files::calls::{Change, Commit, DeleteFile, Expected, Name, PutFile};
+use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::files::{File, FileFormat as _, Files};
 use gossamer_sdk::layout::InvalidFileName;
 use gossamer_sdk::sync::Inventory;
@@ -32,9 +33,6 @@ const MEMORY_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// The annotation of a directory's object that says in which repository all below it is stored. A sync stops there.
 pub(crate) const COMPLETE: &str = "dev.gossamer.ostree.complete";
-
-/// The annotation of a layer in which the cores keep a file's facts.
-const FACTS: &str = "dev.gossamer.file.facts";
 
 /// Takes the place of a file in a registry that deletes nothing. Cores do not serve this type.
 const REMOVED_TYPE: &str = "application/vnd.gossamer.ostree.removed.v1";

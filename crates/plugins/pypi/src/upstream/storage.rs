@@ -5,7 +5,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
 use gossamer_format::{Download, Error, File, Result};
-use gossamer_sdk::files::facts::FACTS;
+use gossamer_sdk::files::calls::{FACTS, PACKAGE, VERSION};
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
 use serde::{Deserialize, Serialize};
@@ -16,10 +16,6 @@ use crate::error::ApiError;
 use crate::file::{FILE_TYPE, TITLE};
 use crate::names::{Format, Place};
 use crate::page::{PAGE_BYTES_MAX, ProjectPage};
-
-/// Annotations of the layer, which admission policies see.
-const PACKAGE: &str = "dev.gossamer.file.package";
-const VERSION: &str = "dev.gossamer.file.version";
 
 #[derive(Serialize, Deserialize)]
 struct Facts {

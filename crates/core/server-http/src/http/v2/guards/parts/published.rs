@@ -1,13 +1,12 @@
 //! Decides whether a manifest would replace a published file. Pure.
 
-use gossamer_oci::files::{Naming, Source};
+use gossamer_oci::files::{FACTS, Naming, Source};
 use gossamer_oci::{Descriptor, Digest, Manifest, Tag};
 use gossamer_policy::routes::TITLE;
 use serde_json::Value;
 use time::OffsetDateTime;
 
 const CREATED: &str = "org.opencontainers.image.created";
-const FACTS: &str = "dev.gossamer.file.facts";
 
 /// The facts in which two copies of one file can differ. Others, such as its dependencies, are a part of it.
 const STATES: [&str; 3] = ["published", "yanked", "deprecated"];
