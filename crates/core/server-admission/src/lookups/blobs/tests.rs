@@ -55,7 +55,7 @@ async fn the_blobs_of_a_decision_count_towards_the_memory_of_records() {
     let module = format!(
         "package router\noutput := {{\"found\": [count(text) | text := oci.blob(\"{blob}\")] == [500000]}}"
     );
-    let policies = crate::testing::evaluator::policies().await;
+    let policies = crate::evaluator::policies().await;
     let policy = policies.admit(&PolicySource::parse(blob.digest, module, "").unwrap()).await.unwrap();
     let lookups = Arc::new(RegistryLookups::new(registry));
     let (decision, trail) = policies.decide(&policy, Input::default(), lookups).await.unwrap();
