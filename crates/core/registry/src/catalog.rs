@@ -27,6 +27,7 @@ mod fault;
 pub(crate) mod file_rows;
 mod files;
 pub(crate) mod history;
+pub(crate) mod identities;
 mod management;
 mod postgres;
 mod relocation_state;
@@ -286,6 +287,11 @@ pub(crate) enum Change {
     ListFiles {
         repository: RepositoryName,
     },
+    /// Records what stored manifests are.
+    Identify {
+        repository: RepositoryName,
+        identities: identities::Identities,
+    },
     Events(EventChange),
     Credential(CredentialChange),
     Resources(resources::ResourceChange),
@@ -309,6 +315,7 @@ pub(crate) struct NewManifest {
     pub(crate) kept: Vec<Tag>,
     /// Whether content that it references may be missing.
     pub(crate) sparse: bool,
+    pub(crate) identities: identities::Identities,
     pub(crate) stamp: Stamp,
 }
 
@@ -426,6 +433,7 @@ impl Change {
             | Self::DeleteRepository { .. }
             | Self::RemoveDeleted
             | Self::ListFiles { .. }
+            | Self::Identify { .. }
             | Self::Credential(_)
             | Self::Resources(_)
             | Self::RecordEvents(_)
@@ -444,6 +452,7 @@ impl Change {
                 self,
                 Self::PutManifest(_)
                     | Self::ListFiles { .. }
+                    | Self::Identify { .. }
                     | Self::AddDownloads(_)
                     | Self::RecordEvents(_)
                     | Self::PutVerdicts { .. }
@@ -462,6 +471,7 @@ impl Change {
                 | Self::Scrubbed { .. }
                 | Self::RemoveDeleted
                 | Self::ListFiles { .. }
+                | Self::Identify { .. }
                 | Self::AddDownloads(_)
                 | Self::RecordEvents(_)
                 | Self::PutVerdicts { .. }

@@ -111,6 +111,10 @@ impl Registry {
             // The catalog has the bytes in the manifest and in the row, and each once more in its journal.
             self.admit(4 * manifests().map(|manifest| manifest.content.len() as u64).sum::<u64>())?;
         }
+        let puts = writes.iter().filter_map(|write| write.put.as_ref());
+        let held =
+            puts.map(|put| (Arc::clone(&put.manifest), put.from.as_ref().unwrap_or(&repository))).collect();
+        let identities = self.identify_new(&repository, held).await;
         let mut has_stored_empty = false;
         let deadline = Instant::now() + CATCH_UP_MAX;
         loop {
@@ -120,6 +124,7 @@ impl Registry {
                 revisions: revisions.clone(),
                 collects_replaced,
                 is_repeated,
+                identities: identities.clone(),
                 stamp: Stamp::now(author.clone()),
             };
             let applied = match self.inner.catalog.apply(Change::CommitFiles(Box::new(new))).await {

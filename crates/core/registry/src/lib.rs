@@ -23,6 +23,8 @@ mod events;
 mod failpoint;
 #[doc(hidden)]
 pub mod files;
+#[doc(hidden)]
+pub mod identity;
 mod index;
 mod listings;
 #[doc(hidden)]

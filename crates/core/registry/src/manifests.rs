@@ -76,8 +76,10 @@ impl Registry {
         }
         let digest = manifest.digest;
         let subject = manifest.manifest.subject().map(|subject| subject.digest);
-        let (manifest, stamp) = (Arc::new(manifest), Stamp::now(author));
-        let new = NewManifest { repository, manifest, tags, condition, kept, sparse, stamp };
+        let manifest = Arc::new(manifest);
+        let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
+        let stamp = Stamp::now(author);
+        let new = NewManifest { repository, manifest, tags, condition, kept, sparse, identities, stamp };
         let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
         Ok(Stored { digest, subject, sequence: applied.sequence })
     }

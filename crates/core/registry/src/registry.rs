@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::fs;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -72,6 +73,8 @@ pub(crate) struct Inner {
     pub(crate) hashers: Hashers,
     /// Tells that there is work for [`Registry::finish_deferred`].
     pub(crate) deferred: Notify,
+    /// The sequence from which manifests may lack the record of what they are.
+    pub(crate) unidentified: AtomicU64,
     pub(crate) downloads: DownloadCounter,
     /// Tells that a blob was found to be lost.
     pub(crate) loss: Notify,
@@ -219,6 +222,7 @@ impl Inner {
             blob_requests: BlobRequests::default(),
             hashers: Hashers::default(),
             deferred: Notify::new(),
+            unidentified: AtomicU64::new(0),
             loss: Notify::new(),
             downloads: DownloadCounter::default(),
             store,

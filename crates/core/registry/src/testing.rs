@@ -276,6 +276,7 @@ pub(crate) fn new_manifest(repository: &str, tag: &str, number: u32, sparse: boo
     let (digest, content) = (digest_of(&content), Bytes::from(content.to_string()));
     let manifest = Manifest::parse(&content, Some(&IMAGE.parse().unwrap())).unwrap();
     NewManifest {
+        identities: Default::default(),
         repository: name(repository),
         manifest: Arc::new(StoredManifest { digest, content, manifest }),
         tags: vec![tag.parse().unwrap()],

@@ -13,8 +13,6 @@ mod inspector;
 mod keys;
 #[doc(hidden)]
 pub mod package;
-mod rpm_header;
-mod rpms;
 mod runtimes;
 mod signers;
 mod source;

@@ -134,6 +134,69 @@ fn dnf_is_refused_malware_from_a_mirror() {
     assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
 }
 
+#[test]
+fn an_advisory_for_a_source_rpm_refuses_its_sub_packages() {
+    let Some(world) = World::new(&["nginx", "rpmbuild"]) else { return };
+    let world = world.with_packages("", &["yum"]);
+    let _plugin = start_plugin(&world);
+    // As in perl, the sub-package has a version and an epoch of its own.
+    let spec = "Name: xz\nEpoch: 4\nVersion: 5.%{minor}\nRelease: 1\nSummary: s\nLicense: MIT\nBuildArch: noarch\n\
+        %description\n%package -n lzma\nEpoch: 0\nVersion: 7.%{minor}\nSummary: s\n%description -n lzma\n%files -n lzma\n";
+    world.write("xz.spec", spec);
+    world.sh(r#"for minor in 9 10; do rpmbuild -bb -D "_topdir $PWD/top" -D "minor $minor" xz.spec >&2; done
+        gossamer push yum --repo os top/RPMS/noarch/*.rpm"#);
+    advise(&world, "MAL-2026-1", ("AlmaLinux:9", "xz"), "4:5.10-1", json!({}));
+    as_admin(&world, "gossamer advisories add osv www/osv --ecosystem AlmaLinux:9");
+    world.sh("gossamer repo set yum/os --refuse malware --ecosystem AlmaLinux:9");
+    let status = |version| world.status("", &format!("/artifacts/yum/os/repo/lzma-{version}-1.noarch.rpm"));
+    assert_eq!(["7.9", "7.10"].map(status), ["403", "200"]);
+    let listed = world.sh("gossamer advisories affected MAL-2026-1");
+    assert!(listed.contains("lzma") && listed.lines().count() == 2, "{listed}");
+    world.sh("gossamer waiver add yum xz MAL-2026-1 --repo yum/os --reason test --until 1d");
+    assert_eq!(status("7.9"), "200");
+
+    // Neither the source nor its waiver frees a package that an advisory names itself.
+    advise(&world, "MAL-2026-1", ("AlmaLinux:9", "lzma"), "7.10-1", json!({}));
+    as_admin(&world, "gossamer advisories sync");
+    assert_eq!(["7.9", "7.10"].map(status), ["403", "200"]);
+}
+
+#[test]
+fn advisories_apply_to_what_any_format_states_to_be_mirrored() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let world = world.with_packages("", &["static"]);
+    let _plugin = start_plugin(&world);
+    // An advisory for all versions needs no plugin to compare them.
+    advise(&world, "MAL-2026-1", ("Alpine:v3", "xz"), "1", json!({}));
+    world.sh("cd www/osv/Alpine; jq 'del(.affected[0].ranges[0].events[1])' MAL-2026-1.json >new; mv new MAL-2026-1.json");
+    as_admin(&world, "gossamer advisories add osv www/osv --ecosystem Alpine:v3");
+    let part = "artifacts/apk/os/files";
+    let blob = |content: &str| {
+        let digest = gossamer_tests::oci::digest(content.as_bytes());
+        let options = format!("-H 'Content-Type: application/octet-stream' -d '{content}'");
+        assert_eq!(world.status(&options, &format!("/v2/{part}/blobs/uploads/?digest={digest}")), "201");
+        json!({ "mediaType": "application/vnd.example.apk", "digest": digest, "size": content.len() })
+    };
+    for origin in ["own", "mirrored"] {
+        let facts =
+            json!({ "dev.gossamer.origin": origin, "dev.gossamer.source": { "name": "xz", "version": "5" } });
+        let mut layer = blob(origin);
+        layer["annotations"] = json!({
+            "org.opencontainers.image.title": origin,
+            "dev.gossamer.file.package": "lzma",
+            "dev.gossamer.file.version": "7",
+            "dev.gossamer.file.facts": facts.to_string(),
+        });
+        let media_type = gossamer_oci::media_type::IMAGE_MANIFEST;
+        let manifest =
+            json!({ "schemaVersion": 2, "mediaType": media_type, "config": blob("{}"), "layers": [layer] });
+        world.put_manifest(part, origin, &manifest);
+    }
+    as_admin(&world, "gossamer repo set 'artifacts/apk/**' --refuse malware --ecosystem Alpine:v3");
+    let status = |tag| world.status("", &format!("/v2/{part}/manifests/{tag}"));
+    assert_eq!(["own", "mirrored"].map(status), ["200", "403"]);
+}
+
 fn publish(world: &World, repository: &str, version: &str) {
     let document = npm_publish("left-pad", version, &npm_tarball("left-pad", version, repository));
     world.write("body.json", document.to_string());

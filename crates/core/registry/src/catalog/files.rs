@@ -6,6 +6,7 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use super::Stamp;
+use super::identities::{Identities, Pushed};
 use crate::Error;
 use crate::model::{Precondition, Write};
 
@@ -28,6 +29,15 @@ pub(crate) trait FileCatalog {
     /// At most `limit` repositories after `after` in which some tags lack their rows.
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;
 
+    /// The recorded identities of these manifests.
+    fn identities(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Identities, Error>;
+
+    /// The plugins' repositories that have a manifest with at least the sequence `first`.
+    fn parts_pushed_since(&self, first: u64) -> Result<Vec<RepositoryName>, Error>;
+
+    /// The next few manifests after this sequence and digest.
+    fn pushed_after(&self, repository: &RepositoryName, after: &(u64, String)) -> Result<Vec<Pushed>, Error>;
+
     /// Whether a deleted repository still has rows.
     fn has_deleted(&self) -> Result<bool, Error>;
 
@@ -45,5 +55,6 @@ pub(crate) struct NewFiles {
     pub(crate) collects_replaced: bool,
     /// Whether the preconditions are waived if every write is in effect already.
     pub(crate) is_repeated: bool,
+    pub(crate) identities: Identities,
     pub(crate) stamp: Stamp,
 }

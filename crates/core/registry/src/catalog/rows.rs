@@ -22,7 +22,7 @@ struct Table {
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans`, `collected` and `confirmations`; and `totals`, which are summed again.
-const TABLES: [Table; 28] = [
+const TABLES: [Table; 29] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -51,6 +51,11 @@ const TABLES: [Table; 28] = [
     },
     Table { name: "files", columns: &file_rows::COLUMNS, key: "repository, tag, layer" },
     Table { name: "file_lists", columns: &["repository", "unlisted"], key: "repository" },
+    Table {
+        name: "identities",
+        columns: &["repository", "manifest", "origin", "package", "version", "source", "source_version"],
+        key: "repository, manifest",
+    },
     Table { name: "replaced", columns: &["repository", "digest", "pushed", "at"], key: "repository, digest" },
     Table {
         name: "pushes",

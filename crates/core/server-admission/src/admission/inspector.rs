@@ -1,20 +1,29 @@
 //! What both guards and a policy read of an artifact, with the memory that they share.
 
-use gossamer_oci::RepositoryName;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use gossamer_oci::{Digest, RepositoryName};
+use gossamer_registry::identity::{Identity, IdentityError};
 use gossamer_registry::{Registry, StoredManifest};
+use hashlink::LruCache;
 
 use super::allowance::Allowances;
 use super::attachment::Kind;
 use super::classifier::Classifier;
-use super::package::{self, Package};
-use super::rpms::Rpms;
-use super::{Question, Source, artifact};
+use super::package::Package;
+use super::{Question, Source, artifact, cannot_judge};
 use crate::problem::Problem;
+
+const REMEMBERED_MAX: usize = 16_384;
+
+/// The repository is a part of the key, or a refusal could name a package that only another one has.
+type Remembered = LruCache<(RepositoryName, Digest), Identity>;
 
 pub(crate) struct Inspector {
     pub(crate) allowances: Allowances,
     pub(super) classifier: Classifier,
-    rpms: Rpms,
+    registry: Registry,
+    identities: Mutex<Remembered>,
 }
 
 impl Inspector {
@@ -22,7 +31,8 @@ impl Inspector {
         Self {
             allowances: Allowances::new(),
             classifier: Classifier::new(registry.clone()),
-            rpms: Rpms::new(registry.clone()),
+            registry: registry.clone(),
+            identities: Mutex::new(LruCache::new(REMEMBERED_MAX)),
         }
     }
 
@@ -49,10 +59,24 @@ impl Inspector {
         of_blobs: &RepositoryName,
         manifest: &StoredManifest,
     ) -> Result<Option<Package>, Problem> {
-        let Some(layer) = package::rpm_layer(place, &manifest.manifest) else {
+        if !Identity::needs_content(place, manifest) {
             return Ok(Package::of(place, manifest));
+        }
+        let key = (of_blobs.clone(), manifest.digest);
+        if let Some(identity) = self.identities().get(&key) {
+            return Ok(Package::new(place, None, identity.clone()));
+        }
+        let identity = match Box::pin(self.registry.identify(place, of_blobs, manifest)).await {
+            Ok(identity) => identity,
+            Err(IdentityError::NotStored) => return Ok(None),
+            Err(IdentityError::Registry(error)) => return Err(artifact::unread(error)),
+            Err(error @ IdentityError::Malformed) => return Err(cannot_judge(error)),
         };
-        let header = Box::pin(self.rpms.header(of_blobs, layer)).await?;
-        Ok(header.and_then(|header| Package::of_rpm(place, header)))
+        self.identities().insert(key, identity.clone());
+        Ok(Package::new(place, None, identity))
+    }
+
+    fn identities(&self) -> MutexGuard<'_, Remembered> {
+        self.identities.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

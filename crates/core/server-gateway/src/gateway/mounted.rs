@@ -1,6 +1,7 @@
 //! Mounts of single repositories, with which the URLs of another server keep working.
 
 use gossamer_policy::Mount;
+use gossamer_registry::identity::released::python_path;
 use http::Request;
 
 use super::{Gateway, input, rewrite};
@@ -69,24 +70,9 @@ fn own_path(plugin: &str, path: &str) -> String {
         "cargo" if path.starts_with("crates/") => format!("api/v1/{path}"),
         "cargo" if path.starts_with("v1/crates/") => format!("api/{path}"),
         "cargo" if !path.starts_with("index/") && !path.starts_with("api/") => format!("index/{path}"),
-        "pypi" if !path.starts_with("simple/") => python_file(path).unwrap_or_else(|| path.to_owned()),
+        "pypi" if !path.starts_with("simple/") => python_path(path).unwrap_or_else(|| path.to_owned()),
         _ => path.to_owned(),
     }
-}
-
-/// A distribution is known by its name, in whichever directory.
-fn python_file(path: &str) -> Option<String> {
-    let (_, file) = path.rsplit_once('/')?;
-    let name = file.strip_suffix(".metadata").unwrap_or(file);
-    let project = if name.ends_with(".whl") || name.ends_with(".egg") {
-        name.split_once('-')?.0
-    } else {
-        let is_version =
-            |(at, _): &(usize, &str)| name.as_bytes().get(at + 1).is_some_and(u8::is_ascii_digit);
-        name.get(..name.rmatch_indices('-').find(is_version)?.0)?
-    };
-    let words: Vec<_> = project.split(['-', '_', '.']).filter(|word| !word.is_empty()).collect();
-    Some(format!("simple/{}/{file}", words.join("-").to_ascii_lowercase()))
 }
 
 #[cfg(test)]

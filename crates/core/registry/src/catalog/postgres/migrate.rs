@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 15] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -21,6 +21,7 @@ const STEPS: [&str; 14] = [
     include_str!("event_details.sql"),
     include_str!("resources.sql"),
     include_str!("../verdicts.sql"),
+    include_str!("identities.sql"),
 ];
 
 /// The version that this program requires.

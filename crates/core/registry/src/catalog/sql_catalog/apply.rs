@@ -9,7 +9,7 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change, activity, credentials, history, resources, verdicts};
+use crate::catalog::{Applied, Change, activity, credentials, history, identities, resources, verdicts};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -97,6 +97,9 @@ pub(super) fn apply(
         Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
         Change::CommitFiles(new) => clean_up::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
+        Change::Identify { repository, identities } => {
+            Ok(identities::put(connection, repository, identities)?)
+        }
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
         Change::Resources(change) => Ok(resources::apply(connection, change)?),
         Change::PutVerdicts { key, record } => Ok(verdicts::put(connection, key, record)?),

@@ -8,6 +8,7 @@ use time::OffsetDateTime;
 use super::{SqlCatalog, read};
 use crate::Error;
 use crate::catalog::FileCatalog;
+use crate::catalog::identities::{self, Identities, Pushed};
 
 // === impl SqlCatalog ===
 
@@ -35,6 +36,19 @@ impl FileCatalog for SqlCatalog {
 
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {
         self.readers.with(|connection| read::files::unlisted(connection, after, limit))
+    }
+
+    fn identities(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Identities, Error> {
+        self.readers
+            .with(|connection| connection.reading(|| identities::read(connection, repository, manifests)))
+    }
+
+    fn parts_pushed_since(&self, first: u64) -> Result<Vec<RepositoryName>, Error> {
+        self.readers.with(|connection| identities::parts_pushed_since(connection, first))
+    }
+
+    fn pushed_after(&self, repository: &RepositoryName, after: &(u64, String)) -> Result<Vec<Pushed>, Error> {
+        self.readers.with(|connection| identities::slice(connection, repository, after))
     }
 
     fn has_deleted(&self) -> Result<bool, Error> {

@@ -14,7 +14,7 @@ use crate::{Config, Error};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Modules whose tests must pass with all stores.
-const SUITE: [&str; 16] = [
+const SUITE: [&str; 17] = [
     "activity::tests::",
     "blobs::tests::",
     "browse::tests::",
@@ -24,6 +24,7 @@ const SUITE: [&str; 16] = [
     "deferred::tests::",
     "events::tests::",
     "files::tests::",
+    "identity::tests::",
     "listings::tests::",
     "manifests::tests::",
     "quota::tests::",

@@ -6,6 +6,7 @@ use gossamer_guards::calls::VerdictQuery;
 use gossamer_guards::source::{PLUGIN, Source};
 use gossamer_guards::{Guard, Reach, Scope, Severity, ecosystems};
 use gossamer_oci::PluginName;
+use gossamer_registry::identity::released;
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -91,8 +92,7 @@ impl Guards {
             let mut found = BTreeSet::new();
             if part.plugin().is_none() {
                 found.extend(guards.iter().filter_map(|active| self.without_scanner(&active.guard)));
-            } else if name.starts_with("artifacts/apt/")
-                && parts.iter().any(|part| part.as_str().ends_with("/upstream"))
+            } else if parts.iter().any(released::has_debian_packages)
                 && guards.iter().any(|active| active.guard.judges_flaws())
                 && self.covering_ecosystems(&name).await.is_empty()
             {

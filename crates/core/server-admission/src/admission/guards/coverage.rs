@@ -7,6 +7,7 @@ use std::time::Duration;
 use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{ActiveGuard, Evidence, GuardSet, IMAGE, Objection, ecosystems, objections};
 use gossamer_oci::{Reference, RepositoryName};
+use gossamer_registry::identity::released;
 use http::StatusCode;
 use time::OffsetDateTime;
 use tokio::time::Instant;
@@ -38,6 +39,8 @@ pub(super) struct Coverage {
     sources: Covered,
     /// Those whose advisories apply. Empty for a team's own packages.
     pub(super) ecosystems: BTreeSet<String>,
+    /// Whether the advisories also apply to files whose origin is this registry.
+    pub(super) judges_own: bool,
     pub(super) signers: Verifier,
     pub(super) scanners: Verifier,
     of: Weak<GuardSet>,
@@ -161,7 +164,8 @@ impl Guards {
         let can_refuse_in_any_part = guards
             .iter()
             .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
-        if !also_published && !format.is_some_and(|format| is_public(format, stored)) {
+        let judges_own = also_published || released::is_public(stored);
+        if !judges_own && !format.is_some_and(may_mix_origins) {
             ecosystems.clear();
         }
         let for_images = || guards.iter().filter(|_| format.is_none());
@@ -177,6 +181,7 @@ impl Guards {
             direct,
             sources,
             ecosystems,
+            judges_own,
             signers,
             scanners,
             of: Arc::downgrade(set),
@@ -232,14 +237,11 @@ impl Guards {
     }
 }
 
-/// Whether the part has an upstream's packages. A mirror stores RPMs just like uploads, so there the guard's ecosystem
-/// alone says so. This goes by names, to hold also while the plugin is gone.
-pub(super) fn is_public(format: &str, part: &RepositoryName) -> bool {
-    match format {
-        "yum" => true,
-        "pypi" => part.as_str().ends_with(".upstream"),
-        _ => part.as_str().ends_with("/upstream"),
-    }
+/// Whether a part with own files can also have an upstream's. The bundled formats keep them apart.
+fn may_mix_origins(format: &str) -> bool {
+    ecosystems::has_packages(format)
+        && ecosystems::of_format(format).is_none()
+        && !ecosystems::WITHOUT.contains(&format)
 }
 
 /// `format` is none for images.

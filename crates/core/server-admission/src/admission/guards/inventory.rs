@@ -4,15 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owner_key;
 use gossamer_guards::{Evidence, Objection, ecosystems};
-use gossamer_oci::files::{File, List, Query};
+use gossamer_oci::files::{Cursor, File, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_registry::identity::{Identity, IdentityError, Origin, released};
 use gossamer_server_access::access::{Action, Principal};
 use http::StatusCode;
 
-use super::coverage::{Coverage, is_public};
+use super::coverage::Coverage;
 use super::{Guards, unread};
 use crate::admission::artifact::find;
-use crate::admission::package::{self, Package};
+use crate::admission::package::Package;
 use crate::problem::Problem;
 
 /// The parts of each repository.
@@ -82,6 +83,14 @@ struct Walk<'a> {
     stored: &'a RepositoryName,
     through: Option<&'a RepositoryName>,
     coverage: &'a Coverage,
+}
+
+/// The packages in one page of a list of files.
+struct Page {
+    packages: Vec<(File, Package)>,
+    /// Why one of the files may be a package that is missing here.
+    unidentified: Option<String>,
+    next: Option<Cursor>,
 }
 
 impl Guards {
@@ -180,14 +189,31 @@ impl Walk<'_> {
 
     /// Notes whether flaws can be found here at all. Where a scanner is named, each image tells that of itself.
     async fn note_extent(&self, extent: &mut Extent) -> Result<(), Problem> {
-        let Self { guards, selection, stored, coverage, .. } = *self;
+        let Self { stored, coverage, .. } = *self;
         let unchecked = match stored.plugin() {
             None if coverage.scanners.has_keys() => return Ok(()),
             None => Some(Unchecked::ImagesWithoutScan),
             Some(format) if !ecosystems::has_packages(format.as_str()) => return Ok(()),
             Some(format) => self.why_unchecked(format.as_str()).await?,
         };
-        if !extent.has_noted(unchecked) && guards.may_pull(selection, stored).await && self.has_any().await? {
+        if unchecked.is_some() || coverage.judges_own {
+            return self.note(extent, unchecked, |_| true).await;
+        }
+        self.note(extent, None, |origin| origin != Origin::Own).await?;
+        self.note(extent, Some(Unchecked::PublishedPackages), |origin| origin == Origin::Own).await
+    }
+
+    async fn note(
+        &self,
+        extent: &mut Extent,
+        unchecked: Option<Unchecked>,
+        counts: fn(Origin) -> bool,
+    ) -> Result<(), Problem> {
+        let Self { guards, selection, stored, .. } = *self;
+        if !extent.has_noted(unchecked)
+            && guards.may_pull(selection, stored).await
+            && self.has_any(counts).await?
+        {
             extent.note(unchecked);
         }
         Ok(())
@@ -200,7 +226,7 @@ impl Walk<'_> {
             return Ok(None);
         }
         let has_source = ecosystems::of_format(format).is_some_and(|ecosystem| edition.covers(ecosystem));
-        let is_left_out = has_source && !is_public(format, self.stored);
+        let is_left_out = has_source && !released::is_public(self.stored);
         Ok(Some(if is_left_out {
             Unchecked::PublishedPackages
         } else {
@@ -209,7 +235,7 @@ impl Walk<'_> {
     }
 
     /// Whether there is an image or a package here, and not only settings and indexes.
-    async fn has_any(&self) -> Result<bool, Problem> {
+    async fn has_any(&self, counts: fn(Origin) -> bool) -> Result<bool, Problem> {
         let registry = &self.guards.registry;
         if self.stored.plugin().is_none() {
             let tags = registry.tag_rows(self.stored.clone(), String::new()).await.map_err(unread)?;
@@ -217,20 +243,38 @@ impl Walk<'_> {
         }
         let mut query = Query::default();
         loop {
-            let list = self.files(&query).await?;
-            if list.files.iter().any(package::is_package_file) {
+            let page = self.page(&query).await?;
+            if page.packages.iter().any(|(_, package)| counts(package.origin)) {
                 return Ok(true);
             }
-            query.after = list.next;
+            query.after = page.next;
             if query.after.is_none() {
                 return Ok(false);
             }
         }
     }
 
-    async fn files(&self, query: &Query) -> Result<List, Problem> {
-        let list = self.guards.registry.files(self.stored, query).await;
-        list.map_err(|_| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "its files cannot be listed now"))
+    async fn page(&self, query: &Query) -> Result<Page, Problem> {
+        let Self { guards, stored, .. } = *self;
+        let list = guards.registry.files(stored, query).await;
+        let list = list
+            .map_err(|_| Problem::new(StatusCode::SERVICE_UNAVAILABLE, "its files cannot be listed now"))?;
+        let manifests = list.files.iter().map(|file| file.manifest).collect();
+        let identities = guards.registry.identities(stored, manifests).await.map_err(unread)?;
+        let mut page = Page { packages: Vec::new(), unidentified: None, next: list.next };
+        for file in list.files {
+            let identity = match identities.get(&file.manifest) {
+                _ if file.layer > 0 && file.package.is_some() => Identity::of_file(stored, &file),
+                Some(Ok(identity)) => identity.clone(),
+                Some(Err(IdentityError::NotStored)) | None => continue,
+                Some(Err(IdentityError::Malformed | IdentityError::Registry(_))) => {
+                    page.unidentified = Some(format!("cannot read which package {} is", file.name));
+                    continue;
+                }
+            };
+            page.packages.extend(Package::new(stored, Some(&file), identity).map(|package| (file, package)));
+        }
+        Ok(page)
     }
 
     async fn packages(&self, visit: &mut Visit<'_>) -> Result<(), Problem> {
@@ -247,9 +291,14 @@ impl Walk<'_> {
         let mut result = Ok(());
         let mut query = self.query();
         loop {
-            let list = self.files(&query).await?;
-            for file in list.files {
-                let Some(package) = self.package(&file).await? else { continue };
+            let page = self.page(&query).await?;
+            if let Some(cause) = page.unidentified {
+                result = Err(unavailable(cause));
+            }
+            for (file, package) in page.packages {
+                if !self.is_selected(&package) {
+                    continue;
+                }
                 let began = tokio::time::Instant::now();
                 let Some(evidence) = self.guards.of_package(self.coverage, &package, wants_flaws).await
                 else {
@@ -268,7 +317,7 @@ impl Walk<'_> {
                     entry.or_insert_with(|| self.entry(evidence, Vec::new())).files.push(file);
                 }
             }
-            query.after = list.next;
+            query.after = page.next;
             if query.after.is_none() {
                 return result;
             }
@@ -277,53 +326,20 @@ impl Walk<'_> {
 
     /// Only for the selected package, where its normalised name is the one in the catalog.
     fn query(&self) -> Query {
-        let format = self.stored.plugin().filter(|format| format.as_str() != "pypi");
-        let ecosystem = format.and_then(|format| ecosystems::of_format(format.as_str()));
         let mut query = Query::default();
+        if !released::states_packages(self.stored) {
+            return query;
+        }
+        let ecosystem = self.stored.plugin().and_then(|format| ecosystems::of_format(format.as_str()));
         query.package = ecosystem
             .zip(self.selection.package)
             .and_then(|(of, name)| ecosystems::normalised(of, name).parse().ok());
         query
     }
 
-    /// Reading every RPM of a mirror would take minutes. So this trusts a usual file name, which a download never does.
-    async fn may_matter(&self, file: &File) -> Result<bool, Problem> {
-        let Some(format) = self.stored.plugin() else { return Ok(false) };
-        let last = |path| str::rsplit(path, '/').next().unwrap_or_default();
-        let name = match format.as_str() {
-            "pypi" => Some(last(self.stored.as_str()).trim_end_matches(".upstream")),
-            "yum" => last(file.name.as_str()).rsplitn(3, '-').nth(2),
-            _ => return Ok(false),
-        };
-        let Some(name) = name else { return Ok(true) };
-        let edition = self.guards.sources.current().await?;
-        let Coverage { guards, ecosystems, .. } = self.coverage;
-        Ok(guards.iter().any(|guard| !guard.blocks(format.as_str(), name).is_empty())
-            || ecosystems
-                .iter()
-                .any(|ecosystem| !edition.covers(ecosystem) || edition.may_name(ecosystem, name)))
-    }
-
-    /// None if it is no package, or not the selected one.
-    async fn package(&self, file: &File) -> Result<Option<Package>, Problem> {
-        let Self { guards, stored, .. } = *self;
-        let is_only_in_content = file.package.is_none() && file.layer == 0;
-        let package = if is_only_in_content {
-            if !self.may_matter(file).await? {
-                return Ok(None);
-            }
-            let Some(manifest) = find(&guards.registry, stored, file.manifest.into()).await? else {
-                return Ok(None);
-            };
-            guards.inspector.stored_package(stored, stored, &manifest).await?
-        } else {
-            Package::of_row(stored, file)
-        };
-        let is_selected = |package: &Package| {
-            let normalised = |name| ecosystems::normalised_in(package.format.as_str(), name);
-            self.selection.package.is_none_or(|name| normalised(name) == normalised(&package.name))
-        };
-        Ok(package.filter(is_selected))
+    fn is_selected(&self, package: &Package) -> bool {
+        let normalised = |name| ecosystems::normalised_in(package.format.as_str(), name);
+        self.selection.package.is_none_or(|name| normalised(name) == normalised(&package.name))
     }
 
     /// Those with a tag, and the platforms below them.

@@ -1,11 +1,19 @@
 //! Gathers the blocks and the advisories that apply to one version of a package.
 
-use gossamer_guards::{Evidence, Verdict, ecosystems};
+use gossamer_guards::{Event, Evidence, Verdict, Versions, ecosystems};
+use gossamer_registry::identity::{Origin, released};
 
 use super::Guards;
 use super::coverage::Coverage;
 use super::verdicts::{Release, fingerprint};
 use crate::admission::package::Package;
+
+/// How a version is compared with those of advisories.
+#[derive(Clone, Copy)]
+enum Epochs {
+    Compared,
+    Ignored,
+}
 
 impl Guards {
     /// None for a file that only describes its version.
@@ -15,24 +23,37 @@ impl Guards {
         package: &Package,
         wants_flaws: bool,
     ) -> Option<Evidence> {
-        let Package { format, name, version, source, .. } = package;
+        let Package { format, name, version, source, part, origin, .. } = package;
         if ecosystems::is_metadata(format.as_str(), &package.file) {
             return None;
         }
         let mut evidence = Evidence {
             format: format.to_string(),
-            names: [name].into_iter().chain(source.iter().map(|(name, _)| name)).cloned().collect(),
+            names: vec![name.clone()],
             version: version.clone(),
             ..Evidence::default()
         };
         let own = Release { format, package: name, version };
         self.add_blocks(coverage, own, &mut evidence).await;
-        let release = source.as_ref().map_or(own, |(package, version)| Release { format, package, version });
-        for ecosystem in coverage.ecosystems.iter().filter(|_| wants_flaws) {
-            if let Err(cause) = self.add_flaws(ecosystem, release, &mut evidence).await {
-                evidence.unjudged = Some(cause);
-            }
+        if !wants_flaws || (*origin == Origin::Own && !coverage.judges_own) {
+            return Some(evidence);
         }
+        // Whoever builds a package chooses its source, so that can only add to what is known against it.
+        if source.is_none() || !released::has_debian_packages(part) {
+            self.add_flaws(coverage, own, Epochs::Compared, &mut evidence).await;
+        }
+        let Some(source) = source else { return Some(evidence) };
+        // For the same reason, a waiver for the source must not lift an advisory that names the package itself.
+        if evidence.flaws.is_empty() {
+            evidence.names.push(source.name.clone());
+        }
+        let release = Release { format, package: &source.name, version: &source.version };
+        let epochs = if released::lacks_source_epochs(part) { Epochs::Ignored } else { Epochs::Compared };
+        let mut of_source = Evidence::default();
+        self.add_flaws(coverage, release, epochs, &mut of_source).await;
+        of_source.flaws.retain(|flaw| evidence.flaws.iter().all(|known| known.id != flaw.id));
+        evidence.flaws.extend(of_source.flaws);
+        evidence.unjudged = evidence.unjudged.or(of_source.unjudged);
         Some(evidence)
     }
 
@@ -57,8 +78,23 @@ impl Guards {
 
     async fn add_flaws(
         &self,
+        coverage: &Coverage,
+        release: Release<'_>,
+        epochs: Epochs,
+        evidence: &mut Evidence,
+    ) {
+        for ecosystem in &coverage.ecosystems {
+            if let Err(cause) = self.add_flaws_in(ecosystem, release, epochs, evidence).await {
+                evidence.unjudged = Some(cause);
+            }
+        }
+    }
+
+    async fn add_flaws_in(
+        &self,
         ecosystem: &str,
         release: Release<'_>,
+        epochs: Epochs,
         evidence: &mut Evidence,
     ) -> Result<(), String> {
         let edition = self.sources.current().await.map_err(|problem| problem.detail().to_owned())?;
@@ -71,7 +107,15 @@ impl Guards {
         if advisories.is_empty() {
             return Ok(());
         }
-        let sets: Vec<_> = advisories.iter().map(|(advisory, set)| (&advisory.versions, *set)).collect();
+        let stripped: Vec<_>;
+        let sets: Vec<_> = match epochs {
+            Epochs::Compared => advisories.iter().map(|(advisory, set)| (&advisory.versions, *set)).collect(),
+            Epochs::Ignored => {
+                stripped =
+                    advisories.iter().map(|(advisory, _)| without_epochs(&advisory.versions)).collect();
+                stripped.iter().map(|versions| (versions, fingerprint(versions))).collect()
+            }
+        };
         // OSV writes Go's versions without their `v`.
         let as_typed = |fixed: String| {
             if ecosystem == "Go" { format!("v{}", fixed.trim_start_matches('v')) } else { fixed }
@@ -88,4 +132,21 @@ impl Guards {
         }
         result
     }
+}
+
+fn without_epochs(versions: &Versions) -> Versions {
+    let mut versions = versions.clone();
+    let of_ranges = versions.ranges.iter_mut().flatten().map(|event| match event {
+        Event::Introduced(bound)
+        | Event::After(bound)
+        | Event::Fixed(bound)
+        | Event::LastAffected(bound)
+        | Event::Limit(bound) => bound,
+    });
+    for bound in of_ranges.chain(&mut versions.listed) {
+        if let Some((_, rest)) = bound.split_once(':') {
+            *bound = rest.to_owned();
+        }
+    }
+    versions
 }

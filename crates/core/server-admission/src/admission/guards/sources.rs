@@ -230,11 +230,6 @@ impl Edition {
         self.sources.iter().map(|(name, loaded)| (name, &loaded.source))
     }
 
-    pub(super) fn may_name(&self, ecosystem: &str, package: &str) -> bool {
-        let hash = name_hash(ecosystems::directory(ecosystem), &ecosystems::normalised(ecosystem, package));
-        self.sources.values().any(|loaded| loaded.names.binary_search(&hash).is_ok())
-    }
-
     pub(super) fn rates_any(&self, ecosystem: &str) -> bool {
         let mut directories =
             self.sources().filter_map(|(_, it)| it.directories.get(ecosystems::directory(ecosystem)));

@@ -1,9 +1,12 @@
 //! The packages of manifests as plugins store them.
 
 use gossamer_oci::{Digest, media_type};
+use gossamer_policy::routes::TITLE;
 use serde_json::{Value, json};
 
 use super::*;
+
+const PYPI_FILE: &str = "application/vnd.gossamer.pypi.file.v1";
 
 fn package(repository: &str, kind: &str, layer_type: &str, annotations: &Value) -> Value {
     let digest = Digest::sha256(b"");

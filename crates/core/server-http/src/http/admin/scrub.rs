@@ -12,6 +12,7 @@ use gossamer_events::owner_key;
 use gossamer_node::Chain;
 use gossamer_oci::Digest;
 use gossamer_registry::Error;
+use gossamer_registry::identity::released::download_path;
 use gossamer_registry::lost::{LostBlob, Use};
 use gossamer_server_api::{Fields, api, json};
 use gossamer_server_base::error;
@@ -100,7 +101,7 @@ fn listed(admin: &Admin, lost: impl IntoIterator<Item = LostBlob>) -> Json<api::
             downloads: uses
                 .iter()
                 .filter(|one| one.is_needed && is_fetched(one))
-                .filter_map(download)
+                .filter_map(|one| download_path(&one.repository, one.file.as_ref()?.as_str()))
                 .collect(),
             repositories: Vec::from_iter(repositories),
         };
@@ -122,18 +123,6 @@ fn name(Use { repository, tag, file, .. }: &Use, is_fetched: bool) -> String {
         Some(file) => format!("{of_format} {file}"),
         None => format!("{of_format} (an index, settings, or a file that was deleted or replaced)"),
     }
-}
-
-/// Where a format serves a file that it has fetched.
-fn download(Use { repository, file, .. }: &Use) -> Option<String> {
-    let (owner, part) = repository.as_str().rsplit_once('/')?;
-    let file = file.as_ref()?;
-    if let Some(project) = part.strip_suffix(".upstream") {
-        return Some(format!("/{owner}/simple/{project}/{file}"));
-    }
-    let (_, name) = file.split_once('/').filter(|_| part == "upstream")?;
-    let separator = if owner.starts_with("artifacts/static/") { "/file/" } else { "/" };
-    Some(format!("/{owner}{separator}{name}"))
 }
 
 fn failed(error: Error) -> Problem {

@@ -14,6 +14,7 @@ use super::log::{Appender, NewEvent};
 use super::usage::Growth;
 use crate::Error;
 use crate::catalog::column::{microseconds, signed};
+use crate::catalog::identities::{self, Identities};
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::{Applied, Stamp, StoredBlob, activity};
 use crate::index::{Key, Value};
@@ -251,6 +252,11 @@ impl<'a> Edit<'a> {
             SELECT repository, digest, pushed, ?3 FROM manifests WHERE repository = ?1 AND digest = ?2
             ON CONFLICT (repository, digest) DO UPDATE SET pushed = excluded.pushed, at = excluded.at";
         self.writes.execute(sql, params![self.known.id, digest.to_string(), microseconds(self.stamp.at)]);
+    }
+
+    /// Records what the manifests are that have been put.
+    pub(super) fn identify(&mut self, identities: &Identities) {
+        identities::insert(&mut self.writes, self.repository, identities);
     }
 
     /// Sends the rows so far.

@@ -64,6 +64,7 @@ pub(super) fn commit(
             }
         }
     }
+    edit.identify(&new.identities);
     Ok(Applied { moves, ..edit.finish(connection)? })
 }
 

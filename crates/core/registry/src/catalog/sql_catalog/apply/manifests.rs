@@ -20,7 +20,7 @@ pub(super) fn put(
     effects: &mut Effects,
     new: &NewManifest,
 ) -> Result<Applied, Fault> {
-    let NewManifest { repository, manifest, tags, condition, kept, sparse, stamp } = new;
+    let NewManifest { repository, manifest, tags, condition, kept, sparse, identities, stamp } = new;
     owners::check(connection, repository, stamp)?;
     let id = make_repository(connection, repository, stamp.at)?;
     if let Some((reference, condition)) = condition {
@@ -32,6 +32,7 @@ pub(super) fn put(
     let mut edit = Edit::new(repository, stamp, effects, questions.ask(connection)?);
     edit.check(manifest, kept, *sparse)?;
     edit.put(manifest, tags)?;
+    edit.identify(identities);
     Ok(edit.finish(connection)?)
 }
 

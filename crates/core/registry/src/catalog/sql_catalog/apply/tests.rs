@@ -85,6 +85,7 @@ fn cost(fixture: &Fixture, repository: &str, writes: Vec<Write>) -> (usize, usiz
         revisions: Vec::new(),
         collects_replaced: true,
         is_repeated: false,
+        identities: Default::default(),
         stamp: stamp(),
     };
     let counting = Counting { database: fixture.database(), counts: Cell::default() };

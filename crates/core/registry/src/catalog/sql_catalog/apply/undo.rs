@@ -158,6 +158,8 @@ impl Target<'_> {
             kept: tags.clone(),
             tags,
             condition: None,
+            // A transaction cannot read content, so this is left to the deferred work.
+            identities: Default::default(),
             sparse,
             stamp: stamp.clone(),
         };
