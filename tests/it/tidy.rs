@@ -67,7 +67,7 @@ const EDGES: &[(&str, &[&str])] = &[
         ],
     ),
     ("gossamer-server-base", &["oci"]),
-    ("gossamer-server-api", &["cluster", "guards", "keep", "policy", "registry"]),
+    ("gossamer-server-api", &["cluster", "guards", "keep", "oci", "policy", "registry"]),
     (
         "gossamer-server-access",
         &["access", "disk", "events", "identity", "node", "oci", "policy", "registry", "server-base", "wire"],

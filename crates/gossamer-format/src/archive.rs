@@ -37,6 +37,27 @@ struct Bounded<'a, R> {
     left: &'a std::cell::Cell<u64>,
 }
 
+/// Why an archive was not read to its end.
+enum Stop {
+    Unreadable(Error),
+    /// The archive may be intact, but a limit or the visitor refuses it.
+    Refused(Error),
+}
+
+impl Stop {
+    fn into_error(self) -> Error {
+        let (Self::Unreadable(error) | Self::Refused(error)) = self;
+        error
+    }
+}
+
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Self {
+        let is_limit = error.kind() == io::ErrorKind::FileTooLarge;
+        if is_limit { Self::Refused(error.into()) } else { Self::Unreadable(error.into()) }
+    }
+}
+
 impl Member<'_> {
     /// The content of a file of metadata, which has at most 16 MiB.
     pub fn bytes(&mut self) -> Result<Vec<u8>> {
@@ -64,6 +85,14 @@ pub fn decompress(
     size: u64,
     read: &mut dyn FnMut(&mut dyn Read) -> Result<()>,
 ) -> Result<()> {
+    unpack(packed, size, &mut |content| read(content).map_err(Stop::Refused)).map_err(Stop::into_error)
+}
+
+fn unpack(
+    packed: &mut dyn Read,
+    size: u64,
+    read: &mut dyn FnMut(&mut dyn Read) -> Result<(), Stop>,
+) -> Result<(), Stop> {
     let mut packed = packed.take(size);
     let mut magic = Vec::new();
     packed.by_ref().take(6).read_to_end(&mut magic)?;
@@ -80,12 +109,20 @@ pub fn decompress(
     read(&mut unpacked)?;
     io::copy(&mut unpacked, &mut io::sink())?; // the checksum is at the end
     drop(unpacked);
-    if packed.limit() > 0 { Err(cut_off()) } else { Ok(()) }
+    if packed.limit() > 0 { Err(Stop::Unreadable(cut_off())) } else { Ok(()) }
 }
 
 /// Visits the members of a tar archive of `size` bytes, which may be compressed.
 pub fn tar(packed: &mut dyn Read, size: u64, visit: &mut dyn FnMut(Member<'_>) -> Result<()>) -> Result<()> {
-    decompress(packed, size, &mut |inner| {
+    walk_tar(packed, size, visit).map_err(Stop::into_error)
+}
+
+fn walk_tar(
+    packed: &mut dyn Read,
+    size: u64,
+    visit: &mut dyn FnMut(Member<'_>) -> Result<()>,
+) -> Result<(), Stop> {
+    unpack(packed, size, &mut |inner| {
         let left = HEADER_BYTES_MAX.into();
         let mut archive = tar::Archive::new(Bounded { inner, left: &left });
         for (count, entry) in archive.entries()?.enumerate() {
@@ -93,19 +130,20 @@ pub fn tar(packed: &mut dyn Read, size: u64, visit: &mut dyn FnMut(Member<'_>) -
             let (kind, size) = (entry.header().entry_type(), entry.size());
             // Its holes are not read, so no bound would count them.
             if kind.is_gnu_sparse() {
-                return Err(Error::invalid("the archive has a sparse file"));
+                return Err(Stop::Refused(Error::invalid("the archive has a sparse file")));
             }
             left.set(u64::MAX);
             let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-            let path = checked(&path, count)?;
+            let path = checked(&path, count).map_err(Stop::Refused)?;
             if !kind.is_dir() && !kind.is_pax_global_extensions() {
-                visit(Member { path, is_file: kind.is_file(), size, content: &mut entry })?;
+                visit(Member { path, is_file: kind.is_file(), size, content: &mut entry })
+                    .map_err(Stop::Refused)?;
             }
             io::copy(&mut entry, &mut io::sink())?;
             left.set(HEADER_BYTES_MAX);
         }
         // The reader also stops without the block of zeros that ends an archive.
-        if HEADER_BYTES_MAX - left.get() < 512 { Err(cut_off()) } else { Ok(()) }
+        if HEADER_BYTES_MAX - left.get() < 512 { Err(Stop::Unreadable(cut_off())) } else { Ok(()) }
     })
 }
 
@@ -157,9 +195,9 @@ pub fn check_zip(packed: &mut std::fs::File, wanted: &str) -> Result<Option<Vec<
 /// The same for a tar archive, which is read up to the first thing that [`tar`] would refuse.
 #[doc(hidden)]
 pub fn check_tar(packed: &mut dyn Read, size: u64) -> Result<()> {
-    match tar(packed, size, &mut |_| Ok(())) {
-        Err(error) if error.status() == 400 && !error.to_string().contains(" is cut off") => Ok(()),
-        result => result,
+    match walk_tar(packed, size, &mut |_| Ok(())) {
+        Ok(()) | Err(Stop::Refused(_)) => Ok(()),
+        Err(Stop::Unreadable(error)) => Err(error),
     }
 }
 

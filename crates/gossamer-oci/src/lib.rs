@@ -12,6 +12,8 @@ pub mod media_type;
 mod name;
 pub mod push;
 mod reference;
+#[doc(hidden)]
+pub mod refusal;
 mod text;
 
 pub use descriptor::Descriptor;

@@ -12,6 +12,7 @@ use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
 use gossamer_oci::files::REPEATED_HEADER;
 use gossamer_oci::push::Step;
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, InvalidManifest, Manifest, MediaType, Reference, RepositoryName, Tag};
 use gossamer_wire::NodeId;
 use gossamer_wire::batch::{GIVEN_UP_PATH, GivenUpEvent};
@@ -148,6 +149,30 @@ impl Deleted {
 // === impl ClientError ===
 
 impl ClientError {
+    /// A refusal in the plugin's own words.
+    #[doc(hidden)]
+    pub fn refusal(status: StatusCode, code: Code, reason: &str) -> Self {
+        Self::Refused { status, message: serde_json::json!({ "code": code, "detail": reason }).to_string() }
+    }
+
+    /// The error for an answer of the registry that is no success.
+    #[doc(hidden)]
+    pub async fn of_answer(answer: Response<Body>) -> Self {
+        refused(answer).await
+    }
+
+    /// The registry's code if that is a specific one, and otherwise that of [`status`](Self::status).
+    #[doc(hidden)]
+    pub fn code(&self) -> Code {
+        if self.is_of_older_cores() {
+            return Code::CoreTooOld;
+        }
+        let Self::Refused { status, message } = self else { return Code::of_status(self.status()) };
+        let body: serde_json::Value = serde_json::from_str(message).unwrap_or_default();
+        let code = Code::received(*status, body.get("code").and_then(|code| code.as_str()), &self.reason());
+        if code == Code::of_status(*status) { Code::of_status(self.status()) } else { code }
+    }
+
     /// The reason, if the core's database or bucket is unavailable. Anyone may see it.
     pub fn outage(&self) -> Option<String> {
         let Self::Refused { status: StatusCode::SERVICE_UNAVAILABLE, message } = self else { return None };
@@ -567,13 +592,21 @@ async fn outage_of(answer: Response<Body>) -> Option<ClientError> {
 async fn refused(answer: Response<Body>) -> ClientError {
     let status = answer.status();
     let is_fenced = answer.headers().contains_key(FENCE_HEADER);
+    let code = answer.headers().get(Code::HEADER).cloned();
     let text = read(answer, REFUSAL_BYTES_MAX).await.unwrap_or_default();
     let message = String::from_utf8_lossy(&text).into_owned();
     match status {
         StatusCode::PRECONDITION_FAILED if is_fenced => ClientError::Fenced { message },
         StatusCode::PRECONDITION_FAILED => ClientError::Conflict { message },
-        _ => ClientError::Refused { status, message },
+        _ => ClientError::Refused { status, message: with_code(&message, code).unwrap_or(message) },
     }
+}
+
+/// Puts the code into the JSON of a refusal, since [`ClientError::Refused`] is released and cannot gain a field.
+fn with_code(body: &str, code: Option<HeaderValue>) -> Option<String> {
+    let mut body: serde_json::Value = serde_json::from_str(body).ok()?;
+    body.as_object_mut()?.insert("code".to_owned(), code?.to_str().ok()?.into());
+    Some(body.to_string())
 }
 
 async fn read(answer: Response<Body>, bytes_max: usize) -> Result<Bytes, ClientError> {

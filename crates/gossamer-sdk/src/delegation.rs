@@ -9,7 +9,8 @@ use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
 use axum::response::Response;
-use http::{HeaderMap, HeaderName, HeaderValue};
+use gossamer_oci::refusal::Code;
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use hyper::body::{Frame, SizeHint};
 use tower::ServiceExt as _;
 
@@ -35,7 +36,7 @@ pub struct Delegation(Option<Arc<Headers>>);
 struct Headers {
     delegation: HeaderValue,
     /// The first refusal for lack of the user's rights.
-    refusal: OnceLock<HeaderValue>,
+    refusal: OnceLock<(Code, HeaderValue)>,
 }
 
 /// The body of an answer, which is produced after the handler has returned.
@@ -71,7 +72,8 @@ impl Delegation {
     /// Remembers if the registry's answer is a refusal of the user.
     pub(crate) fn observe(&self, answer: &HeaderMap) {
         if let (Some(headers), Some(refusal)) = (&self.0, answer.get(REFUSAL)) {
-            headers.refusal.get_or_init(|| refusal.clone());
+            let code = Code::of_answer(StatusCode::FORBIDDEN, answer, refusal.to_str().unwrap_or_default());
+            headers.refusal.get_or_init(|| (code, refusal.clone()));
         }
     }
 }
@@ -89,16 +91,17 @@ pub(crate) async fn serve(plugin: Router, mut request: Request) -> Result<Respon
 
 async fn delegated(plugin: Router, mut request: Request) -> Result<Response, Infallible> {
     let Some(delegation) = request.headers_mut().remove(DELEGATION) else {
-        return plugin.oneshot(request).await;
+        return plugin.oneshot(request).await.map(Code::ensure);
     };
     let headers = Arc::new(Headers { delegation, refusal: OnceLock::new() });
     let delegation = Delegation(Some(Arc::clone(&headers)));
     let mut response = delegation.clone().scope(plugin.oneshot(request)).await?;
     let has_failed = response.status().is_client_error() || response.status().is_server_error();
-    if let Some(refusal) = headers.refusal.get().filter(|_| has_failed) {
+    if has_failed && let Some((code, refusal)) = headers.refusal.get() {
+        response = code.mark(response);
         response.headers_mut().insert(REFUSAL, refusal.clone());
     }
-    Ok(response.map(|body| Body::new(DelegatedBody { body, delegation })))
+    Ok(Code::ensure(response).map(|body| Body::new(DelegatedBody { body, delegation })))
 }
 
 // === impl DelegatedBody ===

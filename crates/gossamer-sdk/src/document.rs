@@ -67,6 +67,25 @@ impl Document {
         Ok(Some((digest, self.parse(&manifest).map_err(unreadable)?)))
     }
 
+    /// Like [`read`](Self::read), but none for a damaged document too. One of a newer release is still an error.
+    pub(crate) async fn read_intact<T: DeserializeOwned>(
+        &self,
+        registry: &RegistryClient,
+        place: &RepositoryName,
+    ) -> Result<Option<T>, DocumentError> {
+        let (digest, manifest) = match self.manifest(registry, place).await {
+            Ok(Some(found)) => found,
+            Ok(None) | Err(DocumentError::Unreadable { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        if let Some(text) = manifest.annotations().get(self.annotation)
+            && let Err(newer) = FORMAT.check_json(text.as_bytes())
+        {
+            return Err(DocumentError::Unreadable { manifest: digest, reason: newer.to_string() });
+        }
+        Ok(self.parse(&manifest).ok())
+    }
+
     /// The document's manifest, if its author's rights were checked.
     fn manifest<'a>(
         &'a self,

@@ -87,6 +87,8 @@ pub use gossamer_events::delivery::{FailurePolicy, GivenUp};
 pub use gossamer_events::{
     Action, ContentKind, Event, LogId, Occasion, Origin, Position, Sequence, Summary, TimelineId,
 };
+#[doc(hidden)]
+pub use gossamer_oci::refusal::Code;
 pub use gossamer_oci::{
     Descriptor, Digest, InvalidManifest, InvalidMediaType, Manifest, MediaType, Reference, RepositoryName,
     Tag,

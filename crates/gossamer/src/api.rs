@@ -8,6 +8,7 @@ use anyhow::Context;
 use gossamer_egress::Trust;
 use gossamer_node::Chain;
 use gossamer_oci::push::Step;
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, media_type};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Body, ClientBuilder, Method, RequestBuilder, Response, StatusCode};
@@ -229,28 +230,28 @@ async fn refusal(response: Response, is_logged_in: bool) -> Failure {
         }
         _ => Class::Failed,
     };
+    let headers = response.headers().clone();
     let reason = reason(response).await.unwrap_or_else(|| "the core gave no reason".to_owned());
-    let failure = Failure { status: Some(status), ..Failure::new(class, format!("{status}: {reason}")) };
-    match class {
-        // Other credentials do not help.
-        Class::Refused if ["the quota of ", "has disabled", "is temporary", "no binding of "].iter().any(|it| reason.contains(it)) => failure,
-        Class::Refused if status == StatusCode::FORBIDDEN && reason.contains("with this access token") => {
-            failure.advise("Use a token that has this right; `gossamer whoami` shows what yours has.")
+    let code = Code::of_answer(status, &headers, &reason);
+    let is_known_user = status == StatusCode::FORBIDDEN && is_logged_in;
+    let advice = if class == Class::Refused { advice(code, is_known_user).map(str::to_owned) } else { None };
+    Failure { class, message: format!("{status}: {reason}"), advice, status: Some(status), code: Some(code) }
+}
+
+/// What to do about a 401 or a 403. None if the reason says it, and other credentials do not help.
+fn advice(code: Code, is_known_user: bool) -> Option<&'static str> {
+    Some(match (code, is_known_user) {
+        (Code::Quota | Code::UserDisabled | Code::TemporaryPassword | Code::NoBinding, _) => return None,
+        (Code::TokenScope, _) => "Use a token that has this right; `gossamer whoami` shows what yours has.",
+        (Code::Guard, _) => "`gossamer advisories affected` lists what guards refuse, and why.",
+        (Code::Policy | Code::Undecidable, _) => {
+            "An administrator sees the rule with `gossamer explain` and the ID of the decision."
         }
-        Class::Refused if reason.contains("refused by the guard of") => {
-            failure.advise("`gossamer advisories affected` lists what guards refuse, and why.")
+        (_, true) => "Ask the team's owner or an administrator. `gossamer whoami` shows who you are.",
+        (_, false) => {
+            "Run `gossamer login`, or set GOSSAMER_TOKEN to an access token or user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token."
         }
-        Class::Refused if reason.contains("the admission policy") || reason.contains("admission cannot") => {
-            failure.advise("An administrator sees the rule with `gossamer explain` and the ID of the decision.")
-        }
-        Class::Refused if status == StatusCode::FORBIDDEN && is_logged_in => {
-            failure.advise("Ask the team's owner or an administrator. `gossamer whoami` shows who you are.")
-        }
-        Class::Refused => failure.advise(
-            "Run `gossamer login`, or set GOSSAMER_TOKEN to an access token or user:password, or GOSSAMER_TOKEN_FILE to the administrator's token, <data>/admin.token.",
-        ),
-        Class::Failed | Class::NotFound | Class::Unavailable | Class::Ailing | Class::StepFailed => failure,
-    }
+    })
 }
 
 /// From the error of a core (RFC 9457), of its registry, of a plugin with Beskar's API, or of a package format.

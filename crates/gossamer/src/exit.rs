@@ -3,6 +3,7 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use gossamer_oci::refusal::Code;
 use reqwest::StatusCode;
 
 /// A class of failure, with an exit code that scripts can check.
@@ -43,17 +44,22 @@ pub(crate) struct Failure {
     pub class: Class,
     pub message: String,
     pub advice: Option<String>,
-    /// Of the answer, if a core or a plugin has refused a request.
+    /// The status and the code of the answer, if a core or a plugin has refused a request.
     pub status: Option<StatusCode>,
+    pub code: Option<Code>,
 }
 
 impl Failure {
     pub(crate) fn new(class: Class, message: impl Into<String>) -> Self {
-        Self { class, message: message.into(), advice: None, status: None }
+        Self { class, message: message.into(), advice: None, status: None, code: None }
     }
 
     pub(crate) fn status_of(error: &anyhow::Error) -> Option<StatusCode> {
         error.downcast_ref::<Self>()?.status
+    }
+
+    pub(crate) fn code_of(error: &anyhow::Error) -> Option<Code> {
+        error.downcast_ref::<Self>()?.code
     }
 
     pub(crate) fn advise(mut self, advice: impl Into<String>) -> Self {

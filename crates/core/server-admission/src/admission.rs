@@ -26,6 +26,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
 use gossamer_node::Chain;
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag};
 use gossamer_policy::{Attempt, Decision, EvalError, Input, Lookups, Policies, Policy, PolicySource, Trail};
 use gossamer_registry::{Registry, StoredManifest};
@@ -52,10 +53,6 @@ pub use signers::Signers;
 pub use source::Coming;
 pub use source::Source;
 use verifier::Verifier;
-
-/// How the reason of a denial begins.
-#[doc(hidden)]
-pub const REFUSED: &str = "refused by the admission policy";
 
 /// The `[admission]` table.
 #[derive(Clone, Debug, Deserialize)]
@@ -392,6 +389,7 @@ fn embedded_manifests(stored: &StoredManifest) -> Result<Vec<Digest>, Problem> {
 
 fn cannot_judge(cause: impl std::fmt::Display) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, format!("admission cannot judge this manifest: {cause}"))
+        .with_code(Code::Undecidable)
 }
 
 fn denial(decision: &Decision) -> Problem {
@@ -401,7 +399,7 @@ fn denial(decision: &Decision) -> Problem {
     };
     let colon = if reason.is_empty() { "" } else { ": " };
     let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::FORBIDDEN);
-    Problem::new(status, format!("{REFUSED}{colon}{reason}"))
+    Problem::new(status, format!("refused by the admission policy{colon}{reason}")).with_code(Code::Policy)
 }
 
 // === impl Refusal ===

@@ -4,6 +4,7 @@ mod blobs;
 
 use std::sync::Arc;
 
+use gossamer_oci::refusal::released::OUTAGE;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::routes::TITLE;
 use gossamer_policy::{
@@ -14,10 +15,6 @@ use gossamer_registry::{Error, Page, Registry, StoredManifest};
 
 /// How many tags one answer may list. A policy that needs more needs its own index.
 const TAGS_MAX: usize = 10_000;
-
-/// Begins the text of a lookup that failed in an outage. Clients may see only these: others can name repositories.
-#[doc(hidden)]
-pub const OUTAGE: &str = "the registry is unavailable: ";
 
 /// Answers lookups from the registry of this core: from memory, or by one indexed read.
 #[derive(Clone)]

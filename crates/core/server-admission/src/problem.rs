@@ -4,17 +4,14 @@
 mod tests;
 
 use axum::response::{IntoResponse, Response};
+use gossamer_oci::refusal::{Code, released};
 use gossamer_policy::routes::Refusals;
 use gossamer_registry::Error;
-use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::{Missing, Principal};
 use http::header::{self, HeaderValue};
 use http::{HeaderName, StatusCode};
 use hyper::ext::ReasonPhrase;
 use serde::Serialize;
-
-/// How the reason of a guard's denial begins.
-#[doc(hidden)]
-pub const REFUSED_BY_GUARD: &str = "refused by the guard of";
 
 /// The id of the routing decision, which `explain` accepts.
 pub const DECISION: HeaderName = HeaderName::from_static("gossamer-decision");
@@ -33,6 +30,7 @@ pub struct Problem {
     #[serde(serialize_with = "as_number")]
     status: StatusCode,
     title: &'static str,
+    code: Code,
     detail: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     decision: Option<String>,
@@ -53,7 +51,14 @@ impl Problem {
     /// A problem whose title is the standard reason phrase of the status.
     pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         let title = status.canonical_reason().unwrap_or("Error");
-        Self { status, title, detail: detail.into(), decision: None, error: None }
+        Self {
+            status,
+            title,
+            code: Code::of_status(status),
+            detail: detail.into(),
+            decision: None,
+            error: None,
+        }
     }
 
     /// 503 with the reason if the registry's storage is unavailable; otherwise 500 with `detail`.
@@ -74,6 +79,17 @@ impl Problem {
     /// The status of the response.
     pub fn status(&self) -> StatusCode {
         self.status
+    }
+
+    #[doc(hidden)]
+    pub fn code(&self) -> Code {
+        self.code
+    }
+
+    /// Replaces the code of the status with a more specific one.
+    #[doc(hidden)]
+    pub fn with_code(self, code: Code) -> Self {
+        Self { code, ..self }
     }
 
     /// The explanation for the client.
@@ -121,12 +137,19 @@ impl Problem {
         }
     }
 
+    /// The refusal for a right that the access policy or a token does not grant.
+    #[doc(hidden)]
+    pub fn missing(missing: &Missing) -> Self {
+        let problem = Self::lacking(&missing.principal, missing);
+        if missing.is_beyond_token() { problem.with_code(Code::TokenScope) } else { problem }
+    }
+
     /// The response in the form that a plugin's clients show, if its policy declares one.
     #[doc(hidden)]
     pub fn into_response_as(self, refusals: Option<&Refusals>) -> Response {
         let Some(refusals) = refusals else { return self.into_response() };
         // Clients show no header. A refusal that a plugin has passed on names its own decision.
-        let is_explained = self.status == StatusCode::FORBIDDEN && !self.detail.contains(" (decision ");
+        let is_explained = self.status == StatusCode::FORBIDDEN && !released::names_decision(&self.detail);
         let id = self.decision.as_ref().filter(|_| is_explained);
         let reason = id.map_or_else(|| self.detail.clone(), |id| format!("{} (decision {id})", self.detail));
         let (content_type, body) = match refusals.json(&reason) {
@@ -174,10 +197,12 @@ impl IntoResponse for Problem {
             headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
         }
         // pip shows only the status line, and its plugin declares no form of refusals.
-        if let Some(phrase) = self.detail.contains(REFUSED_BY_GUARD).then(|| phrase(&self.detail)).flatten() {
+        if self.code == Code::Guard
+            && let Some(phrase) = phrase(&self.detail)
+        {
             response.extensions_mut().insert(phrase);
         }
-        response
+        self.code.mark(response)
     }
 }
 

@@ -65,7 +65,7 @@ impl<'a> Withholding<'a> {
         let unread = |error| Problem::of_registry(&error, "cannot read the repository's minimum age");
         match Self::of(access, registry, user, stored).await.map_err(unread)? {
             Some(withholding) if withholding.withholds_blob(digest).await.map_err(unread)? => {
-                Err(Problem::lacking(user, withholding.missing))
+                Err(Problem::missing(&withholding.missing))
             }
             Some(_) | None => Ok(()),
         }

@@ -21,6 +21,9 @@ export class Refusal extends Error {
   /** What a group says of its members. @type {string | null} */
   members = null;
 
+  /** What to branch on, if the status does not say enough. @type {string | null} */
+  code = null;
+
   /** @param {number} status @param {string} message */
   constructor(status, message) {
     super(message);
@@ -68,6 +71,7 @@ export async function send(path, { method = "GET", body, authorization, etag } =
   const status = answer.type === "opaqueredirect" ? "with a redirect" : answer.status;
   const refusal = new Refusal(answer.status, problem.detail ?? problem.error?.message ?? problem.errors?.[0]?.message ?? `The core has answered ${status}.`);
   refusal.members = answer.headers.get("gossamer-members");
+  refusal.code = answer.headers.get("gossamer-code");
   throw refusal;
 }
 

@@ -23,7 +23,7 @@ export function login(issuers, earlier) {
   const send = (values) => {
     const [user, password] = [values.get("user") ?? "", values.get("password") ?? ""];
     logIn(user, password).then(proceed, (error) => {
-      if (!error.message.includes("the password is temporary")) return say(error);
+      if (error.code !== "temporary_password") return say(error);
       const next = passwordForm(user, password, proceed);
       said.closest("form")?.replaceWith(h("p", {}, "This password is temporary. Choose your own."), next);
       next.querySelector("input")?.focus();

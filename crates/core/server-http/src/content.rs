@@ -11,6 +11,7 @@ mod tags;
 #[cfg(test)]
 mod tests;
 
+use gossamer_oci::refusal::Code;
 use gossamer_registry::Error;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
@@ -23,7 +24,8 @@ pub(crate) use place::{Place, is_browsable, may_browse, sees_users, shown_name};
 /// What a client is told of an error of the registry. The cause is logged here.
 pub(crate) fn failed(error: &Error) -> Problem {
     if matches!(error, Error::NameUnknown(_)) {
-        return Problem::new(StatusCode::NOT_FOUND, "there is no such repository");
+        return Problem::new(StatusCode::NOT_FOUND, "there is no such repository")
+            .with_code(Code::UnknownRepository);
     }
     gossamer_server_base::error!(error = %gossamer_node::Chain(error), "Cannot browse the registry");
     Problem::of_registry(error, "cannot read the registry")

@@ -3,7 +3,8 @@
 use std::fmt::{self, Display};
 use std::io;
 
-use gossamer_sdk::ClientError;
+use axum::http::StatusCode;
+use gossamer_sdk::{ClientError, Code};
 use serde::{Deserialize, Serialize};
 
 use super::Fetch;
@@ -24,6 +25,9 @@ pub enum Error {
     /// The upstream wants a pause. The client gets 429 with `Retry-After`.
     #[doc(hidden)]
     Limited { seconds: u32 },
+    /// A refusal whose code says more than its status.
+    #[doc(hidden)]
+    Coded { status: u16, code: Code, reason: String },
 }
 
 /// What a function asks of the host.
@@ -66,7 +70,7 @@ impl Error {
 
     #[doc(hidden)]
     pub fn unsupported(function: &str) -> Self {
-        Self::new(501, format!("the format lacks the function {function}"))
+        Self::new(501, format!("the format lacks the function {function}")).with_code(Code::MissingFunction)
     }
 
     pub(crate) fn is_miss(&self) -> bool {
@@ -75,16 +79,28 @@ impl Error {
 
     /// Whether the cores lack the calls for files. pypi and static work without those.
     pub(crate) fn is_of_older_cores(&self) -> bool {
-        self.to_string().contains("the cores are too old")
+        self.code() == Code::CoreTooOld
     }
 
-    pub(crate) fn is_of_quota(&self) -> bool {
-        self.to_string().starts_with("the quota of ")
+    #[doc(hidden)]
+    pub fn code(&self) -> Code {
+        if let Self::Coded { code, .. } = self {
+            return *code;
+        }
+        StatusCode::from_u16(self.status()).map_or(Code::Failed, Code::of_status)
+    }
+
+    #[doc(hidden)]
+    pub fn with_code(self, code: Code) -> Self {
+        if code == self.code() {
+            return self;
+        }
+        Self::Coded { status: self.status(), code, reason: self.to_string() }
     }
 
     pub fn status(&self) -> u16 {
         match self {
-            Self::Refused { status: status @ 400..600, .. } => *status,
+            Self::Refused { status: status @ 400..600, .. } | Self::Coded { status, .. } => *status,
             Self::Limited { .. } => 429,
             Self::Refused { .. } | Self::Needs(_) => 500,
         }
@@ -94,7 +110,7 @@ impl Error {
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused { reason, .. } => f.write_str(reason),
+            Self::Refused { reason, .. } | Self::Coded { reason, .. } => f.write_str(reason),
             Self::Limited { seconds } => {
                 write!(f, "the upstream has answered 429 Too Many Requests (try again in {seconds} s)")
             }
@@ -119,7 +135,7 @@ impl From<io::Error> for Error {
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        Self::new(error.status().as_u16(), error.outage().unwrap_or_else(|| error.reason()))
+        Self::new(error.status().as_u16(), error.reason()).with_code(error.code())
     }
 }
 

@@ -20,7 +20,6 @@ use crate::{Document, Error, Result};
 /// Cores send the value of this header in the status line, which is all that Maven, Gradle and apt show.
 const REASON: HeaderName = HeaderName::from_static("gossamer-reason");
 const REASON_CHARS_MAX: usize = 400;
-const REFUSAL_BYTES_MAX: usize = 16 << 10;
 /// Smaller documents take no longer to send than to compress.
 const GZIP_BYTES_MIN: usize = 16 << 10;
 
@@ -159,11 +158,7 @@ impl Blob<'_> {
                     "the file has just been deleted, or its content is lost; try again",
                 ));
             }
-            _ => {
-                let message = axum::body::to_bytes(body, REFUSAL_BYTES_MAX).await.unwrap_or_default();
-                let message = String::from_utf8_lossy(&message).into_owned();
-                return Err(ClientError::Refused { status: stored.status, message }.into());
-            }
+            _ => return Err(ClientError::of_answer(Response::from_parts(stored, body)).await.into()),
         }
         let mut response = (stored.status, body).into_response();
         for name in [
@@ -223,7 +218,7 @@ pub(super) fn refusal(error: &Error, template: Option<&Value>) -> Response {
     } else if error.status() == 503 {
         set(&mut response, header::RETRY_AFTER, "1");
     }
-    response
+    error.code().mark(response)
 }
 
 pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
+use gossamer_sdk::Code;
 use gossamer_sdk::Digest;
 use gossamer_sdk::budget::{self, UPLOADS};
 use gossamer_sdk::files::calls::{Commit, Unmet};
@@ -203,9 +204,9 @@ impl Shared {
             {
                 return Err(Error::conflict(format!("{name} already exists, and is no file of {package}")));
             }
-            if frees_room && error.reason().starts_with("the quota of ") {
+            if frees_room && error.code() == Code::Quota {
                 let advice = "`gossamer package delete --forget` needs no room";
-                return Err(Error::new(403, format!("{}; {advice}", error.reason())));
+                return Err(Error::new(403, format!("{}; {advice}", error.reason())).with_code(Code::Quota));
             }
             return if error.unmet().is_some() { Ok(false) } else { Err(error.into()) };
         }

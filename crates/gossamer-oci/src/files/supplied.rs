@@ -1,6 +1,6 @@
-//! A format tells a core which stored file has answered a download from a group, and what that choice depended on.
+//! A plugin tells a core which stored file answers a download and, for a group, what that choice depended on.
 //!
-//! It names nothing that the caller may not read, since older cores pass the header on.
+//! It names nothing that the caller may not read, since older cores pass the headers on.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,21 @@ use serde::{Deserialize, Serialize};
 
 use super::Package;
 use crate::{Digest, RepositoryName, Tag};
+
+/// A stored file that the core is to serve as the plugin's answer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Serve {
+    pub part: RepositoryName,
+    /// Without the file's tag, admission searches for the manifests that name its content.
+    pub tag: Option<Tag>,
+    pub digest: Digest,
+}
+
+impl Serve {
+    /// In a request, this header says that the core can do it. In the answer, it has the file as JSON.
+    pub const HEADER: &str = "gossamer-serve";
+}
 
 /// The same file answers for as long as all of this holds. An unknown field may be a later release's condition.
 #[derive(Clone, Debug, Serialize, Deserialize)]

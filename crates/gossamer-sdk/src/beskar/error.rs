@@ -6,10 +6,7 @@ use serde_json::json;
 use tracing::error;
 
 use super::Answer;
-use crate::{ClientError, DatabaseError, WaitError};
-
-/// Ends the text of [`ApiError::not_owner`]. The enum is released, and cannot gain a variant.
-const NOT_OWNER: &str = " is changing, and this instance is not it";
+use crate::{ClientError, Code, DatabaseError, WaitError};
 
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
@@ -38,8 +35,16 @@ pub enum ApiError {
     Busy(String),
     #[error("the change was made, but is not visible yet")]
     DeadlineExceeded,
-    #[error("internal error")]
+    #[error("{}", .0.downcast_ref().map_or("internal error".to_owned(), Coded::to_string))]
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// An error with a more specific code. [`ApiError`] is released and cannot gain a variant, so `Internal` holds it.
+#[derive(Debug, thiserror::Error)]
+#[error("{error}")]
+struct Coded {
+    code: Code,
+    error: ApiError,
 }
 
 // === impl ApiError ===
@@ -53,11 +58,32 @@ impl ApiError {
     /// For a request that only the owner of `name` can answer. A core sends it again, so that must be harmless.
     #[doc(hidden)]
     pub fn not_owner(name: impl std::fmt::Display) -> Self {
-        Self::Busy(format!("the owner of {name}{NOT_OWNER}"))
+        Self::Busy(format!("the owner of {name} is changing, and this instance is not it"))
+            .with_code(Code::NotOwner)
+    }
+
+    /// The same answer, with this code in place of that of its status.
+    #[doc(hidden)]
+    pub fn with_code(self, code: Code) -> Self {
+        Self::internal(Coded { code, error: self })
+    }
+
+    fn coded(&self) -> Option<&Coded> {
+        if let Self::Internal(error) = self { error.downcast_ref() } else { None }
+    }
+
+    fn refusal_code(&self, status: StatusCode) -> Code {
+        if let Self::ResourceExhausted(error) = self {
+            return error.code();
+        }
+        self.coded().map_or(Code::of_status(status), |coded| coded.code)
     }
 
     /// The HTTP status and the error code.
     fn code(&self) -> (StatusCode, &'static str) {
+        if let Some(coded) = self.coded() {
+            return coded.error.code();
+        }
         match self {
             Self::InvalidArgument(_) => (StatusCode::BAD_REQUEST, "InvalidArgument"),
             Self::FailedPrecondition(_) => (StatusCode::BAD_REQUEST, "FailedPrecondition"),
@@ -91,13 +117,15 @@ fn exhausted(error: &ClientError) -> String {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (status, code) = self.code();
-        let is_misdirected = matches!(&self, Self::Busy(reason) if reason.ends_with(NOT_OWNER));
+        let refusal = self.refusal_code(status);
+        let is_misdirected = refusal == Code::NotOwner;
         if status.is_server_error() && !is_misdirected {
             error!(error = &self as &dyn std::error::Error, code, "A request failed");
         }
         let body = json!({ "error": { "code": code, "message": self.to_string() } });
         let retry = (status == StatusCode::SERVICE_UNAVAILABLE).then_some([(header::RETRY_AFTER, "1")]);
-        (status, retry, is_misdirected.then_some([("gossamer-not-owner", "1")]), Answer(body)).into_response()
+        let misdirected = is_misdirected.then_some([("gossamer-not-owner", "1")]);
+        refusal.mark((status, retry, misdirected, Answer(body)).into_response())
     }
 }
 
@@ -109,10 +137,8 @@ impl From<ClientError> for ApiError {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::InvalidArgument(error.to_string()),
             StatusCode::CONFLICT => Self::Aborted(error.reason()),
-            // It has no code of its own. The core itself tells the user of a missing right or a refused admission.
-            StatusCode::FORBIDDEN if error.reason().starts_with("the quota of ") => {
-                Self::ResourceExhausted(error)
-            }
+            // The core itself tells the user of a missing right or a refused admission.
+            StatusCode::FORBIDDEN if error.code() == Code::Quota => Self::ResourceExhausted(error),
             StatusCode::FORBIDDEN => Self::PermissionDenied,
             StatusCode::INSUFFICIENT_STORAGE => Self::ResourceExhausted(error),
             StatusCode::SERVICE_UNAVAILABLE if error.unmet().is_some() => Self::Busy(error.reason()),

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use futures::future::{BoxFuture, try_join_all};
 use gossamer_oci::attachments::{AttachedTags, RELATED_MAX, TooMany, Update, Walk, is_attached};
+use gossamer_oci::refusal::Code;
 use serde_json::{Value, json};
 
 use crate::beskar::ApiError;
@@ -23,9 +24,6 @@ const SUBJECTS_MAX: usize = 1_000_000;
 
 /// The artifact type of what jobs attach.
 const REPORT_TYPE: &str = "application/vnd.gossamer.report.v1+json";
-
-/// In the reason of each denial by a core's admission policy.
-const NOT_ADMITTED: &str = "refused by the admission policy";
 
 /// The attachments that one part of the target lacks.
 pub(super) struct Attachments<'a> {
@@ -152,7 +150,7 @@ impl<'a> Attachments<'a> {
                 let user = if attachment.is_report { user.apart() } else { user };
                 match user.scope(self.registry.copy_attachment((self.from, self.to), attachment)).await {
                     Ok(()) => {}
-                    Err(error) if attachment.is_report && error.reason().contains(NOT_ADMITTED) => {
+                    Err(error) if attachment.is_report && error.code() == Code::Policy => {
                         refused.push(attachment.digest);
                     }
                     Err(ClientError::Conflict { .. }) => {

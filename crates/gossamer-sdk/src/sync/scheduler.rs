@@ -18,7 +18,7 @@ use super::table::Outcome;
 use super::{LastSync, Progress, Status, Synchroniser, inventory, table};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, Repository};
-use crate::{ClientError, Context, DocumentError, Finding, PluginError};
+use crate::{ClientError, Context, Finding, PluginError};
 
 /// How often the schedule is checked.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
@@ -348,11 +348,8 @@ impl AnyScheduler {
 
     /// The last sync, by whichever instance.
     async fn recorded(&self, repository: &AnyRepository) -> Result<Option<LastSync>, ApiError> {
-        match self.synchroniser.record().read(&self.context.registry, repository.metadata()).await {
-            // Losing a damaged record costs no more than an early sync. One of a newer release must not be replaced.
-            Err(DocumentError::Unreadable { reason, .. }) if !reason.contains("format version") => Ok(None),
-            read => Ok(read?.map(|(_, last)| last)),
-        }
+        // Losing a damaged record costs no more than an early sync. One of a newer release must not be replaced.
+        Ok(self.synchroniser.record().read_intact(&self.context.registry, repository.metadata()).await?)
     }
 
     /// `begun` is dropped if the repository changes hands before the start, or the failure to start, is recorded.

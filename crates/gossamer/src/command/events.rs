@@ -6,6 +6,7 @@ mod tail;
 mod verify;
 mod what;
 
+use gossamer_oci::refusal::released;
 use gossamer_server::api::{
     self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
     Replayed, Subscriber,
@@ -42,7 +43,7 @@ pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::R
 fn explain_older_core(mut error: anyhow::Error) -> anyhow::Error {
     if let Some(failure) = error.downcast_mut::<Failure>() {
         for (parameter, flag) in NEWER_FLAGS {
-            if failure.message.contains(&format!("unknown field `{parameter}`")) {
+            if released::is_about_field(&failure.message, parameter) {
                 failure.message = format!("{flag} needs a core of 0.3.0 or later");
             }
         }

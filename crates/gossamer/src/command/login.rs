@@ -6,6 +6,7 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use gossamer_oci::refusal::Code;
 use gossamer_server::api::Session;
 use reqwest::Method;
 use serde_json::json;
@@ -59,7 +60,7 @@ async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path
     let api = Api::with(address, login.clone())?;
     let checked = api.send(api.request(Method::GET, "/api/v1/version")).await;
     let is_temporary =
-        checked.as_ref().is_err_and(|error| error.to_string().contains("the password is temporary"));
+        checked.as_ref().is_err_and(|error| Failure::code_of(error) == Some(Code::TemporaryPassword));
     let account = api.token().and_then(|token| token.split_once(':'));
     let Some((name, old)) =
         account.filter(|_| is_temporary || (checked.is_ok() && new_password_file.is_some()))

@@ -2,6 +2,7 @@
 
 use anyhow::Context as _;
 use gossamer_oci::escape;
+use gossamer_oci::refusal::Code;
 use gossamer_server::api::{ResourceChange, ResourceChanges};
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::de::DeserializeOwned;
@@ -29,7 +30,7 @@ pub(super) async fn call<T: DeserializeOwned>(
     request: RequestBuilder,
 ) -> anyhow::Result<Answer<T>> {
     api.call(request).await.map_err(|error| {
-        if error.to_string().contains("the admin API has no such path") {
+        if Failure::code_of(&error) == Some(Code::UnknownCall) {
             return error
                 .context("this needs a core of 0.3.0 or later; older ones have such settings only in files");
         }

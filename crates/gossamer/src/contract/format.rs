@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::Verdict;
 use super::checks::{ODD, not_ours};
-use super::repository::{Package, Repository};
+use super::repository::{Answer, Package, Repository};
 use super::rig::{ANSWER_MAX, Rig};
 use super::samples::{Sample, Samples, Upload};
 
@@ -75,8 +75,7 @@ pub(super) async fn odd_paths(rig: &Rig, samples: &Samples) -> anyhow::Result<Ve
                 body: body.clone(),
             };
             let answer = repository.send(&request).await?;
-            let is_deliberate =
-                answer.status == StatusCode::NOT_IMPLEMENTED && !answer.contains("lacks the function");
+            let is_deliberate = answer.status == StatusCode::NOT_IMPLEMENTED && !answer.lacks_function();
             ensure!(!answer.status.is_server_error() || is_deliberate, "{answer}");
         }
     }
@@ -213,7 +212,7 @@ async fn reinspect(rig: &Rig) -> anyhow::Result<Verdict> {
     let answer =
         match Repository::new(rig, FILLED).call(Method::POST, "reinspect", &[("dry_run", true.into())]).await
         {
-            Err(error) if error.to_string().contains("lacks the function reinspect") => {
+            Err(error) if error.downcast_ref().is_some_and(Answer::lacks_function) => {
                 return passed("the format says that it lacks this optional function");
             }
             answer => answer?,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use axum::body::Bytes;
+use gossamer_oci::refusal::Code;
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use serde_json::Value;
@@ -21,9 +22,11 @@ pub(super) struct Repository<'a> {
     pub(super) name: String,
 }
 
+#[derive(Debug)]
 pub(super) struct Answer {
     request: String,
     pub(super) status: StatusCode,
+    headers: reqwest::header::HeaderMap,
     pub(super) body: Bytes,
 }
 
@@ -114,13 +117,18 @@ impl Answer {
     async fn to(builder: RequestBuilder, request: String) -> anyhow::Result<Self> {
         let unanswered = || format!("no answer to {request}");
         let answer = builder.timeout(ANSWER_MAX).send().await.with_context(unanswered)?;
+        let headers = answer.headers().clone();
         let (status, body) = (answer.status(), answer.bytes().await.with_context(unanswered)?);
-        Ok(Self { request, status, body })
+        Ok(Self { request, status, headers, body })
     }
 
     pub(super) fn successful(self) -> anyhow::Result<Self> {
-        ensure!(self.status.is_success(), "{self}");
-        Ok(self)
+        if self.status.is_success() { Ok(self) } else { Err(anyhow::Error::msg(self)) }
+    }
+
+    pub(super) fn lacks_function(&self) -> bool {
+        Code::of_answer(self.status, &self.headers, &String::from_utf8_lossy(&self.body))
+            == Code::MissingFunction
     }
 
     pub(super) fn contains(&self, text: &str) -> bool {

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Chain, ClientError};
+use gossamer_sdk::{Chain, ClientError, Code};
 use serde_json::json;
 use tracing::error;
 
@@ -28,8 +28,6 @@ pub(crate) enum ApiError {
     Conflict(String),
     #[error("{0}")]
     TooLarge(String),
-    #[error("{0}")]
-    Denied(String),
     #[error("the registry is out of space: {0}")]
     Full(ClientError),
     #[error("{}", .0.outage().as_deref().unwrap_or("the registry cannot be reached"))]
@@ -49,13 +47,16 @@ impl ApiError {
         Self::Internal(error.into())
     }
 
+    fn code(&self) -> Code {
+        if let Self::Proxy(error) = self { error.code() } else { Code::of_status(self.status()) }
+    }
+
     fn status(&self) -> StatusCode {
         match self {
             Self::Invalid(_) => StatusCode::BAD_REQUEST,
             Self::NotFound(_) => StatusCode::NOT_FOUND,
             Self::Conflict(_) => StatusCode::CONFLICT,
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
-            Self::Denied(_) => StatusCode::FORBIDDEN,
             Self::Full(_) => StatusCode::INSUFFICIENT_STORAGE,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Proxy(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::BAD_GATEWAY),
@@ -71,7 +72,7 @@ impl IntoResponse for ApiError {
             error!(error = %Chain(&self), %status, "A request failed");
         }
         let title = status.canonical_reason().unwrap_or_default();
-        let problem = json!({ "status": status.as_u16(), "title": title, "detail": self.to_string() });
+        let problem = json!({ "status": status.as_u16(), "title": title, "code": self.code(), "detail": self.to_string() });
         let seconds = if let Self::Proxy(gossamer_format::Error::Limited { seconds }) = self {
             Some(seconds)
         } else {
@@ -89,7 +90,7 @@ impl IntoResponse for ApiError {
         response
             .headers_mut()
             .extend(HeaderValue::try_from(reason.trim()).ok().map(|reason| (REASON, reason)));
-        response
+        self.code().mark(response)
     }
 }
 
@@ -98,7 +99,7 @@ impl From<ClientError> for ApiError {
         match error.status() {
             StatusCode::BAD_REQUEST => Self::Invalid(error.to_string()),
             StatusCode::CONFLICT => Self::Conflict(error.reason()),
-            StatusCode::FORBIDDEN => Self::Denied(error.reason()),
+            StatusCode::FORBIDDEN => Self::Proxy(error.into()),
             StatusCode::INSUFFICIENT_STORAGE => Self::Full(error),
             StatusCode::SERVICE_UNAVAILABLE => Self::Unavailable(error),
             _ => Self::internal(error),
@@ -129,7 +130,7 @@ impl From<InvalidProject> for ApiError {
 
 impl From<ApiError> for gossamer_format::Error {
     fn from(error: ApiError) -> Self {
-        Self::new(error.status().as_u16(), error)
+        Self::new(error.status().as_u16(), &error).with_code(error.code())
     }
 }
 
@@ -141,12 +142,13 @@ impl From<ApiError> for gossamer_sdk::beskar::ApiError {
             ApiError::NotFound(what) => Self::NotFound(what),
             ApiError::Conflict(reason) => Self::Aborted(reason),
             // The only 403 that keeps its reason.
-            ApiError::Denied(message) => {
-                Self::ResourceExhausted(ClientError::Refused { status: StatusCode::FORBIDDEN, message })
-            }
+            ApiError::Proxy(error) if error.status() == 403 => Self::ResourceExhausted(ClientError::refusal(
+                StatusCode::FORBIDDEN,
+                error.code(),
+                &error.to_string(),
+            )),
             ApiError::Full(error) | ApiError::Unavailable(error) => error.into(),
             ApiError::UnreadableSetting(_) => Self::FailedPrecondition(error.to_string()),
-            ApiError::Proxy(error) if error.status() == 403 => ApiError::Denied(error.to_string()).into(),
             ApiError::Proxy(error) => gossamer_format::embedded::in_api(error),
             ApiError::Internal(_) => Self::internal(error),
         }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use futures::FutureExt as _;
+use gossamer_sdk::Code;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::{ClientError, Context};
@@ -72,6 +73,7 @@ enum Outcome {
 struct Refusal {
     began: Instant,
     status: StatusCode,
+    code: Code,
     reason: String,
 }
 
@@ -140,12 +142,12 @@ impl Publisher {
                 if matches!(last, Some(Outcome::NoKey { began }) if began >= since) {
                     return Err(signer::refusal(repository, "the change is stored, but not published"));
                 }
-                if let Some(Outcome::Refused(Refusal { began, status, reason })) = last
+                if let Some(Outcome::Refused(Refusal { began, status, code, reason })) = last
                     && began >= since
                 {
                     let message =
                         format!("{reason}; the change is stored, but the metadata does not show it yet");
-                    return Err(ApiError::ResourceExhausted(ClientError::Refused { status, message }));
+                    return Err(ApiError::ResourceExhausted(ClientError::refusal(status, code, &message)));
                 }
                 // What was corrected without an event has not been reported. It counts as no change, or one client
                 // would look like a burst.
@@ -262,7 +264,12 @@ async fn bring_up_to_date(
             if let PublishError::Registry(error @ ClientError::Refused { status, .. }) = &error
                 && matches!(*status, StatusCode::FORBIDDEN | StatusCode::INSUFFICIENT_STORAGE)
             {
-                return Outcome::Refused(Refusal { began, status: *status, reason: error.reason() });
+                return Outcome::Refused(Refusal {
+                    began,
+                    status: *status,
+                    code: error.code(),
+                    reason: error.reason(),
+                });
             }
             if matches!(error, PublishError::Sign(_)) { Outcome::NoKey { began } } else { Outcome::Failed }
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use gossamer_drivers::{Driver, Ended, Error, Exit, Secrets, Signal, Survival, TaskId, UsageStream};
 use gossamer_goplugin::process::{Process, start_time};
+use gossamer_oci::refusal::released;
 use gossamer_sdk::Chain;
 use rustix::process::Pid;
 use tokio::sync::{mpsc, watch};
@@ -252,7 +253,7 @@ impl Run {
         let of_program = status.filter(|status| {
             self.record.is_sidecar
                 && matches!(exit.ended, Ended::Code(_))
-                && status.starts_with("the program ")
+                && released::is_program_status(status)
         });
         End { reason: of_program.unwrap_or(end.reason), ..end }
     }

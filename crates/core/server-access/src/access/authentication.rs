@@ -8,6 +8,7 @@ use gossamer_access::accounts::Name;
 use gossamer_access::jws::{Refused, TOKEN_BYTES_MAX, Unverified};
 use gossamer_access::oidc::Issuer;
 use gossamer_access::{KnownUser, TooBusy, WatchError, Watched, token};
+use gossamer_oci::refusal::Code;
 use tokio::time::{Instant, sleep_until};
 
 use super::access_tokens::Secret;
@@ -70,7 +71,7 @@ impl Access {
         }
         let known = self.check_password(name, password, client).await?;
         if rules.managed.is_temporary(&known.account) {
-            return Err(Refusal::ended(TEMPORARY).of_account(name));
+            return Err(Refusal::ended(TEMPORARY).with_code(Code::TemporaryPassword).of_account(name));
         }
         Ok(Login::stamped(Principal::User(user(&known)), Some(known.stamp())))
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use gossamer_access::jws::Refused;
 use gossamer_oci::Digest;
+use gossamer_oci::refusal::Code;
 use gossamer_server_base::warn;
 use metrics::counter;
 
@@ -35,6 +36,9 @@ pub(super) enum Credential {
 #[derive(Debug)]
 pub struct Refusal {
     pub kind: RefusalKind,
+    /// None if the status says all that the sender may know.
+    #[doc(hidden)]
+    pub code: Option<Code>,
     /// For metrics.
     word: &'static str,
     reason: String,
@@ -77,7 +81,7 @@ impl From<Login> for Authenticated {
 
 impl Refusal {
     pub(super) fn new(kind: RefusalKind, word: &'static str, reason: impl Display) -> Self {
-        Self { kind, word, reason: reason.to_string(), account: None }
+        Self { kind, code: None, word, reason: reason.to_string(), account: None }
     }
 
     pub fn wrong(word: &'static str, reason: impl Display) -> Self {
@@ -86,6 +90,14 @@ impl Refusal {
 
     pub(super) fn ended(reason: impl Display) -> Self {
         Self::new(RefusalKind::Ended, Refused::Revoked.word(), reason)
+    }
+
+    pub(super) fn disabled() -> Self {
+        Self::ended("an administrator has disabled the user").with_code(Code::UserDisabled)
+    }
+
+    pub(super) fn with_code(self, code: Code) -> Self {
+        Self { code: Some(code), ..self }
     }
 
     pub(super) fn of_account(self, account: impl Into<String>) -> Self {

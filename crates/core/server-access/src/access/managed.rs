@@ -135,7 +135,7 @@ impl Managed {
     /// Refuses a session or a token that was issued before its user was last disabled or deleted.
     pub(super) fn check_issued(&self, principal: &str, issued: u64) -> Result<(), Refusal> {
         match self.ended.get(principal) {
-            Some(&DISABLED) => Err(Refusal::ended("an administrator has disabled the user")),
+            Some(&DISABLED) => Err(Refusal::disabled()),
             Some(ended) if issued <= *ended => {
                 Err(Refusal::ended("it has ended when the user was disabled or deleted"))
             }

@@ -69,6 +69,21 @@ impl Missing {
         Self { purpose: Some(purpose.into()), ..self }
     }
 
+    /// Whether the principal's access token does not cover the request.
+    #[doc(hidden)]
+    pub fn is_beyond_token(&self) -> bool {
+        self.principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&self.question()))
+    }
+
+    fn question(&self) -> Question<'_> {
+        Question {
+            tag: self.tag.as_ref(),
+            right: self.right.or(self.is_about_jobs().then_some(Right::Deploy)),
+            is_included: self.is_included,
+            ..Question::of(&self.principal, self.action, self.repository.as_ref())
+        }
+    }
+
     /// A user changes a project of jobs only with `deploy`. That includes `push`, which is checked first.
     fn is_about_jobs(&self) -> bool {
         matches!(self.principal, Principal::User(_))
@@ -79,8 +94,8 @@ impl Missing {
 
 impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { principal, action, right, is_included, further, repository, tag, purpose } = self;
-        let right = right.or(self.is_about_jobs().then_some(Right::Deploy));
+        let Self { principal, action, further, repository, tag, purpose, .. } = self;
+        let right = self.question().right;
         let plural = if further.is_empty() { "" } else { "s" };
         write!(
             f,
@@ -99,15 +114,9 @@ impl fmt::Display for Missing {
         if let Some(tag) = tag {
             write!(f, " for the tag {tag}")?;
         }
-        let asked = Question {
-            tag: tag.as_ref(),
-            right,
-            is_included: *is_included,
-            ..Question::of(principal, *action, repository.as_ref())
-        };
-        if principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&asked)) {
+        if self.is_beyond_token() {
             f.write_str(" with this access token")?;
-        } else if matches!(&asked.principal, Principal::User(user) if user.team().is_some()) {
+        } else if matches!(&self.question().principal, Principal::User(user) if user.team().is_some()) {
             f.write_str(" (a team's robot has only its role in that team, whatever rules grant)")?;
         }
         purpose.as_ref().map_or(Ok(()), |purpose| write!(f, ", needed to {purpose}"))

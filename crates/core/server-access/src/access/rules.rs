@@ -97,14 +97,14 @@ impl Rules {
 
     /// Refuses a user who is disabled, or who is in none of the groups that may sign in.
     pub(super) fn admit(&self, principal: &Principal) -> Result<(), Refusal> {
-        let reason = if self.managed.is_disabled(principal) {
-            "an administrator has disabled the user"
+        let refusal = if self.managed.is_disabled(principal) {
+            Refusal::disabled()
         } else if self.providers.iter().any(|provider| provider.excludes(principal)) {
-            "the user is in none of the groups that may sign in"
+            Refusal::ended("the user is in none of the groups that may sign in")
         } else {
             return Ok(());
         };
-        Err(Refusal::ended(reason).of_account(principal.name()))
+        Err(refusal.of_account(principal.name()))
     }
 
     /// The account that is in force under this name, from the file or from the catalog.

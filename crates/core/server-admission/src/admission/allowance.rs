@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_oci::refusal::Code;
 use http::StatusCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -74,7 +75,7 @@ impl Allowance {
                  referrers and indexes, exceed {} MiB; delete referrers that it does not need",
                 BYTES_MAX >> 20
             );
-            return Err(Problem::new(StatusCode::FORBIDDEN, detail));
+            return Err(Problem::new(StatusCode::FORBIDDEN, detail).with_code(Code::Undecidable));
         }
         if self.is_large() && !was_large {
             self.permits.push(Arc::clone(&self.large_waiting).try_acquire_owned().map_err(|_| busy())?);
@@ -93,11 +94,12 @@ async fn acquire(permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Probl
     permit.ok().and_then(Result::ok).ok_or_else(busy)
 }
 
-pub(super) fn busy() -> Problem {
+fn busy() -> Problem {
     Problem::new(
         StatusCode::SERVICE_UNAVAILABLE,
         "too many artifacts wait for the admission policy; try again",
     )
+    .with_code(Code::AdmissionBusy)
 }
 
 #[cfg(test)]

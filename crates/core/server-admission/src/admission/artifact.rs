@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Descriptor, Digest, Manifest, Reference, RepositoryName};
 use gossamer_registry::{Error, Page, Registry, StoredManifest};
 use http::StatusCode;
@@ -398,7 +399,11 @@ impl Sum {
 
 pub(super) fn within_limit(count: usize, what: &str) -> Result<(), Problem> {
     let detail = || format!("admission cannot judge an artifact with more than {RELATED_MAX} {what}");
-    if count <= RELATED_MAX { Ok(()) } else { Err(Problem::new(StatusCode::FORBIDDEN, detail())) }
+    if count <= RELATED_MAX {
+        Ok(())
+    } else {
+        Err(Problem::new(StatusCode::FORBIDDEN, detail()).with_code(Code::Undecidable))
+    }
 }
 
 pub(super) fn unread(error: Error) -> Problem {

@@ -6,6 +6,7 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, Manifest, RepositoryName, media_type};
 use gossamer_registry::StoredManifest;
 use gossamer_server_access::access::{Action, Principal};
@@ -14,7 +15,6 @@ use http::request::Parts;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::allowance::busy;
 use super::artifact::{find, unread};
 use super::{Admission, Question, Refusal, Source};
 use crate::problem::Problem;
@@ -77,7 +77,7 @@ impl Admission {
             let searching = async {
                 loop {
                     match self.search(head, question).await {
-                        Err(refusal) if refusal.problem.detail() == busy().detail() => {
+                        Err(refusal) if refusal.problem.code() == Code::AdmissionBusy => {
                             sleep(BUSY_PAUSE).await
                         }
                         found => return found,
@@ -175,5 +175,5 @@ fn unnamed(digest: &Digest, size: u64) -> Result<StoredManifest, Problem> {
 
 fn undecided() -> Refusal {
     let detail = "admission cannot judge all manifests that name this blob; get its manifest first";
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).into()
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).with_code(Code::Undecidable).into()
 }

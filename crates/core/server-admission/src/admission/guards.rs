@@ -18,6 +18,7 @@ use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status};
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Action, Principal};
@@ -29,14 +30,11 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::admission::{Inspector, Question, Source};
-use crate::problem::{Problem, REFUSED_BY_GUARD};
+use crate::problem::Problem;
 use coverage::{Coverage, Coverages};
 pub use groups::OpenGroup;
 pub use inventory::{Entry, Extent, Selection, Unchecked};
 pub use sources::Sources;
-
-/// How the reason begins if a verdict is missing.
-pub const HELD_BACK: &str = "held back by the guard of";
 
 /// Its members pull images that have no scan yet. Only administrators set a user's groups.
 const SCANNERS: &str = "scanners";
@@ -250,10 +248,12 @@ fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'
             Ok(())
         }
         Status::Unjudged => {
-            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, format!("{HELD_BACK} {scope}: {reason}")))
+            let detail = format!("held back by the guard of {scope}: {reason}");
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).with_code(Code::AwaitingVerdict))
         }
         Status::Refused => {
-            Err(Problem::new(StatusCode::FORBIDDEN, format!("{REFUSED_BY_GUARD} {scope}: {reason}")))
+            let detail = format!("refused by the guard of {scope}: {reason}");
+            Err(Problem::new(StatusCode::FORBIDDEN, detail).with_code(Code::Guard))
         }
     }
 }

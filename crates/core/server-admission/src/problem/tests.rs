@@ -19,7 +19,7 @@ async fn a_problem_says_status_title_detail_and_decision() {
     assert_eq!(head.headers["content-type"], "application/problem+json");
     assert_eq!(head.headers[DECISION], "0af1");
     let expected = serde_json::json!({
-        "status": 404, "title": "Not Found", "detail": "no route", "decision": "0af1",
+        "status": 404, "title": "Not Found", "code": "not_found", "detail": "no route", "decision": "0af1",
     });
     assert_eq!(body, expected);
 }

@@ -295,7 +295,11 @@ impl Operation {
             "operationId": words.collect::<Vec<_>>().join("_"), "summary": summary, "parameters": parameters,
             "responses": {
                 status: success(path, status, &schema_of(*output, answers)),
-                "default": { "description": "Failure", "content": { "application/problem+json": { "schema": answers.subschema_for::<Problem>() } } },
+                "default": {
+                    "description": "Failure",
+                    "headers": { "gossamer-code": { "description": "The problem's `code`", "schema": { "type": "string" } } },
+                    "content": { "application/problem+json": { "schema": answers.subschema_for::<Problem>() } },
+                },
             },
         });
         if let Some((fields, body)) = described.as_object_mut().zip(body) {

@@ -144,7 +144,7 @@ pub(super) fn principal(head: &Parts) -> Result<&Principal, Problem> {
 }
 
 fn refusal(missing: &Missing) -> Problem {
-    Problem::lacking(&missing.principal, missing)
+    Problem::missing(missing)
 }
 
 /// The rights that a request needs, as far as its method and path show. A PUT may create or update: see [`overwrite`].

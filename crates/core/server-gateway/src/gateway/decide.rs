@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use gossamer_node::Chain;
+use gossamer_oci::refusal::released;
 use gossamer_policy::{Attempt, Decision, EvalError, Input, Policy, Trail};
 use gossamer_server_routing::directory::{Route, Snapshot};
 use http::StatusCode;
@@ -10,7 +11,6 @@ use http::StatusCode;
 use super::Gateway;
 use super::body::{ReadError, RequestBody};
 use super::record_builder::RecordBuilder;
-use crate::lookups::OUTAGE;
 use crate::responses::problem::Problem;
 
 /// The plugin that handles this request, or why there is none.
@@ -114,7 +114,7 @@ pub(super) fn undecided(error: &EvalError) -> Problem {
         EvalError::BodyWanted => {
             (StatusCode::INTERNAL_SERVER_ERROR, "the policy needs a body, but the request has none")
         }
-        EvalError::Lookup(reason) if reason.starts_with(OUTAGE) => {
+        EvalError::Lookup(reason) if released::is_outage(reason) => {
             (StatusCode::SERVICE_UNAVAILABLE, reason.as_str())
         }
         EvalError::Lookup(_) => (StatusCode::SERVICE_UNAVAILABLE, "the registry is unavailable"),

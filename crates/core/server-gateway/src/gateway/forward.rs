@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use gossamer_node::Chain;
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
 use gossamer_server_access::access::{Delegation, Principal, Purpose};
@@ -32,8 +33,8 @@ use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
 use super::store::Stored;
 use super::unanswered::Unanswered;
-use crate::admission::{self, Admission};
-use crate::listeners::Secured;
+use crate::admission::Admission;
+use crate::listeners::{FromPlugin, Secured};
 use crate::responses::problem::Problem;
 
 /// For how long a request is sent again while its repository changes hands. An instance waits some seconds more, and
@@ -101,8 +102,8 @@ impl Gateway {
         {
             record.explained(&unescape(members));
         }
-        let reported = answered.as_mut().ok().and_then(|response| response.headers_mut().remove(REFUSAL));
-        let reported = reported.map(|reason| self.reported(record, &principal, unescape(&reason)));
+        let reported =
+            answered.as_ref().ok().and_then(|response| self.reported(record, &principal, response));
         answered.iter_mut().for_each(|response| self.show_reason(record, response));
         deferred.and_then(|deferred| deferred.refusal(status)).or(reported).map_or(answered, Err)
     }
@@ -157,14 +158,23 @@ impl Gateway {
     }
 
     /// What the registry has refused the plugin's user. After a 401, npm would blame the password for an admission policy.
-    fn reported(&self, record: &RecordBuilder, principal: &Principal, reason: String) -> Problem {
-        let is_by_policy = reason.contains(admission::REFUSED) && self.recorded_refusals(record).is_some();
-        if is_by_policy || reason.contains(crate::responses::problem::REFUSED_BY_GUARD) {
-            return Problem::new(StatusCode::FORBIDDEN, reason);
-        } else if reason.contains(admission::guards::HELD_BACK) {
-            return Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason);
-        }
-        Problem::lacking(principal, reason)
+    fn reported(
+        &self,
+        record: &RecordBuilder,
+        principal: &Principal,
+        response: &Response<Body>,
+    ) -> Option<Problem> {
+        let reason = unescape(response.headers().get(REFUSAL)?);
+        let code = Code::of_answer(StatusCode::FORBIDDEN, response.headers(), &reason);
+        let is_by_policy = code == Code::Policy && self.recorded_refusals(record).is_some();
+        let problem = if is_by_policy || code == Code::Guard {
+            Problem::new(StatusCode::FORBIDDEN, reason)
+        } else if code == Code::AwaitingVerdict {
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason)
+        } else {
+            Problem::lacking(principal, reason)
+        };
+        Some(if code == Code::Forbidden { problem } else { problem.with_code(code) })
     }
 
     /// Some clients, such as twine, show the status line and nothing else. HTTP/2, which plugins speak, has none.
@@ -367,9 +377,13 @@ fn for_client(response: Response<Body>) -> Response<Body> {
     // This is the plugin's failure, which counts against a canary. It arrives as 429 so that the instance is not ejected.
     if head.status == StatusCode::TOO_MANY_REQUESTS && head.headers.remove(REFUSED_CALL).is_some() {
         head.status = StatusCode::SERVICE_UNAVAILABLE;
+        head.headers.insert(Code::HEADER, HeaderValue::from_static(Code::Unavailable.as_str()));
     }
     head.version = Version::HTTP_11;
     head.extensions.clear();
+    if head.status >= StatusCode::BAD_REQUEST {
+        head.extensions.insert(FromPlugin);
+    }
     if !head.headers.contains_key(header::CONTENT_LENGTH) {
         head.headers.entry(X_ACCEL_BUFFERING).or_insert(HeaderValue::from_static("no"));
     }

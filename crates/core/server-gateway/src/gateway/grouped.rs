@@ -121,7 +121,7 @@ impl Gateway {
         self.access
             .require_on_whole(principal, &[Action::Pull], &part.repository)
             .await
-            .map_err(|missing| Problem::lacking(principal, missing))?;
+            .map_err(|missing| Problem::missing(&missing))?;
         for action in [Action::Push, Action::Pull, Action::Delete] {
             if self.access.may_on_whole(principal, action, &member).await {
                 return Ok(Some((part.repository, member)));

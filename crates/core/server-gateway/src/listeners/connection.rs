@@ -11,6 +11,7 @@ use axum::body::Body;
 use axum::response::IntoResponse;
 use gossamer_node::link::Link;
 use gossamer_node::serve::Stream;
+use gossamer_oci::refusal::Code;
 use gossamer_server_access::access::{LastLogin, Principal, compat};
 use gossamer_server_base::extensions::ClientAddress;
 use http::header::{CONNECTION, HeaderMap, HeaderValue};
@@ -164,6 +165,9 @@ async fn converse(
                 None => app.call(request).await,
             };
             drop(awaited);
+            if response.extensions().get::<super::FromPlugin>().is_none() {
+                response = Code::ensure(response);
+            }
             measure.end(response.status());
             if let Some((unread, has_refused_upload)) = unread.zip(has_refused_upload) {
                 unread.announce(response.headers_mut());

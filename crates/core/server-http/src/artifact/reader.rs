@@ -48,10 +48,7 @@ impl<'a> Reader<'a> {
     ) -> Result<Self, Problem> {
         let place = Place::of(gateway, stored);
         if place.is_visible(gateway, principal).await != Some(true) {
-            return Err(Problem::lacking(
-                principal,
-                Missing::new(principal, Action::Pull, Some(&place.stored)),
-            ));
+            return Err(Problem::missing(&Missing::new(principal, Action::Pull, Some(&place.stored))));
         }
         if !place.is_content() {
             return Err(Problem::new(

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
+use gossamer_oci::refusal::Code;
 use gossamer_registry::browse::{RepositoryRow, SLICE};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_gateway::gateway::Gateway;
@@ -114,10 +115,9 @@ impl<'a> Reader<'a> {
             None if may_pull => Err(Problem::new(
                 StatusCode::NOT_FOUND,
                 format!("there is no repository {name} with content that you may pull"),
-            )),
-            None => {
-                Err(Problem::lacking(self.principal, Missing::new(self.principal, Action::Pull, Some(name))))
-            }
+            )
+            .with_code(Code::UnknownRepository)),
+            None => Err(Problem::missing(&Missing::new(self.principal, Action::Pull, Some(name)))),
         }
     }
 

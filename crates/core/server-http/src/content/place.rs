@@ -94,7 +94,7 @@ pub(crate) async fn may_browse(gateway: &Gateway, principal: &Principal) -> Resu
     if is_browsable(&gateway.access, principal).await {
         return Ok(());
     }
-    Err(Problem::lacking(principal, Missing::new(principal, Action::List, None)))
+    Err(Problem::missing(&Missing::new(principal, Action::List, None)))
 }
 
 /// A user's name is half of their login, and often their mail address. So visitors see none.

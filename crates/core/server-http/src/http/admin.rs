@@ -46,6 +46,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, delete, get, post};
 use axum::{Json, Router};
 use gossamer_cluster::{Cluster, ExaminerSlot};
+use gossamer_oci::refusal::Code;
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::gateway::Gateway;
@@ -130,7 +131,7 @@ async fn administer(State(admin): State<Arc<Admin>>, request: Request, next: Nex
     let Err(missing) = check(&admin.gateway.access, &principal, method, request.uri().path()).await else {
         return next.run(request).await;
     };
-    let problem = Problem::lacking(&principal, missing);
+    let problem = Problem::missing(&missing);
     if request.extensions().get::<super::DryRun>().is_some() {
         return problem.into_response();
     }
@@ -181,5 +182,5 @@ async fn openapi() -> Json<serde_json::Value> {
 }
 
 async fn unknown() -> Problem {
-    Problem::new(StatusCode::NOT_FOUND, "the admin API has no such path")
+    Problem::new(StatusCode::NOT_FOUND, "the admin API has no such path").with_code(Code::UnknownCall)
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use gossamer_oci::refusal::Code;
 use gossamer_policy::routes::Refusals;
 use gossamer_registry::audit::Requester;
 use gossamer_server_access::access::{
@@ -175,7 +176,12 @@ pub(super) fn login(access: &Access, extensions: &Extensions) -> Login {
     login.unwrap_or_else(|| access.login_of(principal, extensions.get::<Until>().map(|until| until.0)))
 }
 
-pub(super) fn status(refused: &Refused) -> StatusCode {
+pub(super) fn problem(refused: &Refused) -> Problem {
+    let status = status(refused);
+    Problem::new(status, refused.detail()).with_code(refused.code.unwrap_or(Code::of_status(status)))
+}
+
+fn status(refused: &Refused) -> StatusCode {
     match refused.kind {
         RefusalKind::Wrong | RefusalKind::Ended => StatusCode::UNAUTHORIZED,
         RefusalKind::Busy => StatusCode::TOO_MANY_REQUESTS,
@@ -203,7 +209,8 @@ pub(super) fn refusal(gateway: &Gateway, request: &Request, refused: &Refused) -
         other => other,
     };
     let detail = &*refused.detail();
-    let code = match refused.kind {
+    let code = problem(refused).code();
+    let oci_code = match refused.kind {
         RefusalKind::Wrong | RefusalKind::Ended => "UNAUTHORIZED",
         RefusalKind::Busy => "TOOMANYREQUESTS",
         RefusalKind::Unavailable => "UNAVAILABLE",
@@ -211,12 +218,12 @@ pub(super) fn refusal(gateway: &Gateway, request: &Request, refused: &Refused) -
     let path = request.uri().path();
     let id = gateway.decisions.refuse(request, Refusal { principal: "unknown".into(), status, detail });
     let mut response = if path.starts_with("/v2/") || path == "/v2" || path == "/token" {
-        let body = serde_json::json!({ "errors": [{ "code": code, "message": detail }] }).to_string();
+        let body = serde_json::json!({ "errors": [{ "code": oci_code, "message": detail }] }).to_string();
         let json = HeaderValue::from_static("application/json");
         let id = HeaderValue::from_str(id.as_str()).unwrap_or(HeaderValue::from_static(""));
-        (status, [(header::CONTENT_TYPE, json), (DECISION, id)], body).into_response()
+        code.mark((status, [(header::CONTENT_TYPE, json), (DECISION, id)], body).into_response())
     } else {
-        Problem::new(status, detail).decided(id.as_str()).into_response_as(refusals.as_ref())
+        Problem::new(status, detail).with_code(code).decided(id.as_str()).into_response_as(refusals.as_ref())
     };
     let headers = response.headers_mut();
     if status == StatusCode::UNAUTHORIZED {

@@ -7,6 +7,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
+use gossamer_oci::refusal::Code;
 use gossamer_registry::clean_up::calls::{AGES_PATH, STATUS_PATH};
 use gossamer_registry::{Error, Page, Registry, TaggedManifest};
 use gossamer_server_access::access::{Access, Action, Missing, Principal};
@@ -137,7 +138,8 @@ async fn remove(State(v2): State<V2>, Path(repository): Path<String>, parts: Par
 }
 
 fn refused(missing: &Missing) -> Response {
-    (StatusCode::FORBIDDEN, [(REFUSAL, escape(missing))], format!("{missing}\n")).into_response()
+    let code = if missing.is_beyond_token() { Code::TokenScope } else { Code::Forbidden };
+    code.mark((StatusCode::FORBIDDEN, [(REFUSAL, escape(missing))], format!("{missing}\n")).into_response())
 }
 
 async fn allowed(

@@ -83,7 +83,7 @@ pub(super) async fn show_current(State(state): State<super::AppState>, request: 
         match authenticate::who(access, &head.headers, &head.extensions).await {
             Ok(login) => sees_teams = access.may_observe(&login.principal).await,
             Err(refused) => {
-                return Problem::new(authenticate::status(&refused), refused.detail()).into_response();
+                return authenticate::problem(&refused).into_response();
             }
         }
     }

@@ -202,6 +202,9 @@ impl<'a> Choice<'a> {
                 Error::new(403, format!("{}: {reason}", strict.join(" or ")))
             }
             Error::Refused { status, reason } => Error::new(status, format!("{}: {reason}", member.name())),
+            Error::Coded { status, code, reason } => {
+                Error::Coded { status, code, reason: format!("{}: {reason}", member.name()) }
+            }
             Error::Limited { .. } | Error::Needs(_) => error,
         }
     }

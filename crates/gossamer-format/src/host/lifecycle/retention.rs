@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use gossamer_sdk::Code;
 use gossamer_sdk::Digest;
 use gossamer_sdk::lifecycle::{Ages, Entry, Item, KeepRule, Newest, keep_rule};
 use tracing::info;
@@ -149,7 +150,7 @@ impl Shared {
         }
         let is_done = match self.apply(repository, (package, rows.revision), plan).await {
             // Or a full repository would stay full.
-            Err(error) if error.is_of_quota() => {
+            Err(error) if error.code() == Code::Quota => {
                 self.apply(repository, (package, rows.revision), changes::of_deletion(old.clone(), true)?)
                     .await?
             }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use gossamer_egress::Reporter;
+use gossamer_sdk::Code;
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::{Digest, RepositoryName};
 use reqwest::StatusCode;
@@ -334,7 +335,7 @@ impl Pull<'_> {
             }
         };
         // That a policy refuses a package is no fault.
-        let is_fault = |error: &&Error| error.status() != 403 || error.is_of_quota();
+        let is_fault = |error: &&Error| error.status() != 403 || error.code() == Code::Quota;
         remote.record(Topic::Storage, &file.name, stored.as_ref().err().filter(is_fault));
         stored?;
         info!(repository = %remote.repository, file = file.name, size = file.size, "Downloaded a file from its upstream");

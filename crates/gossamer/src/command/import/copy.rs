@@ -56,7 +56,7 @@ struct Walk<'a> {
 }
 
 #[derive(Debug)]
-struct Refusal(Status, Option<String>);
+pub(super) struct Refusal(pub(super) Status, pub(super) Option<String>);
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

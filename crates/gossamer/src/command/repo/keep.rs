@@ -3,6 +3,7 @@
 use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
+use gossamer_oci::refusal::released;
 use gossamer_server::api::KeepRule;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -184,7 +185,11 @@ async fn put(repository: &Managed<'_>, rule: &KeepRule, is_dry_run: bool) -> any
     let answer =
         repository.call(Method::PUT, "/retention", json!({ "keep": rule, "dry_run": is_dry_run })).await;
     let answer = answer.map_err(|error| {
-        if format!("{error:#}").contains("keep_versions") { error.context(OLDER_PLUGIN) } else { error }
+        if released::is_about_field(&format!("{error:#}"), "keep_versions") {
+            error.context(OLDER_PLUGIN)
+        } else {
+            error
+        }
     })?;
     ensure!(rule_in(&answer)? == *rule, OLDER_PLUGIN);
     Ok(answer)

@@ -58,7 +58,7 @@ fn lines(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, U
     let lines =
         text.lines().filter_map(|line| line.split_whitespace().next()).filter(|line| !line.starts_with('#'));
     let lines: Vec<_> =
-        lines.map(|line| expand(line, variables)).collect::<Result<_, _>>().map_err(Unreadable::Content)?;
+        lines.map(|line| expand(line, variables)).collect::<Result<_, _>>().map_err(Unreadable::Variable)?;
     Ok(Sources {
         bases: lines.iter().filter_map(|line| server(line)).map(base).collect(),
         repomd: Vec::new(),

@@ -372,8 +372,9 @@ async fn resolve(
         Ok(sources) => return Ok(sources),
         Err(error) => error,
     };
-    let is_repository = !looks_like_list && !error.to_string().contains("--var")
-        || get(client, &base, &repomd, 0, Fetch::BRIEF).await.is_ok();
+    let lacks_variable = matches!(error, FetchError::List { error: Unreadable::Variable(_), .. });
+    let is_repository =
+        !looks_like_list && !lacks_variable || get(client, &base, &repomd, 0, Fetch::BRIEF).await.is_ok();
     if is_repository { Ok(as_repository) } else { Err(error) }
 }
 

@@ -28,6 +28,9 @@ pub(crate) enum Unreadable {
     Read(#[from] io::Error),
     #[error("{0}")]
     Content(String),
+    /// A URL has a variable without a value.
+    #[error("{0}")]
+    Variable(String),
 }
 
 /// Content with a limit on the length of each part, all of which is held in memory.

@@ -62,7 +62,7 @@ impl Access {
         let bound =
             managed.teams.robot(&owner).filter(|it| it.bindings.iter().any(|one| workload.meets(one)));
         let Some(bound) = bound else {
-            return Err(TokenError::Forbidden(format!(
+            return Err(TokenError::NoBinding(format!(
                 "no binding of {owner:.200} accepts this token of {}: compare its claims with `gossamer team show`",
                 workload.principal.name()
             )));

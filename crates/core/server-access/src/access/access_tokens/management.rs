@@ -45,6 +45,10 @@ pub enum TokenError {
     Conflict(String),
     #[error("{0}")]
     Forbidden(String),
+    #[error("{0}")]
+    Missing(Box<Missing>),
+    #[error("{0}")]
+    NoBinding(String),
     #[error("there is no such access token: see `gossamer access-token list`")]
     Unknown,
     #[error("{0}")]
@@ -64,7 +68,7 @@ impl From<StoreError> for TokenError {
 }
 
 fn lacking(principal: &Principal, purpose: &str) -> TokenError {
-    TokenError::Forbidden(Missing::new(principal, Action::Administer, None).needed_to(purpose).to_string())
+    TokenError::Missing(Missing::new(principal, Action::Administer, None).needed_to(purpose).into())
 }
 
 /// A token that could manage its owner's tokens could outlive its revocation and widen its scope.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse as _, Response};
 use axum::{Extension, Json};
+use gossamer_oci::refusal::Code;
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::access_tokens::{AccessToken, Listed, NewToken, Owners, TokenError};
 use gossamer_server_api::{Fields, api};
@@ -108,6 +109,10 @@ pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::Acc
 pub(super) fn problem(principal: &Principal, error: &TokenError) -> Problem {
     let status = match error {
         TokenError::Forbidden(reason) => return Problem::lacking(principal, reason),
+        TokenError::Missing(missing) => return Problem::missing(missing),
+        TokenError::NoBinding(reason) => {
+            return Problem::lacking(principal, reason).with_code(Code::NoBinding);
+        }
         TokenError::Invalid(_) => StatusCode::BAD_REQUEST,
         TokenError::Conflict(_) => StatusCode::CONFLICT,
         TokenError::Unknown => StatusCode::NOT_FOUND,

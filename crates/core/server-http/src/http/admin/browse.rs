@@ -37,7 +37,7 @@ pub(super) async fn repositories(
     let Fields::<api::RepositoriesQuery> { search, offset } = query(wanted)?.into();
     let access = &admin.gateway.access;
     if !access.may_everywhere(&principal, Action::List).await {
-        return Err(Problem::lacking(&principal, Missing::new(&principal, Action::List, None)));
+        return Err(Problem::missing(&Missing::new(&principal, Action::List, None)));
     }
     let search = search.unwrap_or_default().to_lowercase();
     let offset = offset.unwrap_or(0);
@@ -82,7 +82,7 @@ pub(super) async fn artifacts(
 ) -> Result<Json<api::Artifacts>, Problem> {
     let (repository, registry): (RepositoryName, _) = (field("name", &name)?, &admin.gateway.registry);
     if !admin.gateway.access.may(&principal, Action::Pull, &repository).await {
-        return Err(Problem::lacking(&principal, Missing::new(&principal, Action::Pull, Some(&repository))));
+        return Err(Problem::missing(&Missing::new(&principal, Action::Pull, Some(&repository))));
     }
     let page = Page { after: query(wanted)?.after, limit: Some(TAGS_MAX) };
     let read = async {

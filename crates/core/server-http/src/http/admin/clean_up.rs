@@ -33,7 +33,7 @@ pub(super) async fn run(
     let is_cache = rules.cache_of(&repository) == Some(repository.as_str());
     require_rights(&admin.gateway.access, &by, &name, is_cache)
         .await
-        .map_err(|missing| Problem::lacking(&by, missing))?;
+        .map_err(|missing| Problem::missing(&missing))?;
 
     let is_dry_run = preview.is_some();
     rules.by_name.extend(preview.map(|rule| (repository.clone(), rule)));

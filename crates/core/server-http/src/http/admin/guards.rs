@@ -50,7 +50,7 @@ async fn sources(
     Extension(by): Extension<Principal>,
 ) -> Result<Json<api::AdvisorySources>, Problem> {
     if !gateway.access.may_observe(&by).await {
-        return Err(Problem::lacking(&by, Missing::new(&by, Action::Administer, None)));
+        return Err(Problem::missing(&Missing::new(&by, Action::Administer, None)));
     }
     let edition = guards.sources.refresh().await?;
     let sources = edition.sources().map(|(name, source)| (name.to_string(), source.clone())).collect();
@@ -78,7 +78,7 @@ async fn covering(
     let repository = query(question)?.repository.parse::<RepositoryName>();
     let repository = repository.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error.to_string()))?;
     let allowed = gateway.access.require_on_whole(&by, &[Action::Pull], &repository).await;
-    allowed.map_err(|missing| Problem::lacking(&by, missing))?;
+    allowed.map_err(|missing| Problem::missing(&missing))?;
     let format = repository.plugin().map_or(IMAGE.to_owned(), |plugin| plugin.to_string());
     let sees_all = gateway.access.may_observe(&by).await;
     let mut answer = api::Resources::default();

@@ -22,7 +22,7 @@ pub(super) async fn show(
 ) -> Result<Json<api::LastSync>, Problem> {
     let repository: RepositoryName = field("repository", &query(wanted)?.repository)?;
     if !admin.gateway.access.may(&principal, Action::Pull, &repository).await {
-        return Err(Problem::lacking(&principal, Missing::new(&principal, Action::Pull, Some(&repository))));
+        return Err(Problem::missing(&Missing::new(&principal, Action::Pull, Some(&repository))));
     }
     let contact = caches.and_then(|caches| caches.last_contact(&repository));
     let sync_status = contact.map(|Contact { success_time, error_time, sync_error }| {

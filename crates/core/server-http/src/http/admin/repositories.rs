@@ -8,6 +8,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::delete;
 use gossamer_node::Chain;
 use gossamer_oci::RepositoryName;
+use gossamer_oci::refusal::Code;
 use gossamer_registry::Error;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
@@ -51,7 +52,9 @@ async fn remove(
                 .into_response()
         }
         Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => {
-            Problem::new(StatusCode::NOT_FOUND, "there is no such repository").into_response()
+            Problem::new(StatusCode::NOT_FOUND, "there is no such repository")
+                .with_code(Code::UnknownRepository)
+                .into_response()
         }
         Err(Failure::Registry(error)) => {
             error!(%repository, error = %Chain(&error), "Cannot delete a repository");

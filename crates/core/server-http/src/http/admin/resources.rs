@@ -86,8 +86,7 @@ pub(in crate::http) fn router(
 async fn refuse_visitors(State(access): State<Arc<Access>>, request: Request, next: Next) -> Response {
     let principal = request.extensions().get::<Principal>().cloned().unwrap_or(Principal::Anonymous);
     if principal.is_anonymous() && !access.may_everywhere(&principal, Action::Administer).await {
-        return Problem::lacking(&principal, Missing::new(&principal, Action::Administer, None))
-            .into_response();
+        return Problem::missing(&Missing::new(&principal, Action::Administer, None)).into_response();
     }
     next.run(request).await
 }
@@ -229,7 +228,7 @@ async fn exchange(
 
 fn refused(refusal: &Refusal, extensions: &Extensions) -> Problem {
     refusal.log(logs::client(extensions));
-    Problem::new(crate::http::authenticate::status(refusal), refusal.detail())
+    crate::http::authenticate::problem(refusal)
 }
 
 pub(super) fn problem(principal: &Principal, error: Error) -> Problem {

@@ -81,5 +81,5 @@ fn redirect_uri(head: &Parts) -> Result<String, Problem> {
 
 fn problem(head: &Parts, refusal: &Refusal) -> Problem {
     refusal.log(logs::client(&head.extensions));
-    Problem::new(authenticate::status(refusal), refusal.detail())
+    authenticate::problem(refusal)
 }

@@ -46,7 +46,7 @@ async fn answer(
     let access = &trials.gateway.access;
     if !access.may_everywhere(&by, Action::Administer).await {
         let checked = access.require_configure(&by, Action::Update, &repository).await;
-        checked.map_err(|missing| Problem::lacking(&by, missing))?;
+        checked.map_err(|missing| Problem::missing(&missing))?;
     }
     let tried = match repository.plugin() {
         Some(_) => trials.of_format(&by, &repository).await,

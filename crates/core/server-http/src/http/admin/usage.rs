@@ -148,9 +148,8 @@ async fn activity(
             let team = gateway.registry.team_shares().owner(name.as_str()).map(|share| share.team.clone());
             if !is_observer && team.is_none_or(|team| access.role_in(&by, team.as_str()).is_none()) {
                 let missing = Missing::new(&by, Action::Administer, None);
-                return Err(Problem::lacking(
-                    &by,
-                    missing.needed_to("see the activity of what none of their teams owns"),
+                return Err(Problem::missing(
+                    &missing.needed_to("see the activity of what none of their teams owns"),
                 ));
             }
             HistoryOf::Repository(repository)
@@ -158,7 +157,7 @@ async fn activity(
         (None, None) if is_observer => HistoryOf::All,
         (None, None) => {
             let missing = Missing::new(&by, Action::Administer, None);
-            return Err(Problem::lacking(&by, missing.needed_to("see all activity; name a team")));
+            return Err(Problem::missing(&missing.needed_to("see all activity; name a team")));
         }
     };
     let limit = limit.unwrap_or(ENTRIES).clamp(1, ENTRIES_MAX);

@@ -8,6 +8,7 @@ use axum::Json;
 use axum::response::{IntoResponse, Response};
 use gossamer_node::Chain;
 use gossamer_oci::files::{Name, Unmet};
+use gossamer_oci::refusal::Code;
 use gossamer_oci::{
     ErrorBody, ErrorCode, InvalidDigest, InvalidManifest, InvalidReference, InvalidRepositoryName, InvalidTag,
 };
@@ -16,7 +17,6 @@ use gossamer_server_access::access::deferred::InvalidRequirement;
 use gossamer_server_access::access::{Missing, Principal};
 use gossamer_server_base::headers::{REFUSAL, escape};
 use gossamer_server_gateway::admission::Refusal;
-use gossamer_server_gateway::admission::guards::HELD_BACK;
 use gossamer_server_routing::decisions::DecisionId;
 use http::header::{ALLOW, RANGE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};
@@ -112,6 +112,9 @@ impl Failure {
     /// For an error of the registry that several requests have waited for.
     pub(super) fn shared(error: &Error) -> Self {
         let ErrorResponse { status, code, .. } = of_registry(error);
+        if let Error::QuotaExceeded { what, limit, below } = error {
+            return Error::QuotaExceeded { what, limit: *limit, below: below.clone() }.into();
+        }
         match error.outage() {
             Some(outage) => Self::NotYet(outage.to_string()),
             None => Self::Upstream { status, code, reason: Chain(error).to_string(), retry_after: None },
@@ -121,7 +124,9 @@ impl Failure {
     /// The same error for a user of the gateway, for whom the core has made the request.
     pub(in crate::http) fn into_problem(self, user: &Principal) -> Problem {
         if let Self::Denied { missing, is_for_user: true } = &self {
-            return Problem::lacking(user, missing);
+            let problem = Problem::lacking(user, missing);
+            let code = self.code(problem.status());
+            return problem.with_code(code);
         }
         let ErrorResponse { status, code, .. } = self.response();
         if status.is_server_error() {
@@ -129,9 +134,22 @@ impl Failure {
         }
         let unavailable = if let Self::Registry(error) = &self { Problem::unavailable(error) } else { None };
         unavailable.unwrap_or_else(|| match code {
-            Some(_) => Problem::new(status, self.message()),
+            Some(_) => Problem::new(status, self.message()).with_code(self.code(status)),
             None => Problem::new(status, "cannot store the upload; the core's log has the cause"),
         })
+    }
+
+    /// Our own code, which tells apart what the specification's codes do not.
+    fn code(&self, status: StatusCode) -> Code {
+        if let Self::NotAdmitted { refusal, .. } = self {
+            refusal.problem.code()
+        } else if matches!(self, Self::Denied { missing, .. } if missing.is_beyond_token()) {
+            Code::TokenScope
+        } else if let Self::Registry(error) = self {
+            code_of_registry(error, status)
+        } else {
+            Code::of_status(status)
+        }
     }
 
     fn response(&self) -> ErrorResponse {
@@ -150,7 +168,7 @@ impl Failure {
             }
             // After 503, a plugin would blame the cores. The gateway gives that status to its user.
             Self::NotAdmitted { refusal, is_for_user: true, .. }
-                if refusal.problem.detail().starts_with(HELD_BACK) =>
+                if refusal.problem.code() == Code::AwaitingVerdict =>
             {
                 response(StatusCode::FORBIDDEN, ErrorCode::Denied)
             }
@@ -254,10 +272,11 @@ impl IntoResponse for Failure {
                 serde_json::json!({ "errors": [{ "code": code, "message": message, "detail": unmet }] });
             return (status, Json(body)).into_response();
         }
-        let mut response = match code {
+        let response = match code {
             Some(code) => (status, Json(ErrorBody::new(code, self.message()))).into_response(),
             None => (status, Json(ErrorBody { errors: Vec::new() })).into_response(),
         };
+        let mut response = self.code(status).mark(response);
         response.headers_mut().extend(header);
         if matches!(self, Self::NotAdmitted { is_for_user: true, .. }) && status.is_client_error() {
             response.headers_mut().insert(REFUSAL, escape(&self));
@@ -289,6 +308,16 @@ fn unavailable(reason: &str) -> Response {
 
 fn our_fault(status: StatusCode) -> ErrorResponse {
     ErrorResponse { status, code: None, header: None }
+}
+
+fn code_of_registry(error: &Error, status: StatusCode) -> Code {
+    if matches!(error, Error::QuotaExceeded { .. }) {
+        Code::Quota
+    } else if matches!(error, Error::NameUnknown(_)) {
+        Code::UnknownRepository
+    } else {
+        Code::of_status(status)
+    }
 }
 
 fn of_registry(error: &Error) -> ErrorResponse {

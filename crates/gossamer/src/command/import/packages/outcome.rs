@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::plan::{Repository, Role};
 use crate::cli::{Import, Output};
-use crate::command::import::copy::Outcome;
+use crate::command::import::copy::{Outcome, Refusal};
 use crate::exit::{Class, Failure};
 use crate::print;
 
@@ -119,7 +119,9 @@ fn is_outage(error: &anyhow::Error) -> bool {
     let is_of_target = error
         .downcast_ref::<Failure>()
         .is_some_and(|failure| failure.status.is_none_or(|status| status == 401 || status.is_server_error()));
-    is_of_target || error.is::<SendError>() || format!("{error:#}").contains("the source answers 5")
+    let is_of_source =
+        error.downcast_ref().is_some_and(|Refusal(status, ..)| status.code().is_server_error());
+    is_of_target || is_of_source || error.is::<SendError>()
 }
 
 pub(super) fn print_plan(plan: &[Repository]) {

@@ -92,7 +92,7 @@ pub(in crate::http::v2) async fn manifest(
     }
     if let Err(cause) = fetched {
         let detail = format!("{}; its signatures may be missing, because {cause}", refusal.problem.detail());
-        refusal.problem = Problem::new(refusal.problem.status(), detail);
+        refusal.problem = Problem::new(refusal.problem.status(), detail).with_code(refusal.problem.code());
     }
     Err(not_admitted(call, admission, refusal, None))
 }

@@ -57,8 +57,13 @@ impl IntoResponse for Failure {
         match self {
             Self::Api(error) => error.into_response(),
             Self::Refused { status, code, error } => {
-                let error = json!({ "code": code, "message": error.reason(), "unmet": error.unmet() });
-                (status, Json(json!({ "error": error }))).into_response()
+                let body = json!({ "code": code, "message": error.reason(), "unmet": error.unmet() });
+                let response = (status, Json(json!({ "error": body }))).into_response();
+                if status == error.status() {
+                    error.code().mark(response)
+                } else {
+                    gossamer_sdk::Code::ensure(response)
+                }
             }
         }
     }
