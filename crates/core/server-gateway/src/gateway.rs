@@ -29,7 +29,7 @@ mod supplied;
 mod token_places;
 mod unanswered;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use axum::body::Body;
 use axum::response::IntoResponse as _;
@@ -71,6 +71,15 @@ pub struct Gateway {
     pub decisions: Arc<Decisions>,
     pub trials: Trials,
     pub blobs: BlobAnswers,
+    pub memory: Memory,
+}
+
+/// What a gateway remembers between requests. Forgetting it changes no answer.
+#[derive(Default)]
+pub struct Memory {
+    choices: Mutex<supplied::Choices>,
+    /// Downloads share one look into the catalog for a repository's members.
+    leases: Mutex<grouped::Leases>,
 }
 
 /// How a blob that a policy selected is served.

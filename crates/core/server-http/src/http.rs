@@ -56,7 +56,7 @@ pub struct AppState {
     pub health: Health,
 }
 
-/// What the admin API uses besides the [`AppState`], which was released and cannot gain a field.
+/// What the admin API uses besides the [`AppState`], and a router that an embedding program puts together lacks.
 #[doc(hidden)]
 pub struct Subsystems {
     pub admission: Admission,

@@ -1,7 +1,7 @@
 //! Routes the requests for a group: its plugin decides on all downloads, and uploads may go to a member.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
@@ -31,13 +31,10 @@ const GROUP: &str = "gossamer-group";
 /// Of groups that pass an upload on.
 const DEPTH_MAX: usize = 8;
 
-/// A core's address in this process, and a repository.
-type Key = (usize, RepositoryName);
+/// What is known of each repository, and until when.
+pub(super) type Leases = BTreeMap<RepositoryName, (Instant, Arc<Leased>)>;
 
-/// So that downloads share one look into the catalog. [`Gateway`] was released, and cannot gain a field.
-static LEASES: Mutex<BTreeMap<Key, (Instant, Arc<Leased>)>> = Mutex::new(BTreeMap::new());
-
-struct Leased {
+pub(super) struct Leased {
     grouping: Grouping,
     members: OnceCell<Option<Arc<Members>>>,
 }
@@ -153,10 +150,9 @@ impl Gateway {
     }
 
     async fn leased(&self, part: &Part) -> Result<Arc<Leased>, Problem> {
-        let leases = || LEASES.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (Arc::as_ptr(&self.access).addr(), part.repository.clone());
+        let leases = || self.memory.leases.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        if let Some((_, known)) = leases().get(&key).filter(|(until, _)| now < *until) {
+        if let Some((_, known)) = leases().get(&part.repository).filter(|(until, _)| now < *until) {
             return Ok(Arc::clone(known));
         }
         let stored = Box::pin(Grouping::stored(&self.registry, part)).await;
@@ -167,7 +163,7 @@ impl Gateway {
         if leases.len() >= LEASES_MAX {
             leases.clear();
         }
-        leases.insert(key, (now + LEASE, Arc::clone(&stored)));
+        leases.insert(part.repository.clone(), (now + LEASE, Arc::clone(&stored)));
         Ok(stored)
     }
 }

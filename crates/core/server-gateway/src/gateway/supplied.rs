@@ -2,7 +2,7 @@
 //!
 //! The rules of groups stay in the format. This refuses nothing: in any doubt, the plugin is asked again.
 
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::body::Body;
 use gossamer_oci::files::supplied::{self, Supplied, Tagged};
@@ -26,11 +26,8 @@ use crate::responses::content;
 /// About 25 000 files.
 const BYTES_MAX: usize = 32 << 20;
 
-/// [`Gateway`] was released, and cannot gain a field.
-static CHOICES: LazyLock<Mutex<Choices>> = LazyLock::new(Mutex::default);
-
 #[derive(Default)]
-struct Choices {
+pub(super) struct Choices {
     /// The least recently used comes first.
     all: LinkedHashMap<Download, Arc<Choice>>,
     bytes: usize,
@@ -38,9 +35,7 @@ struct Choices {
 
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct Download {
-    /// A core's address in this process.
-    core: usize,
-    /// Of the plugin.
+    /// The version of the plugin that has chosen.
     version: String,
     path: String,
     /// A format finds out a file's date only if an admission policy will see it.
@@ -76,7 +71,6 @@ impl Gateway {
             return None;
         }
         Some(Download {
-            core: Arc::as_ptr(&self.access).addr(),
             version: route.version.to_string(),
             path: head.uri.path().to_owned(),
             is_judged: Admission::for_pulls(head, access::principal(head).ok()?)
@@ -117,7 +111,7 @@ impl Gateway {
             compared: Mutex::default(),
             bytes: size_of::<(Download, Choice)>() + told.len() + 2 * download.path.len(),
         };
-        locked(&CHOICES).insert(download, choice);
+        locked(&self.memory.choices).insert(download, choice);
         Some(())
     }
 
@@ -129,7 +123,7 @@ impl Gateway {
         trail: &Trail,
     ) -> Option<StoredFile> {
         let download = self.download(record, route, head)?;
-        let choice = Arc::clone(locked(&CHOICES).all.to_back(&download)?);
+        let choice = Arc::clone(locked(&self.memory.choices).all.to_back(&download)?);
         let Supplied { file, digest, readable, .. } = &choice.supplied;
         let principal = access::principal(head).ok()?;
         for part in readable.iter().filter(|part| **part != file.part).chain([&file.part]) {

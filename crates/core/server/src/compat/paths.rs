@@ -70,7 +70,8 @@ pub mod fanout {
 
 /// Routes an artifact request: selects a plugin, evaluates its policy and answers accordingly.
 pub mod gateway {
-    pub use gossamer_server_gateway::gateway::{BlobAnswers, Gateway, Offer, ranked};
+    pub use gossamer_server_gateway::gateway::compat::Gateway;
+    pub use gossamer_server_gateway::gateway::{BlobAnswers, Offer, ranked};
 
     /// The head of a request as policies see it.
     pub mod input {
@@ -80,15 +81,13 @@ pub mod gateway {
 
 /// The HTTP interface: one module per part of the URL space, what they share, and the routers of both listeners.
 pub mod http {
-    pub use gossamer_server_http::http::AppState;
-    pub use gossamer_server_http::http::compat::{mesh, public};
+    pub use gossamer_server_http::http::compat::{AppState, mesh, public};
     pub(crate) use gossamer_server_http::http::*;
 
     /// `/api/v1`: the state of this core, for operators and the command line.
     pub mod admin {
-        pub use gossamer_server_http::http::admin::Admin;
         pub(crate) use gossamer_server_http::http::admin::*;
-        pub use gossamer_server_http::http::compat::admin_router as router;
+        pub use gossamer_server_http::http::compat::{Admin, admin_router as router};
 
         /// `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
         pub mod events {

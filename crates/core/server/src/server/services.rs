@@ -9,16 +9,17 @@ use gossamer_node::Presence;
 use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_delivery::fanout::{self, Fanout, retention};
+use gossamer_server_gateway::gateway::{Gateway, Memory};
+use gossamer_server_http::http::AppState;
+use gossamer_server_http::http::admin::Admin;
 use tokio::sync::watch;
 
 use super::local::LocalState;
 use super::{Background, StartError};
 use crate::agents::Agents;
 use crate::directory::{self, Directory, Rules, Seal};
-use crate::gateway::Gateway;
 use crate::health::{Disk, Health, Meter, Routes, ServedCertificate, Storage};
-use crate::http::AppState;
-use crate::http::admin::{Admin, events::Events};
+use crate::http::admin::events::Events;
 use crate::http::v2::V2;
 use crate::lookups::RegistryLookups;
 use crate::proxy::Pool;
@@ -181,6 +182,7 @@ impl Routing {
             decisions: Arc::clone(&local.decisions),
             trials: self.trials.clone(),
             blobs: local.settings.gateway.blobs,
+            memory: Memory::default(),
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
 use gossamer_server_http::activity::Activity;
+use gossamer_server_http::http::AppState;
 use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_http::search::Search;
 use tokio_util::sync::CancellationToken;
@@ -146,11 +147,7 @@ async fn serve(
     })
 }
 
-fn start_subsystems(
-    local: &mut LocalState,
-    state: &http::AppState,
-    background: &Background,
-) -> http::Subsystems {
+fn start_subsystems(local: &mut LocalState, state: &AppState, background: &Background) -> http::Subsystems {
     let search = Search::new(Arc::clone(&state.gateway));
     background.tasks().spawn(Arc::clone(&search).keep_current(background.closing()));
     let activity = Activity::new(Arc::clone(&state.gateway));
@@ -182,7 +179,7 @@ fn watch_certificate(certificate: Option<ServedCertificate>, background: &Backgr
     kind
 }
 
-fn serve_metrics(listener: Option<Listener>, state: &http::AppState, background: &Background) {
+fn serve_metrics(listener: Option<Listener>, state: &AppState, background: &Background) {
     let Some(listener) = listener else { return };
     info!(address = %listener.address(), "Serving metrics");
     let tasks = background.tasks();

@@ -36,6 +36,7 @@ use crate::http::problem::Problem;
 const TAILS_MAX: usize = 64;
 
 /// What this part of the admin API needs besides the registry and the directory.
+#[derive(Clone)]
 pub struct Events {
     fanout: Fanout,
     pub(in crate::http) sinks: Sinks,
