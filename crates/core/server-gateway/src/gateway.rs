@@ -23,6 +23,7 @@ mod query;
 mod record_builder;
 mod replicas;
 mod rewrite;
+mod served;
 mod small_files;
 pub mod store;
 mod supplied;
@@ -36,7 +37,7 @@ use axum::response::IntoResponse as _;
 use futures::future::BoxFuture;
 use gossamer_policy::{Decision, Lookups, Policies, Selected, Trail};
 use gossamer_registry::Registry;
-use gossamer_server_access::access::{Access, Principal};
+use gossamer_server_access::access::{Access, Principal, Purpose};
 use gossamer_server_base::warn;
 use gossamer_server_routing::decisions::{Decisions, Record, Verdict};
 use gossamer_server_routing::directory::{Directory, Instance, Route, Snapshot};
@@ -179,15 +180,12 @@ impl Gateway {
             let (head, Considered { route, decision, instances, body, upload, modified, trail }) =
                 self.consider(record, request).await?;
             // Only its plugin can tell which member of a group answers.
-            let asks_group = match &decision {
-                Decision::Forward { key } if record.is_dry_run() => {
-                    Box::pin(self.reads_group(&head, key.as_deref())).await?
-                }
-                Decision::Forward { .. }
-                | Decision::Blob { .. }
-                | Decision::Redirect { .. }
-                | Decision::Deny { .. }
-                | Decision::NotFound { .. } => false,
+            let asks_group = if record.is_dry_run()
+                && let Decision::Forward { key } = &decision
+            {
+                Box::pin(self.reads_group(&head, key.as_deref())).await?
+            } else {
+                false
             };
             match decision {
                 Decision::Blob { repository, digest, media_type, cache_control } => {
@@ -205,9 +203,7 @@ impl Gateway {
                             return forwarded.await.unwrap_or(Err(problem));
                         }
                     };
-                    if !record.is_dry_run() {
-                        blob::count(&self.registry, &head, &trail, response.status());
-                    }
+                    blob::count(&self.registry, record, &head, &trail, response.status());
                     Ok(response)
                 }
                 Decision::Redirect { location } => redirect(&location),
@@ -219,6 +215,7 @@ impl Gateway {
                 },
                 Decision::Forward { key } => {
                     let download = self.download(record, &route, &head);
+                    let is_download = Purpose::of(&head.method, head.uri.path()) == Purpose::Download;
                     let request = Request::from_parts(head, body.into_inner());
                     let destination = Destination {
                         plugin: &route.plugin,
@@ -229,6 +226,9 @@ impl Gateway {
                     // Boxed, because the future of every download would otherwise have room for them.
                     let response = match upload {
                         Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await?,
+                        None if is_download => {
+                            Box::pin(self.forward_download(record, destination, &trail, request)).await?
+                        }
                         None => Box::pin(self.forward(record, destination, request)).await?,
                     };
                     if let Some(download) = download {

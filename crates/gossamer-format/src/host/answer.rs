@@ -6,9 +6,10 @@ use std::ops::Range;
 use axum::body::Body;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use bytes::Bytes;
-use gossamer_sdk::{ClientError, Digest, RegistryClient, RepositoryName};
+use gossamer_sdk::files::calls::supplied::Serve;
+use gossamer_sdk::{ClientError, Digest, RegistryClient, RepositoryName, Tag};
 use serde_json::Value;
 use time::OffsetDateTime;
 
@@ -128,11 +129,27 @@ impl Rendered {
 }
 
 impl Blob<'_> {
+    /// Has the core serve it. This is also a redirect, since a client can pass the request's header through an older core.
+    pub(super) fn leave_to_core(self, tag: Option<Tag>) -> Result<Response> {
+        let modified = self.last_modified();
+        let Self { part, digest, content_type, .. } = self;
+        let mut response = Redirect::temporary(&format!("/v2/{part}/blobs/{digest}")).into_response();
+        let file = serde_json::to_string(&Serve { part, tag, digest }).map_err(Error::internal)?;
+        set(&mut response, HeaderName::from_static(Serve::HEADER), &file);
+        set(&mut response, header::CONTENT_TYPE, &content_type);
+        set(&mut response, header::LAST_MODIFIED, &modified.unwrap_or_default());
+        Ok(response)
+    }
+
+    fn last_modified(&self) -> Option<String> {
+        let time = self.modified.filter(|time| time.unix_timestamp() > 0)?;
+        Some(httpdate::fmt_http_date(time.into()))
+    }
+
+    /// Reads it from the registry, and passes it on.
     pub(super) async fn answer(self, head: &Parts) -> Result<Response> {
-        let Self { registry, part, digest, content_type, modified } = self;
-        let modified = modified
-            .filter(|time| time.unix_timestamp() > 0)
-            .map(|time| httpdate::fmt_http_date(time.into()));
+        let modified = self.last_modified();
+        let Self { registry, part, digest, content_type, .. } = self;
         let is_known = |name| modified.as_deref() == Some(text(&head.headers, name));
         let mut request = Request::builder().method(&head.method).uri(format!("/v2/{part}/blobs/{digest}"));
         // The registry knows only entity tags.

@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Redirect, Response};
 use futures::FutureExt as _;
 use gossamer_sdk::TaskScope;
+use gossamer_sdk::files::calls::supplied::Serve;
 use percent_encoding::percent_decode_str;
 use tracing::warn;
 
@@ -190,7 +191,7 @@ impl Shared {
         download: &Download,
         head: &Parts,
     ) -> Result<Response> {
-        let (part, Row { file, digest, time, .. }) = match self.find(repository, download).await? {
+        let (part, Row { file, digest, time, tag, .. }) = match self.find(repository, download).await? {
             Found::Stored(part, row) => (part, *row),
             Found::Arriving(arriving) => return Ok(answer::arriving(arriving)),
         };
@@ -202,6 +203,9 @@ impl Shared {
         };
         let content_type = download.content_type.clone();
         let blob = Blob { registry: &self.context.registry, part, digest, content_type, modified };
+        if head.headers.contains_key(Serve::HEADER) {
+            return blob.leave_to_core(tag);
+        }
         let answer = blob.clone().answer(head).await;
         // In a group, the holder is a member.
         if answer.as_ref().is_err_and(|error| error.status() >= 500)

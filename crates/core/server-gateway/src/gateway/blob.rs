@@ -54,6 +54,8 @@ pub(super) async fn answer(
             {
                 with_cache_control(content::not_modified(&content::etag(digest), digest), key)
             } else {
+                let resumed = chosen.modified.and_then(|modified| modified.without_met_if_range(head));
+                let head = resumed.as_deref().unwrap_or(head);
                 inline(head, &blob, key).await.map_err(|error| gone(record, &error))?
             };
             if let Some(modified) = chosen.modified {
@@ -65,7 +67,16 @@ pub(super) async fn answer(
 }
 
 /// Counts a download for the file in which the policy has found the blob.
-pub(super) fn count(registry: &Registry, head: &Parts, trail: &Trail, status: StatusCode) {
+pub(super) fn count(
+    registry: &Registry,
+    record: &RecordBuilder,
+    head: &Parts,
+    trail: &Trail,
+    status: StatusCode,
+) {
+    if record.is_dry_run() {
+        return;
+    }
     let Decision::Blob { repository, digest, .. } = &trail.decision else { return };
     let Some(user) = head.extensions.get() else { return };
     let tag = trail.lookups.iter().find_map(|pair| match pair {

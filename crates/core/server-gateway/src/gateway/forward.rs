@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use gossamer_node::Chain;
+use gossamer_oci::files::supplied::Serve;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
@@ -31,6 +32,7 @@ use super::input::{host, used_url};
 use super::mounted::Mounted;
 use super::record_builder::RecordBuilder;
 use super::replicas::{self, Candidate};
+use super::served::MayServe;
 use super::store::Stored;
 use super::unanswered::Unanswered;
 use crate::admission::Admission;
@@ -43,6 +45,7 @@ const HANDOVER_MAX: Duration = Duration::from_secs(20);
 const HANDOVER_PAUSE: Duration = Duration::from_millis(100);
 
 /// Where a policy has sent a request.
+#[derive(Clone)]
 pub(super) struct Destination<'a> {
     pub(super) plugin: &'a PluginName,
     /// The repository that the policy named.
@@ -342,6 +345,9 @@ fn for_plugin(
     strip_keeping_trailers(&mut head.headers);
     strip_client_only(&mut head.headers);
     head.headers.remove(header::HOST);
+    if head.extensions.get::<MayServe>().is_some() {
+        head.headers.insert(Serve::HEADER, HeaderValue::from_static("1"));
+    }
     if let Some(used) = &used {
         let base = match head.extensions.get::<Mount>() {
             Some(mount) => {

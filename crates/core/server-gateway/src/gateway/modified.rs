@@ -6,7 +6,9 @@ use gossamer_policy::{Decision, Trail};
 use gossamer_registry::Registry;
 use gossamer_server_base::headers::value;
 use http::Method;
-use http::header::{HeaderMap, HeaderValue, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, USER_AGENT};
+use http::header::{
+    HeaderMap, HeaderValue, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE, USER_AGENT,
+};
 use http::request::Parts;
 use time::OffsetDateTime;
 
@@ -60,6 +62,16 @@ impl Modified {
     /// If the file may have changed again within that second, the client gets a date that is not current.
     pub(super) fn header(self) -> HeaderValue {
         value(httpdate::fmt_http_date(self.before - Duration::from_secs((!self.is_settled).into())))
+    }
+
+    /// The request without its `If-Range`, if that is this date. apt resumes so, and ranges know only entity tags.
+    pub(super) fn without_met_if_range(self, head: &Parts) -> Option<Box<Parts>> {
+        if !self.is_settled || *head.headers.get(IF_RANGE)? != self.header() {
+            return None;
+        }
+        let mut head = Box::new(head.clone());
+        head.headers.remove(IF_RANGE);
+        Some(head)
     }
 
     /// Whether the client's copy is current. Entity tags take precedence.

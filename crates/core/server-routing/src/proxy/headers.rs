@@ -16,10 +16,11 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 16] = [
+const NOT_FOR_PLUGINS: [HeaderName; 17] = [
     USER,
     RETRY,
     HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
+    HeaderName::from_static(gossamer_oci::files::supplied::Serve::HEADER),
     header::AUTHORIZATION,
     header::COOKIE,
     header::PROXY_AUTHORIZATION,
