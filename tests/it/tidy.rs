@@ -392,6 +392,49 @@ fn only_one_crate_writes_files_atomically() {
     }
 }
 
+/// The files that may search an error for words, and whose errors those are.
+const MATCHERS: &[(&str, &str)] = &[
+    ("gossamer-oci/src/refusal/released.rs", "our releases"),
+    ("gossamer-drivers/src/conformance/extras.rs", "a driver under test"),
+    ("gossamer-drivers/src/container.rs", "container runtimes"),
+    ("gossamer-drivers/src/nomad", "Nomad's drivers"),
+    ("gossamer/src/api.rs", "rustls"),
+    ("plugins/mirror/src/rsync", "rsync"),
+    ("running/compute/src/kubernetes.rs", "Kubernetes"),
+    ("support/egress/src/client.rs", "rustls"),
+];
+
+#[test]
+fn no_code_branches_on_the_words_of_our_errors() {
+    let crates = root().join("crates");
+    let mut found = Vec::new();
+    for file in [rust_files(&crates), files(&crates, "js")].concat() {
+        let name = file.strip_prefix(&crates).unwrap().to_str().unwrap();
+        if name.contains("tests") || MATCHERS.iter().any(|(place, _)| name.starts_with(place)) {
+            continue;
+        }
+        let text = fs::read_to_string(&file).unwrap();
+        let product = text.split("mod tests {").next().unwrap();
+        found.extend(
+            product.lines().filter(|line| searches_an_error(line)).map(|line| format!("{name}: {line}")),
+        );
+    }
+    assert!(found.is_empty(), "branch on a type or on gossamer_oci::refusal::Code: {found:#?}");
+}
+
+/// Whether the line searches what is named like an error for a literal or a constant.
+fn searches_an_error(line: &str) -> bool {
+    let line =
+        line.replace(".to_string()", "").replace("()", "").replace(":#}\")", "").replace("&format!(", "");
+    [".contains(", ".starts_with(", ".ends_with(", ".includes(", ".startsWith("].iter().any(|call| {
+        let Some((subject, argument)) = line.split_once(call) else { return false };
+        let is_error = ["error", "error)", "reason", "detail", "message", "refusal"]
+            .iter()
+            .any(|name| subject.ends_with(name));
+        is_error && argument.starts_with(|first: char| first == '"' || first.is_ascii_uppercase())
+    })
+}
+
 /// The program has macros of its own by these names.
 #[test]
 fn no_library_prints_errors_with_macros_that_panic() {

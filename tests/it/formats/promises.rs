@@ -103,6 +103,7 @@ async fn check(format: &Format) {
         assert!(own.beside("cache").follow(own, json!({})).await.status.is_client_error());
     } else {
         a_search_finds_own_packages(own).await;
+        a_first_download_does_not_return_to_the_plugin(own.beside("direct"), own).await;
         unused_fetched_files_go_while_nothing_is_pushed(own.beside("unused"), own).await;
         local_and_reserved_names_hide_the_upstream(own.beside("hiding"), own).await;
         a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
@@ -142,6 +143,26 @@ async fn what_is_acknowledged_is_listed_and_served(repository: Repository<'_>) {
 
     let head = repository.file(Method::HEAD, 1).send().await.unwrap();
     assert_eq!(head.headers()["content-length"], repository.content(1, "own").len().to_string());
+}
+
+/// The plugin pushes the file, and that is the only time that its bytes cross between plugin and core.
+async fn a_first_download_does_not_return_to_the_plugin(cache: Repository<'_>, upstream: Repository<'_>) {
+    let url = format!("{}/{}/{}", upstream.mesh.base(), upstream.full_name(), upstream.format.root);
+    cache.call(Method::PUT, "/settings", json!({ "settings": { "upstream": url } })).await.ok();
+    let mut downloads = vec![(cache, 1)];
+    if !cache.differs(Difference::HasNoGroups) {
+        let group = cache.beside("direct-group");
+        let settings = json!({ "includes": [cache.full_name()] });
+        group.call(Method::PUT, "/settings", json!({ "settings": settings })).await.ok();
+        downloads.push((group, 2));
+    }
+    for (repository, minor) in downloads {
+        // The plugin does read indexes.
+        assert_eq!(repository.listed().await, [1, 2, 9, 10]);
+        let before = crate::served::blobs_read(cache.mesh).await;
+        assert!(repository.serves(minor, "own").await);
+        assert_eq!(crate::served::blobs_read(cache.mesh).await, before, "{}", repository.name);
+    }
 }
 
 async fn a_published_file_never_changes(repository: Repository<'_>) {

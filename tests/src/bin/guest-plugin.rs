@@ -3,6 +3,7 @@
 //! `GUEST_TWIN` it is another plugin, `twin`, that claims the same media type; with `GUEST_VERSION=2.0.0` it is a later
 //! version of itself. With `?do=` it passes the request on to the registry, and checks nothing. With
 //! `GUEST_SUBSCRIBER` it is a plugin of that name that only subscribes, and lists its events in the file `GUEST_EVENTS`.
+//! It has the core serve the file that the header `x-serve` names.
 
 #![expect(
     clippy::unwrap_used,
@@ -73,6 +74,13 @@ impl<const TWIN: bool, const LATER: bool> Plugin for Guest<TWIN, LATER> {
 async fn answer(State(context): State<Context>, request: Request) -> Response {
     if let Ok(Query(order)) = Query::<Order>::try_from_uri(request.uri()) {
         return obey(&context, order, request.into_body()).await.into_response();
+    }
+    if let Some(file) = request.headers().get("x-serve") {
+        if !request.headers().contains_key("gossamer-serve") {
+            return StatusCode::NOT_FOUND.into_response();
+        }
+        return ([("gossamer-serve", file)], [("last-modified", "Wed, 01 Jan 2020 00:00:00 GMT")], "")
+            .into_response();
     }
     if request.uri().path().contains("/measured/") {
         return measure(request).await;
