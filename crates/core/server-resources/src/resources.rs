@@ -36,6 +36,7 @@ use std::time::Duration;
 
 use gossamer_guards::Scope;
 use gossamer_node::Chain;
+use gossamer_oci::refusal::Code;
 use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
 use gossamer_server_access::access::{Access, Action, AuthzError, Principal, StoreError};
@@ -111,7 +112,7 @@ pub enum Error {
     Policy(#[from] AuthzError),
     /// A format has refused a call with this status, or was not reached.
     #[error("{1}")]
-    Format(u16, String),
+    Format(u16, String, Code),
     #[error("only some of the changes were made; repeat the command for the rest")]
     Partial(#[source] Box<Self>),
     #[error("{0} begins with the name of a format: write artifacts/{0}")]
@@ -172,7 +173,7 @@ impl Error {
         if let Self::Invalid(reason)
         | Self::Conflict(reason)
         | Self::Forbidden(reason)
-        | Self::Format(_, reason) = &mut self
+        | Self::Format(_, reason, _) = &mut self
         {
             *reason = format!("{} {name:.80}: {reason}", kind.word());
         }

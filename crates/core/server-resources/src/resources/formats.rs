@@ -213,7 +213,7 @@ impl FormatChange {
         {
             let answer =
                 after.put(client, SETTINGS, json!({ "settings": settings, "revision": revision })).await;
-            if matches!(answer, Err(Error::Format(409, _))) && before.is_outdated(client).await {
+            if matches!(answer, Err(Error::Format(409, ..))) && before.is_outdated(client).await {
                 return Err(Error::outdated(Kind::Repository, before.name()));
             }
             warnings = serde_json::from_value::<Settings>(answer?).map(|it| it.warnings).unwrap_or_default();
@@ -250,7 +250,7 @@ async fn find(
     fields: Value,
 ) -> Result<Value, Error> {
     match client.call(FormatCall { method: "GET", repository, path, fields }).await {
-        Err(Error::Format(404 | 405 | 501, _)) => Ok(Value::Null),
+        Err(Error::Format(404 | 405 | 501, ..)) => Ok(Value::Null),
         answer => answer,
     }
 }

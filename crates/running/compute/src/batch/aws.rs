@@ -82,7 +82,7 @@ impl Aws {
 impl Service {
     /// For operations that do no harm if they happen twice.
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: &str, body: &Value) -> Result<T, Error> {
-        web::retrying(|| self.call_once(operation, body)).await
+        web::retrying(|| async { self.call_once(operation, body).await.map_err(|failed| failed.error) }).await
     }
 
     /// The items in `field` of all pages.
@@ -111,7 +111,7 @@ impl Service {
         &self,
         operation: &str,
         body: &Value,
-    ) -> Result<T, Error> {
+    ) -> Result<T, failure::Failed> {
         let body = Bytes::from(body.to_string());
         let request = if operation.contains('/') {
             http::Request::post(format!("{}{operation}", self.base))
@@ -127,17 +127,17 @@ impl Service {
         let answer = self.machine.send(http::Request::from_parts(head, body)).await?;
         let status = answer.status();
         if status.is_success() {
-            return web::json(answer).await;
+            return Ok(web::json(answer).await?);
         }
         let headers = answer.headers().clone();
         let header = |name: &str| headers.get(name)?.to_str().ok();
         let said = read(answer, ANSWER_BYTES_MAX).await.unwrap_or_default();
-        let error = failure::of(operation, status.as_u16(), header("x-amzn-errortype"), &said);
+        let failed = failure::of(operation, status.as_u16(), header("x-amzn-errortype"), &said);
         let seconds = header("retry-after").and_then(|seconds| seconds.parse().ok());
-        if let (Error::Unavailable(_), Some(seconds)) = (&error, seconds) {
+        if let (Error::Unavailable(_), Some(seconds)) = (&failed.error, seconds) {
             tokio::time::sleep(Duration::from_secs(seconds).min(RETRY_AFTER_MAX)).await;
         }
-        Err(error)
+        Err(failed)
     }
 
     async fn sign(&self, head: &mut http::request::Parts) -> Result<(), Error> {

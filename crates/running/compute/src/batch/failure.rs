@@ -4,9 +4,6 @@ use serde_json::Value;
 
 use crate::Error;
 
-/// Begins the text of an error that AWS sent instead of doing anything.
-const THROTTLED: &str = "throttled: ";
-
 /// Those without `Throttl` in them.
 const THROTTLING_CODES: [&str; 8] = [
     "TooManyRequestsException",
@@ -21,8 +18,21 @@ const THROTTLING_CODES: [&str; 8] = [
 
 const MESSAGE_CHARACTERS_MAX: usize = 1000;
 
+/// Why one attempt at a call has failed.
+pub(super) struct Failed {
+    pub(super) error: Error,
+    /// Whether the call may have had its effect.
+    pub(super) is_ambiguous: bool,
+}
+
+impl From<Error> for Failed {
+    fn from(error: Error) -> Self {
+        Self { is_ambiguous: matches!(error, Error::Unavailable(_)), error }
+    }
+}
+
 /// `header` is `x-amzn-ErrorType`.
-pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]) -> Error {
+pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]) -> Failed {
     let document: Value = serde_json::from_slice(body).unwrap_or_default();
     let field = |names: [&str; 2]| names.into_iter().find_map(|name| document.get(name)?.as_str());
     // A code can be `namespace#Code:address`.
@@ -34,9 +44,9 @@ pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]
         field(["message", "Message"]).unwrap_or(&text).chars().take(MESSAGE_CHARACTERS_MAX).collect();
     let message = format!("{operation} answered {}: {}", format!("{status} {code}").trim_end(), said.trim());
     if status == 429 || code.contains("Throttl") || THROTTLING_CODES.contains(&code) {
-        return Error::Unavailable(format!("{THROTTLED}{message}"));
+        return Failed { error: Error::Unavailable(format!("throttled: {message}")), is_ambiguous: false };
     }
-    match code {
+    Failed::from(match code {
         "RequestTimeout" | "RequestTimeoutException" | "ServiceUnavailableException" => {
             Error::Unavailable(message)
         }
@@ -46,12 +56,7 @@ pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]
         }
         _ if status == 408 => Error::Unavailable(message),
         _ => Error::of_status(status, message),
-    }
-}
-
-/// Whether the call may have had its effect.
-pub(super) fn is_ambiguous(error: &Error) -> bool {
-    matches!(error, Error::Unavailable(reason) if !reason.starts_with(THROTTLED))
+    })
 }
 
 #[cfg(test)]
@@ -75,9 +80,9 @@ mod tests {
                 false,
             ),
         ] {
-            let error = of("call", status, header, body.as_bytes());
+            let Failed { error, is_ambiguous } = of("call", status, header, body.as_bytes());
             assert!(format!("{error:?}").starts_with(kind), "{error:?}");
-            assert_eq!(is_ambiguous(&error), may_have_happened, "{error:?}");
+            assert_eq!(is_ambiguous, may_have_happened, "{error:?}");
         }
     }
 }

@@ -67,7 +67,7 @@ async fn read(logs: &Service, stream: &str, cursor: &mut Cursor, sink: &mut Sink
         let Lines { events, next_forward_token: token } =
             match timeout(RETRYING_MAX, logs.call(GET_EVENTS, &query)).await {
                 Ok(page) => page?,
-                Err(_) => logs.call_once(GET_EVENTS, &query).await?,
+                Err(_) => logs.call_once(GET_EVENTS, &query).await.map_err(|failed| failed.error)?,
             };
         events.into_iter().for_each(|line| sink(Stream::Stdout, (line.message + "\n").as_bytes()));
         // A page may be empty before the end, which only the same token shows.

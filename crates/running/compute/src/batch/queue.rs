@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::aws::Service;
-use super::failure;
 use super::settings::Platform;
 use super::status::Jobs;
 use crate::Error;
@@ -86,8 +85,8 @@ impl Queue<'_> {
                 }
             }
             let answer = self.batch.call_once::<Summary>("v1/submitjob", job).await;
-            may_exist.fetch_or(answer.as_ref().is_err_and(failure::is_ambiguous), Ordering::Relaxed);
-            answer.map(|job| job.job_id)
+            may_exist.fetch_or(answer.as_ref().is_err_and(|failed| failed.is_ambiguous), Ordering::Relaxed);
+            answer.map(|job| job.job_id).map_err(|failed| failed.error)
         });
         match submitted.await {
             Err(error) if may_exist.load(Ordering::Relaxed) => Err(Error::Unavailable(format!(

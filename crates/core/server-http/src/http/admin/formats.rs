@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::body::{Body, to_bytes};
 use futures::future::BoxFuture;
 use gossamer_guards::Guard;
+use gossamer_oci::refusal::Code;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api::ResourceChanges;
 use gossamer_server_gateway::admission::guards::Guards;
@@ -102,7 +103,9 @@ impl AsCaller {
         // The gateway words its refusals as the format's clients expect them.
         let places = ["/error/message", "/detail", "/error", "/errors/0/detail"];
         let reason = places.into_iter().find_map(|place| answer.pointer(place)?.as_str());
-        Err(failure(head.status, reason.unwrap_or(String::from_utf8_lossy(&body).trim())))
+        let reason = format!("{:.1000}", reason.unwrap_or(String::from_utf8_lossy(&body).trim()));
+        let code = Code::of_answer(head.status, &head.headers, &reason);
+        Err(Error::Format(head.status.as_u16(), reason, code))
     }
 }
 
@@ -125,5 +128,5 @@ impl Client for ResourceClient {
 }
 
 fn failure(status: StatusCode, reason: &str) -> Error {
-    Error::Format(status.as_u16(), format!("{reason:.1000}"))
+    Error::Format(status.as_u16(), format!("{reason:.1000}"), Code::of_status(status))
 }

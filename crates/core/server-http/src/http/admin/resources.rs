@@ -249,7 +249,10 @@ pub(super) fn problem(principal: &Principal, error: Error) -> Problem {
             return Problem::of_registry(error, "cannot use the catalog");
         }
         Error::ShortName(_) => StatusCode::UNPROCESSABLE_ENTITY,
-        Error::Format(status @ 400.., _) => StatusCode::from_u16(*status).unwrap_or(StatusCode::BAD_GATEWAY),
+        Error::Format(status @ 400.., _, code) => {
+            let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::BAD_GATEWAY);
+            return Problem::new(status, error.to_string()).with_code(*code);
+        }
         Error::Format(..) | Error::Partial(_) => StatusCode::BAD_GATEWAY,
         Error::Sealing | Error::Credentials(_) | Error::Policy(_) | Error::Stopping => {
             StatusCode::SERVICE_UNAVAILABLE

@@ -79,7 +79,7 @@ impl Trials {
             Ok(answer) => {
                 Ok(serde_json::from_value::<api::TriedUpstream>(answer).ok().filter(|it| !it.url.is_empty()))
             }
-            Err(Error::Format(404 | 405 | 501, _)) => Ok(None),
+            Err(Error::Format(404 | 405 | 501, ..)) => Ok(None),
             Err(error) => Err(error),
         }
     }
