@@ -46,11 +46,12 @@ impl Selection {
 
     fn covers(&self, plugin: Option<&PluginName>, head: &Head, destinations: &impl Destinations) -> bool {
         let is_subscribed = |subscribed| destinations.selects(subscribed, head);
-        self.claims(plugin, head) || self.subscribed.as_ref().is_some_and(is_subscribed)
+        self.claims(plugin, head, destinations) || self.subscribed.as_ref().is_some_and(is_subscribed)
     }
 
-    fn claims(&self, plugin: Option<&PluginName>, Head { repository, media_type, .. }: &Head) -> bool {
-        let of_path = repository.plugin();
+    fn claims(&self, plugin: Option<&PluginName>, head: &Head, destinations: &impl Destinations) -> bool {
+        let Head { repository, media_type, .. } = head;
+        let of_path = destinations.plugin_of_path(head);
         let is_claimed = |own| self.media_types.contains(own) || (is_index(own) && of_path.is_some());
         !self.media_types.is_empty()
             && of_path.as_ref().is_none_or(|of_path| Some(of_path) == plugin)

@@ -33,9 +33,15 @@ pub trait Destinations: Send + Sync + 'static {
     fn protocol(&self, instance: &Instance) -> EventProtocol;
 
     /// Returns the one plugin that claims the event: the plugin of the path, if it claims the media type; outside
-    /// `artifacts/` the plugin that claims the type. `None` if several do, or if the plugin does not want the
+    /// the plugins' paths the plugin that claims the type. `None` if several do, or if the plugin does not want the
     /// repository.
     fn plugin_of(&self, head: &Head) -> Option<PluginName>;
+
+    /// Returns the plugin in whose path the event's repository is.
+    #[doc(hidden)]
+    fn plugin_of_path(&self, head: &Head) -> Option<PluginName> {
+        head.repository.plugin()
+    }
 
     /// Whether the event is for the plugin, as far as its head tells.
     #[doc(hidden)]
@@ -124,8 +130,13 @@ impl Destinations for Snapshot {
             .unwrap_or_default()
     }
 
+    fn plugin_of_path(&self, head: &Head) -> Option<PluginName> {
+        Snapshot::plugin_of_path(self, &head.repository)
+    }
+
     fn plugin_of(&self, head: &Head) -> Option<PluginName> {
-        let plugin = head.repository.plugin().or_else(|| self.claimant(head.media_type.as_ref()?).cloned());
+        let of_path = Snapshot::plugin_of_path(self, &head.repository);
+        let plugin = of_path.or_else(|| self.claimant(head.media_type.as_ref()?).cloned());
         plugin.filter(|plugin| Snapshot::is_claimed_by(self, plugin, head))
     }
 

@@ -2,7 +2,7 @@
 
 use gossamer_events::subscription::Subscribed;
 use gossamer_events::{ContentKind, Event, Head, Origin, Summary};
-use gossamer_oci::{MediaType, PluginName, media_type};
+use gossamer_oci::{MediaType, PluginName, RepositoryName, media_type};
 
 use super::Snapshot;
 
@@ -13,11 +13,17 @@ pub fn is_index(media_type: &MediaType) -> bool {
 }
 
 impl Snapshot {
+    /// The plugin in whose path `stored` is. A push below `artifacts/` creates none.
+    #[doc(hidden)]
+    pub fn plugin_of_path(&self, stored: &RepositoryName) -> Option<PluginName> {
+        stored.plugin().filter(|plugin| self.plugins().contains_key(plugin))
+    }
+
     /// Whether the plugin gets the event by a claim. If several plugins claim a media type, each of them does.
     #[doc(hidden)]
     pub fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
         let media_type = head.media_type.as_ref();
-        let is_claimed = match head.repository.plugin() {
+        let is_claimed = match self.plugin_of_path(&head.repository) {
             // Events without a media type of their own, such as the deletion of a repository, belong to the plugin of
             // the path.
             Some(of_path) => {
