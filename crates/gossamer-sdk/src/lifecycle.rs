@@ -99,6 +99,12 @@ pub trait Hosted: Send + Sync + 'static {
         Self::Layout::PLUGIN
     }
 
+    /// Whether the file with this name is of a package and a version that match these patterns.
+    #[doc(hidden)]
+    fn is_of(_file: &str, _package: &str, _version: &str) -> bool {
+        false
+    }
+
     /// Refuses a repository whose content users do not choose, such as a mirror.
     fn ensure_hosted(
         &self,

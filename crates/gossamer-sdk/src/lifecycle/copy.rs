@@ -117,9 +117,7 @@ impl AnyLifecycle {
             let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
             while let Some(page) = pages.next().await? {
                 let (page, treatments) = self.selected(from, page, selection, &fields.names)?;
-                unmatched.retain(|pattern| {
-                    !page.iter().any(|(entry, _)| matches_pattern(pattern, title(&entry.manifest)))
-                });
+                unmatched.retain(|pattern| !page.iter().any(|(entry, _)| self.is_named(entry, pattern)));
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
                 let due = self.due(page, &treatments, &mut present, fields.force).await?;
                 for (role, tags) in &mut roles {
@@ -192,13 +190,28 @@ impl AnyLifecycle {
         for (entry, _) in &page {
             let treatment = match selection {
                 Some(selection) => selection.treatment(entry)?,
-                None if is_named(entry, patterns) => Treatment::Copy,
+                None if patterns.is_empty() => Treatment::Copy,
+                None if patterns.iter().any(|pattern| self.is_named(entry, pattern)) => Treatment::Copy,
                 None => Treatment::Skip,
             };
             treatments.insert(entry.tag.clone(), treatment);
         }
         page.retain(|(entry, _)| treatments.get(&entry.tag) != Some(&Treatment::Skip));
         Ok((page, treatments))
+    }
+
+    /// Whether the pattern names the file, its version or its package.
+    fn is_named(&self, entry: &TagEntry, pattern: &str) -> bool {
+        let file = title(&entry.manifest);
+        if matches_pattern(pattern, file) {
+            return true;
+        }
+        match gossamer_wildcard::split_version(pattern) {
+            (package, Some(version)) => self.format.is_of(file, package, version),
+            // A pattern of files must not come to select more than it did in earlier releases.
+            (_, None) if pattern.contains(['*', '?', '[']) => false,
+            (package, None) => self.format.is_of(file, package, "*"),
+        }
     }
 
     async fn carry_out(&self, step: Step<'_>, fields: &Fields) -> Result<(), ApiError> {
@@ -486,10 +499,6 @@ impl AnyLifecycle {
 
 pub(super) fn title(manifest: &Manifest) -> &str {
     manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE)).map_or("", String::as_str)
-}
-
-fn is_named(entry: &TagEntry, patterns: &[String]) -> bool {
-    patterns.is_empty() || patterns.iter().any(|pattern| matches_pattern(pattern, title(&entry.manifest)))
 }
 
 /// The tags of a part with their manifests, page by page.

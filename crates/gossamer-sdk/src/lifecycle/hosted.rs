@@ -16,6 +16,7 @@ pub(super) trait AnyHosted: Send + Sync {
     fn refused_keys(&self) -> &'static [&'static str];
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
+    fn is_of(&self, file: &str, package: &str, version: &str) -> bool;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
     fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>>;
     fn freeze_upstream(
@@ -93,6 +94,10 @@ impl<H: Hosted> AnyHosted for H {
 
     fn role(&self, part: &str, entry: &TagEntry) -> Role {
         <H as Hosted>::role(part, entry)
+    }
+
+    fn is_of(&self, file: &str, package: &str, version: &str) -> bool {
+        <H as Hosted>::is_of(file, package, version)
     }
 
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>> {

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Role, parts};
-use gossamer_sdk::{Context, RepositoryName, TagEntry};
+use gossamer_sdk::{Context, RepositoryName, TagEntry, matches_pattern};
 use pep440_rs::Version;
 use tracing::info;
 
@@ -15,7 +15,7 @@ use crate::deleted::{self, Afterwards, Record};
 use crate::file::{File, TITLE};
 use crate::filename::FileName;
 use crate::index::{Changed, Index, IndexError};
-use crate::names::{Format, Place, Repository};
+use crate::names::{Format, Place, Project, Repository};
 use crate::upstream::{self, Upstreams};
 use crate::{page, spellings};
 use gossamer_format::embedded::in_api;
@@ -46,6 +46,21 @@ impl Hosted for Projects {
         } else {
             Role::Private
         }
+    }
+
+    fn is_of(file: &str, package: &str, version: &str) -> bool {
+        let Ok(file) = file.parse::<FileName>() else { return false };
+        let has_package = match package.parse::<Project>() {
+            Ok(project) => project == file.project,
+            Err(_) => {
+                matches_pattern(&package.to_lowercase().replace(['_', '.'], "-"), file.project.as_str())
+            }
+        };
+        let has_version = match version.parse::<Version>() {
+            Ok(version) => version == file.version,
+            Err(_) => matches_pattern(version, &file.version.to_string()),
+        };
+        has_package && has_version
     }
 
     async fn admit(

@@ -8,8 +8,8 @@ use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::has_one_state;
-use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry};
-use rpm_version::Evr;
+use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry, matches_pattern};
+use rpm_version::{Evr, Nevra};
 use time::OffsetDateTime;
 
 use crate::catchup::KnownContent;
@@ -47,6 +47,15 @@ impl Hosted for Packages {
             (Format::METADATA, PROPERTIES_TAG | SYNC_TAG) => Role::Private,
             _ => Role::Index,
         }
+    }
+
+    /// As for dnf, a version without a release means all its releases.
+    fn is_of(file: &str, package: &str, version: &str) -> bool {
+        let name = file.rsplit('/').next().unwrap_or(file);
+        let own = Nevra::parse(name.trim_end_matches(".rpm"));
+        let with_release = format!("{}-{}", own.version(), own.release());
+        matches_pattern(package, own.name())
+            && (matches_pattern(version, &with_release) || version == own.version())
     }
 
     async fn ensure_hosted(&self, repository: &Repository) -> Result<(), ApiError> {
