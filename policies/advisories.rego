@@ -3,6 +3,6 @@ package router
 
 import rego.v1
 
-gossamer_presentation := {"label": "Advisories", "shows": "nothing"}
+gossamer_presentation := {"label": "Advisories", "shows": "nothing", "verbs": []}
 
 output := {"action": "forward", "repository": "artifacts/advisories/sources"}

@@ -15,6 +15,7 @@ gossamer_presentation := {
 	"shows": "packages",
 	"parts": "files|upstream",
 	"hidden_names": concat("|", array.concat([`.*/\.deleted`], data.hidden_names)),
+	"verbs": data.verbs,
 	"actions": {
 		"delete_repository": concat("", ["/api/v1/repository?repository=artifacts/", data.name, "/{repository}"]),
 		"delete_version": concat("", [

@@ -7,7 +7,7 @@ import rego.v1
 gossamer_routes := [{"path": "/{repository}/{rest*}", "action": "output"}]
 
 # Projects have a page of their own.
-gossamer_presentation := {"label": "Jobs", "shows": "nothing"}
+gossamer_presentation := {"label": "Jobs", "shows": "nothing", "verbs": []}
 
 default output := {"repository": "", "redirect_url": "", "found": true}
 

@@ -24,6 +24,7 @@ gossamer_presentation := {
 	"label": "Mirror",
 	"shows": "files",
 	"parts": `files`,
+	"verbs": ["list", "get", "snapshot", "upstream"],
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/mirror/{repository}&delete_files=true",
 		"delete_file": "/api/v1/repository/file?repository=artifacts/mirror/{repository}&file={name}",

@@ -33,6 +33,7 @@ gossamer_presentation := {
 	"shows": "files",
 	"parts": `file`,
 	"hidden_names": `incoming/.*`,
+	"verbs": ["list", "get", "promote", "snapshot", "upstream"],
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/ostree/{repository}",
 		"promote": "repository",

@@ -48,8 +48,10 @@ gossamer_presentation := {
 	"parts": `[^.]+(?:\.upstream)?`,
 	"hidden_names": `.*\.metadata|.*/\.deleted`,
 	"packages": `(?P<package>[^./]+)(?:\.upstream)?/.+?-(?P<version>[vV]?[0-9][^-]*?(?:-(?i:[abcdpr])[^-]*?)*?)(?:(?:-[^-]+){3,4}\.whl|\.tar(?:\.[a-z0-9]+)?|\.tgz|\.zip)`,
+	"verbs": ["list", "get", "delete", "promote", "snapshot", "keep", "upstream", "include", "minimum_age", "offline", "guard"],
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/pypi/{repository}",
+		"delete_version": "/api/v1/repository/packages?repository=artifacts/pypi/{repository}&package={package}&version={version}",
 		"delete_file": "/{repository}/simple/{part}/{name}",
 		"fetched": ".upstream",
 		"promote": "file",

@@ -29,6 +29,7 @@ gossamer_presentation := {
 	"label": "Files",
 	"shows": "files",
 	"parts": `files|upstream`,
+	"verbs": ["list", "get", "delete", "promote", "snapshot", "keep", "upstream", "offline"],
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/static/{repository}&delete_files=true",
 		"delete_file": "/{repository}/file/{name}",

@@ -38,6 +38,7 @@ gossamer_presentation := {
 	"shows": "packages",
 	"parts": `packages|files`,
 	"packages": `packages/(?:.*/)?(?P<package>[^/]+)-(?P<version>[^/-]+-[^/-]+)\.[^./-]+\.rpm`,
+	"verbs": ["list", "get", "delete", "promote", "snapshot", "keep", "upstream", "guard"],
 	"actions": {
 		"delete_repository": "/api/v1/repository?repository=artifacts/yum/{repository}&delete_packages=true",
 		"delete_file": "/{repository}/repo/{name}",

@@ -132,3 +132,39 @@ async fn a_short_name_selects_the_events_of_all_parts() {
         2
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_push_below_artifacts_creates_no_format() {
+    let mesh = TestMesh::start(PROGRAMS).await;
+    push(&mesh, "artifacts/team/app/web").await;
+
+    let listed = &answer(&mesh, "ls")["repositories"];
+    assert_eq!([&listed[0]["name"], &listed[0]["kind"]], ["artifacts/team/app/web", "image"]);
+    assert_eq!(fields(&answer(&mesh, "ls artifacts/team/app/web")["entries"], "name"), json!(["1"]));
+    assert_eq!(fields(&answer(&mesh, "repo list")["repositories"], "format"), json!(["oci"]));
+    run(&mesh, "team create shop --own team/**");
+    let owned = &answer(&mesh, "export")["teams"][0]["repositories"];
+    assert!(owned.as_array().unwrap().contains(&json!("team/**")), "{owned}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ls_reaches_the_last_page_and_get_replaces_no_file_unasked() {
+    let mesh = TestMesh::start(PROGRAMS).await.plugin("static").await;
+    run(&mesh, "team create shop");
+    let tags: Vec<_> = (0..205).map(|number| number.to_string()).collect();
+    for tag in &tags {
+        mesh.push("shop/web", tag, &Artifact::file("a.txt", "a")).await;
+    }
+    assert_eq!(fields(&answer(&mesh, "ls shop/web")["entries"], "name"), json!(tags));
+    assert_eq!(fields(&answer(&mesh, "ls shop")["repositories"], "name"), json!(["shop/web"]));
+
+    mesh.put("/artifacts/static/shop/file/icons/a@2x%23.png", "stored").await;
+    assert_eq!(fields(&answer(&mesh, "ls")["repositories"], "team"), json!(["shop", "shop"]));
+    std::fs::write(mesh.path("a@2x#.png"), "local").unwrap();
+    let get = "get static/shop icons/a@2x#.png";
+    assert!(!tool::output(mesh.command().args(get.split(' ')).current_dir(mesh.path(""))).status.success());
+    assert_eq!(std::fs::read(mesh.path("a@2x#.png")).unwrap(), b"local");
+    run(&mesh, &format!("{get} --to ."));
+    assert_eq!(std::fs::read(mesh.path("a@2x#.png")).unwrap(), b"stored");
+    assert_eq!(answer(&mesh, "package delete static/shop icons/a@2x#.png")["deleted"], 1);
+}

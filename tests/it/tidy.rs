@@ -177,6 +177,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-resources",
             "server-routing",
             "wire",
+            "settings",
         ],
     ),
     ("gossamer-sdk", &["disk", "cluster", "keep", "events", "identity", "node", "oci", "wire", "settings"]),

@@ -69,12 +69,6 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
-    /// False if its indexes are signed together, so that those of several repositories cannot be merged.
-    #[doc(hidden)]
-    fn has_groups(&self) -> bool {
-        true
-    }
-
     /// The versions of a package that a failed upload has left, with what each lacks. The files come as in an [`Index`].
     #[doc(hidden)]
     fn incomplete(&self, _files: &[File]) -> BTreeMap<String, String> {

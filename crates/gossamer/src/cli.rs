@@ -4,6 +4,7 @@ mod access_token;
 mod agent;
 mod backup;
 mod bridge;
+mod content;
 mod driver;
 mod events;
 mod guard;
@@ -36,6 +37,7 @@ pub(crate) use access_token::{AccessToken, AccessTokenCreate, AccessTokenExchang
 pub(crate) use agent::{Agent, AgentCommand, AgentExec, AgentLogs, Sidecar, Which as WhichProcess};
 pub(crate) use backup::{Adopt, Backup, Repair, Restore, Verify};
 pub(crate) use bridge::{PluginBridge, PluginCall};
+pub(crate) use content::{Get, Ls};
 pub(crate) use driver::Driver;
 pub(crate) use events::{Dead, Events, EventsList, EventsReplay, EventsTail, Letters};
 pub(crate) use guard::{Advisories, Block, BlockTarget, GuardFlags, GuardScope, Waiver, WaiverTarget};
@@ -50,7 +52,7 @@ pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use package::Package;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
-pub(crate) use repo::{Repo, RepoKeep, RepoSet};
+pub(crate) use repo::{Repo, RepoKeep, RepoPromote, RepoSet};
 pub(crate) use search::Search;
 pub(crate) use setup::{Config, Format, FormatChange, Init, Login, Setup};
 pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
@@ -153,6 +155,10 @@ pub(crate) enum Command {
     Whoami,
     /// Find the repositories, packages, files, tags and digests that you may pull.
     Search(Search),
+    /// List the repositories that you may pull, or what one of them stores.
+    Ls(Ls),
+    /// Download a stored file, or the files of a version, into the current directory.
+    Get(Get),
     /// Create, list and revoke the tokens that people and robots use in place of a password.
     #[command(subcommand)]
     AccessToken(AccessToken),

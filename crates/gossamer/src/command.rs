@@ -12,6 +12,7 @@ mod block;
 mod ca;
 mod config;
 mod conflicts;
+mod content;
 mod core;
 mod doctor;
 mod driver;
@@ -19,11 +20,13 @@ mod events;
 mod explain;
 mod format;
 mod gc;
+mod get;
 mod guard;
 mod import;
 mod init;
 mod job;
 mod login;
+mod ls;
 mod managed;
 mod manifest;
 mod mesh;
@@ -113,6 +116,8 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Login(options) => block_on(login::log_in(options, &address, output)),
         Command::Logout => block_on(login::log_out(&address, output)),
         Command::Whoami => block_on(login::who_am_i(&Api::new(&address)?, output)),
+        Command::Ls(options) => block_on(ls::run(options, &Api::new(&address)?, output)),
+        Command::Get(options) => block_on(get::run(options, &Api::new(&address)?, output)),
         Command::Search(options) => block_on(search::run(options, &Api::new(&address)?, output)),
         Command::AccessToken(command) => block_on(access_token::run(command, &Api::new(&address)?, output)),
         Command::Token(command) => block_on(token::run(command, &Api::new(&address)?, output)),

@@ -5,20 +5,23 @@
 //! stored, and `meaning` decides.
 
 mod meaning;
+mod resolved;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use gossamer_oci::RepositoryName;
+use gossamer_oci::refusal::Code;
 use gossamer_server::api::{Repositories, RepositoriesQuery};
+use reqwest::Method;
 use reqwest::header::LINK;
-use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
 pub(crate) use self::meaning::{literal, short, shortened};
+pub(crate) use self::resolved::{Resolved, resolve};
 use crate::api::Api;
 use crate::exit::{Class, Failure};
 
@@ -45,6 +48,7 @@ pub(crate) async fn patterns(api: &Api, given: &[String]) -> anyhow::Result<Vec<
     for (format, stored) in &mut by_format {
         // One search finds both the images and the format's repositories.
         *stored = visible(api, &format!("{format}/")).await?;
+        retain_known(api, stored).await?;
     }
     let mut expanded = Vec::new();
     for pattern in given {
@@ -64,7 +68,19 @@ pub(crate) fn of_file(given: &str, parts: &[RepositoryName]) -> String {
 pub(crate) async fn all_parts(api: &Api) -> anyhow::Result<Vec<RepositoryName>> {
     let mut parts = visible(api, "artifacts/").await?;
     parts.retain(|part| part.plugin().is_some());
+    retain_known(api, &mut parts).await?;
     Ok(parts)
+}
+
+/// Leaves out what was pushed below `artifacts/` where no plugin has that name, so that a push creates no format.
+pub(crate) async fn retain_known(api: &Api, stored: &mut Vec<RepositoryName>) -> anyhow::Result<()> {
+    let paths: BTreeSet<_> = stored.iter().filter_map(RepositoryName::plugin).collect();
+    for path in paths.into_iter().filter(|path| !crate::bundled::reserves(path.as_str())) {
+        if resolve(api, &format!("artifacts/{path}/0")).await?.plugin().is_none() {
+            stored.retain(|name| name.plugin().as_ref() != Some(&path));
+        }
+    }
+    Ok(())
 }
 
 /// Like [`patterns`]. A released script may make a token for images before it pushes the first, so a pattern also stays as
@@ -106,7 +122,10 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
     if !may_have_parts(given) {
         return Ok(Filter { repository: given.to_owned(), name: None });
     }
-    let stored = visible(api, short(given).trim_end_matches("/**")).await?;
+    let mut stored = visible(api, short(given).trim_end_matches("/**")).await?;
+    if format_of(given).is_some() {
+        retain_known(api, &mut stored).await?;
+    }
     let (repository, name) = meaning::of_filter(given, &stored);
     Ok(Filter { repository: tell(repository), name })
 }
@@ -114,28 +133,18 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
 /// Any name has settings, which are the defaults, so a typing error would pass unnoticed. `name` is in full.
 pub(crate) async fn warn_if_absent(api: &Api, name: &str) {
     let asked = api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", name)]);
-    // An older core answers 404 to the call itself.
-    if api.send(asked).await.is_err_and(|error| error.to_string().contains("there is no repository")) {
-        eprintln!("Warning: {} does not exist yet. `gossamer repo list` shows the names.", short(name));
+    if api.send(asked).await.is_err_and(|error| Failure::code_of(&error) == Some(Code::UnknownRepository)) {
+        eprintln!("Warning: {} does not exist yet. `gossamer ls` shows the names.", short(name));
     }
 }
 
-/// For settings, which releases took only for formats: whether `given` names images. An older core has none for those.
+/// Whether the settings of `given` are those of images. Settings that are older than a plugin of that name stay theirs.
 pub(crate) async fn is_image(api: &Api, given: &str) -> anyhow::Result<bool> {
-    let given = given.trim_matches('/');
-    if given.starts_with("artifacts/") || format_of(given).is_some_and(crate::bundled::reserves) {
+    if resolved::is_reserved(given.trim_matches('/')) {
         return Ok(false);
     }
-    // Only the core knows the other plugins.
-    let path = format!("/api/v1/repository-settings/{}", gossamer_oci::escape::component(given));
-    let Err(error) = api.send(api.request(Method::GET, &path)).await else { return Ok(true) };
-    match Failure::status_of(&error) {
-        Some(StatusCode::FORBIDDEN) => Ok(error.to_string().contains("`configure`")),
-        Some(StatusCode::NOT_FOUND | StatusCode::UNPROCESSABLE_ENTITY) => Ok(false),
-        // A visitor may be allowed to ask a plugin.
-        Some(StatusCode::UNAUTHORIZED) if format_of(given).is_some() => Ok(false),
-        Some(_) | None => Err(error),
-    }
+    let resolved = resolve(api, given).await?;
+    Ok(resolved.plugin().is_none() || resolved.answer.has_image_settings)
 }
 
 /// A stored pattern as people would type it.

@@ -130,7 +130,7 @@ async fn a_promotion_of_images_is_checked_as_a_whole_and_brings_what_is_attached
     refuses(&mesh, "repo promote shop/web shop/prod v1 v3*", "no tag of shop/web matches \"v3*\"");
     refuses(&mesh, "repo promote shop/none shop/prod", "shop/none has no tags");
     refuses(&mesh, "repo promote shop/web:v1 shop/prod", "without a host and a tag");
-    refuses(&mesh, "repo promote shop/web static/prod", "different plugins");
+    refuses(&mesh, "repo promote shop/web static/prod", "different kinds, image and static");
     refuses(&mesh, "repo promote shop/web shop/full", "the quota of 3 manifests");
     assert!(run(&mesh, "repo promote shop/web shop/prod v1 --dry-run").starts_with("Would promote 1 tags"));
     assert_eq!(tags(&mesh, "shop/prod").await, json!(["v2"]));

@@ -116,3 +116,11 @@ fn the_page_on_importing_works() {
     let said = paste(&mut world, "operating/importing", "static");
     assert!(said.contains("team/app    1") && said.contains("Copied 1 tags"), "{said}");
 }
+
+#[test]
+fn the_page_on_repositories_works() {
+    let Some(mut world) = World::new(&[]) else { return };
+    let said = paste(&mut world, "formats/repositories", "static");
+    assert!(said.contains("static/shop  static  own") && said.contains("Deleted 1 files"), "{said}");
+    assert_eq!(world.read("copy.tar"), "hello\n");
+}

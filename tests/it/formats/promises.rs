@@ -11,6 +11,7 @@ mod read_only;
 mod repository;
 mod restarts;
 mod roles;
+mod verbs;
 
 use futures::future::join_all;
 use gossamer_tests::mesh::TestMesh;
@@ -49,7 +50,6 @@ const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::ReplacesFiles, &["yum"]),
     (Difference::FreesDeletedNames, &["yum"]),
     (Difference::AcceptsWhatRetentionDeletes, &["yum"]),
-    (Difference::PromotesByFileName, &["pypi", "yum"]),
     (Difference::ListsWithheldVersions, &["apt"]),
     (Difference::FollowsRebuiltPackages, &["apt"]),
     (Difference::HasNoGroups, &["apt", "yum"]),
@@ -69,8 +69,6 @@ enum Difference {
     FreesDeletedNames,
     /// An upload of an old version is acknowledged, and deleted a moment later.
     AcceptsWhatRetentionDeletes,
-    /// A promotion takes patterns of files, and not `NAME@VERSION`.
-    PromotesByFileName,
     /// An upstream's index passes unchanged, because it is signed.
     ListsWithheldVersions,
     /// An upstream's index cannot keep the checksum of a stored file, so the file follows the index.
@@ -122,13 +120,17 @@ async fn check(format: &Format) {
     one_of_racing_uploads_wins(shared.beside("raced-by-two")).await;
 }
 
-/// The instance may reach the core, one of whose repositories is the upstream of another.
 async fn start_instance(mesh: &mut TestMesh, format: &Format, instance: &str) {
-    let token = mesh.token(format.name, &["*"]).await;
+    start_plugin(mesh, format.name, instance).await;
+}
+
+/// The instance may reach the core, one of whose repositories is the upstream of another.
+async fn start_plugin(mesh: &mut TestMesh, plugin: &str, instance: &str) {
+    let token = mesh.token(plugin, &["*"]).await;
     let mut command = mesh.command();
-    command.args(["plugin", "run", format.name]).env("GOSSAMER_EGRESS_ALLOW", "127.0.0.1");
+    command.args(["plugin", "run", plugin]).env("GOSSAMER_EGRESS_ALLOW", "127.0.0.1");
     mesh.spawn_plugin(command, instance, &token);
-    mesh.until_routed(format.name, instance).await;
+    mesh.until_routed(plugin, instance).await;
 }
 
 /// Leaves the versions 1, 2, 9 and 10, which later promises read.
@@ -226,11 +228,7 @@ async fn a_promotion_copies_what_is_named_and_replaces_nothing(
             )
             .await
     };
-    let mut ninth = format!("{}@{}", source.format.package, source.version(9));
-    if source.differs(Difference::PromotesByFileName) {
-        promote(&[ninth], false).await.is_refused(404, "");
-        ninth = "demo-1.9*".to_owned();
-    }
+    let ninth = format!("{}@{}", source.format.package, source.version(9));
     promote(&[ninth], false).await.ok();
     assert_eq!(target.listed().await, [9]);
     assert!(target.serves(9, "own").await);

@@ -62,7 +62,7 @@ pub use overlaps::{Overlap, Owners, Party, Side, Witness};
 pub use policies::{Config, Policies, Tuning};
 pub use policy::Policy;
 #[doc(hidden)]
-pub use presentation::{Presentation, Shows};
+pub use presentation::{Presentation, Shows, Verb};
 pub use source::{InvalidSource, PolicySource};
 pub use table::{
     Claim, Conflict, Mount, PassedOver, Request, Route, RouteTable, Selected, Selection, WhyNot,

@@ -4,6 +4,7 @@ mod actions;
 mod command;
 mod keys;
 mod pattern;
+mod verb;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -12,6 +13,7 @@ use actions::Actions;
 use command::Command;
 use keys::Keys;
 pub(crate) use pattern::Pattern;
+pub use verb::Verb;
 
 /// The rule that has the [`Presentation`].
 pub(crate) const RULE: &str = "gossamer_presentation";
@@ -28,6 +30,9 @@ pub struct Presentation {
     pub shows: Shows,
     pub commands: Vec<Command>,
     pub actions: Actions,
+    /// The names of its [`Verb`]s. None if it declares none, in which case clients just try its calls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verbs: Option<Vec<String>>,
     /// Whether the plugin has the call `last-sync`.
     pub sync: bool,
     /// Keys that this release does not know. They may be those of a later one.
@@ -61,18 +66,22 @@ impl Presentation {
             return Err(format!("it can have at most {BYTES_MAX} bytes"));
         }
         let mut keys = Keys::of(written.clone())?;
-        let (commands, ignored) = commands(keys.optional("commands")?.unwrap_or_default())?;
+        let (commands, mut ignored) = commands(keys.optional("commands")?.unwrap_or_default())?;
         let packages: Option<Pattern> = keys.optional("packages")?;
         if packages.as_ref().is_some_and(|all| !all.has_group("package") || !all.has_group("version")) {
             return Err("packages: it needs the groups (?P<package>…) and (?P<version>…)".to_owned());
         }
         let (actions, unknown_actions) =
             Actions::read(keys.optional("actions")?).map_err(|why| format!("actions: {why}"))?;
+        let verbs: Option<Vec<String>> = keys.optional("verbs")?;
+        let unknown_verbs = verbs.iter().flatten().filter(|word| Verb::named(word).is_none());
+        ignored.extend(unknown_verbs.map(|word| format!("verbs.{word}")));
         Ok(Self {
             label: keys.title("label")?,
             shows: keys.optional("shows")?.unwrap_or_default(),
             commands,
             actions,
+            verbs,
             sync: keys.optional("sync")?.unwrap_or_default(),
             parts: keys.optional("parts")?,
             hidden_parts: keys.optional("hidden_parts")?,

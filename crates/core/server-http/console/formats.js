@@ -22,6 +22,9 @@ export const trusting = ({ plugin }) => TRUSTING[plugin ?? ""] ?? BY_SYSTEM;
 /** @returns {Promise<Json[]>} */
 export const formats = async () => (await get("content/formats")).formats;
 
+/** A kind that declares nothing may have any verb. @param {string[] | null | undefined} verbs @param {string} verb */
+export const offers = (verbs, verb) => verbs?.includes(verb) ?? true;
+
 /** @param {Json} repository */
 export function clientUrl({ repository, plugin }) {
   if (!plugin) return `${core.host}/${repository}`;

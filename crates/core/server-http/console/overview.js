@@ -6,7 +6,7 @@ import { cleanUp, kept } from "./cleaning.js";
 import { dialogButton } from "./dialog.js";
 import { action, card, code, copy, h, link, nodes, shownName } from "./dom.js";
 import { definitions } from "./facts.js";
-import { clientUrl } from "./formats.js";
+import { clientUrl, offers } from "./formats.js";
 import { fileBadge, isOfFile, resourcePath } from "./forms.js";
 import { members } from "./group.js";
 import { guardsOf } from "./guards.js";
@@ -43,7 +43,7 @@ async function read(session, about) {
   // To another plugin, these paths may mean anything.
   if (about.is_snapshot || !about.presentation?.sync) return {};
   const [answer, retention] = await Promise.all([manageIfOffered(about, "settings"), manageIfOffered(about, "retention")]);
-  const keep = retention && !["ostree", "mirror"].includes(about.plugin) && (retention.keep ?? { versions: retention.keep_versions || undefined });
+  const keep = retention && offers(about.presentation.verbs, "keep") && (retention.keep ?? { versions: retention.keep_versions || undefined });
   const isMirror = MIRRORING.includes(about.plugin) && Boolean(answer?.settings?.upstream);
   return { ...answer?.settings, isMirror, keep: !isMirror && keep };
 }

@@ -27,7 +27,7 @@ async function list(session, query) {
   const page = await get(`content/repositories?${new URLSearchParams(query)}`);
   /** @param {Json} one */
   const row = (one) => [
-    link(placeOf(one.repository), path(shownName(one.repository))),
+    link(placeOf(one.repository), path(one.plugin ? shownName(one.repository) : one.repository)),
     h("a", { class: "quiet", href: `#/${placeOf("", { filter: one.label })}` }, one.label), size(one.bytes), when(one.pushed),
   ];
   return [

@@ -4,7 +4,7 @@ import { get, post, put } from "./api.js";
 import { manageIfOffered } from "./calls.js";
 import { advised, dialogButton } from "./dialog.js";
 import { card, empty, failure, form, h, link, nodes, path, shownName, table } from "./dom.js";
-import { formats } from "./formats.js";
+import { formats, offers } from "./formats.js";
 import { area, check, choice, fileBadge, input, isOfFile, lines, resourcePath, secret, typed, words } from "./forms.js";
 import { guardWarnings } from "./guards.js";
 import { placeOf } from "./listing.js";
@@ -15,9 +15,7 @@ import { DAY_SECONDS } from "./tokens.js";
 /** @import { Content, Json, View } from "./dom.js" */
 
 /** A repository with all that is stored of its settings.
- * @typedef {{ repository: string, plugin?: string, resource: Json, url?: string, ofFormat: boolean, mirror: boolean }} Stored */
-
-const WITHOUT_GROUPS = ["apt", "static"];
+ * @typedef {{ repository: string, plugin?: string, verbs?: string[], resource: Json, url?: string, ofFormat: boolean, mirror: boolean }} Stored */
 
 /** The core's advice names the flags of `gossamer repo set`. @type {[RegExp, string][]} */
 const FIELDS = [
@@ -54,10 +52,11 @@ export const newRepository = (name) => dialogButton("New repository", async () =
 async function read(repository) {
   const about = { repository, plugin: repository.match(/^artifacts\/([^/]+)/)?.[1] };
   const resource = await get(resourcePath("repository-settings", repository));
+  const { verbs } = await get(`content/name?${new URLSearchParams({ repository })}`);
   const mirrors = MIRRORING.includes(about.plugin ?? "");
   const settings = about.plugin && (await manageIfOffered(about, "settings"))?.settings;
   const url = settings ? settings.upstream : resource.upstream?.url;
-  return { ...about, resource, url, ofFormat: Boolean(settings) && !mirrors, mirror: Boolean(settings) && mirrors };
+  return { ...about, verbs, resource, url, ofFormat: Boolean(settings) && !mirrors, mirror: Boolean(settings) && mirrors };
 }
 
 /** @param {string} repository @returns {Promise<{ hasFailed: boolean, content: Content }>} */
@@ -86,16 +85,16 @@ function upstreamFields(session, stored) {
 }
 
 /** @param {Stored} stored */
-function packageFields({ plugin = "", resource: { settings = {} } }) {
+function packageFields({ plugin = "", verbs, resource: { settings = {} } }) {
   const days = settings.minimum_age_seconds && settings.minimum_age_seconds / DAY_SECONDS;
   return [
-    !WITHOUT_GROUPS.includes(plugin) && part("Group",
+    offers(verbs, "include") && part("Group",
       area("Members", "includes", settings.includes?.join("\n"), `Clients also get the packages of these repositories. Write one on each line, such as ${plugin}/shop, or ${plugin}/vendor=PATTERN for only some names.`),
       settings.includes && area("Assigned names", "assigned", settings.assigned?.join("\n"), "If several members have published a name, write MEMBER=NAME for each that is to supply it."),
       input("Uploads go to", { name: "upload_to", value: settings.upload_to }, "One of the members. Otherwise the group stores them itself.")),
     part("Public packages",
       area("Reserved names", "reserved", settings.reserved?.join("\n"), "No upstream is asked for these. Write one name or pattern on each line."),
-      plugin !== "static" && input("Minimum age in days", { name: "age", type: "number", min: 0, step: "any", value: days }, "Younger versions of an upstream are withheld.")),
+      offers(verbs, "minimum_age") && input("Minimum age in days", { name: "age", type: "number", min: 0, step: "any", value: days }, "Younger versions of an upstream are withheld.")),
   ];
 }
 

@@ -2,11 +2,13 @@
 
 pub(crate) mod entries;
 mod list;
+pub(crate) mod name;
 mod order;
 mod parts;
 mod place;
 pub(crate) mod platforms;
 pub(crate) mod repositories;
+mod source;
 mod tags;
 #[cfg(test)]
 mod tests;

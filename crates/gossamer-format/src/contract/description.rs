@@ -75,6 +75,10 @@ pub struct Description {
     /// Whether a slow download is passed on as it arrives. Otherwise clients wait for it by following redirects.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub streams_downloads: bool,
+    /// Such indexes of several repositories cannot be merged, so the format has no groups.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub signs_indexes_together: bool,
 }
 
 /// What users type, with placeholders such as `{url}` and `{package}`: see `docs/reference/plugin-api.md`.
@@ -113,6 +117,17 @@ impl Description {
         self.whole_indexes.iter().any(|pattern| crate::rules::matches(pattern, index))
     }
 
+    fn verbs(&self) -> Vec<&'static str> {
+        let mut verbs = vec!["list", "get", "delete", "promote", "snapshot", "keep", "guard"];
+        if self.proxy {
+            verbs.extend(["upstream", "minimum_age", "offline"]);
+        }
+        if !self.signs_indexes_together {
+            verbs.push("include");
+        }
+        verbs
+    }
+
     #[doc(hidden)]
     pub fn policy(&self) -> Policy {
         let mut routes: Vec<_> = self.routes.iter().map(Route::in_policy).collect();
@@ -127,6 +142,7 @@ impl Description {
         let mut data = json!({
             "dev.gossamer.parts": serde_json::from_str::<Value>(PARTS).unwrap_or_default(),
             "hidden_names": self.hidden_names,
+            "verbs": self.verbs(),
             "name": name, "label": label, "commands": commands, "routes": routes, "error": error, "challenge": challenge,
         });
         let has_token_place = self.token_header.is_some() || self.token_after_segment.is_some();

@@ -8,8 +8,10 @@ const HEADINGS: [(&str, &[(&str, &str)]); 8] = [
         &[
             ("login", "Log in to a registry"),
             ("setup", "Set up npm, pip, Maven or another client for a repository"),
+            ("ls", "List repositories, or their tags, packages and files"),
+            ("get", "Download a stored file"),
             ("search", "Find repositories, packages, files, tags and digests"),
-            ("repo", "List, configure, promote, clean up and delete repositories"),
+            ("repo", "Create, configure, promote, clean up and delete repositories"),
             ("package", "Delete packages, and what a cache has fetched"),
             ("push", "Upload files, RPMs, Debian packages, Go modules and OSTree commits"),
             ("access-token", "Manage the tokens of people and robots"),

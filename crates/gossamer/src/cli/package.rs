@@ -4,19 +4,19 @@ use clap::Subcommand;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Package {
-    /// List a repository's own packages.
+    /// Search a repository's own packages. `gossamer ls` lists all that it stores.
     Search {
         /// The repository, with its format: `npm/team`.
         repository: String,
         /// Only packages that have all these words in their name or description.
         words: Vec<String>,
     },
-    /// Delete a package or one of its versions. The deleted names stay taken, and still hide the same names at the
-    /// upstream.
+    /// Delete a package, one of its versions, a file or a tag. Except in yum, the names of deleted packages stay taken,
+    /// and still hide the same names at the upstream.
     Delete {
         /// The repository, with its format: `npm/team`.
         repository: String,
-        /// The package. Without a version, all its versions are deleted.
+        /// The package. Without a version, all its versions are deleted. For static, a file's path; for images, a tag.
         #[arg(value_name = "NAME[@VERSION]")]
         package: String,
         /// Also free the names for reuse, including those that were deleted earlier.

@@ -9,14 +9,19 @@ use super::GuardFlags;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Repo {
-    /// List the repositories that you may pull.
+    /// Create an empty repository. A first upload or `repo set` does that too.
+    Create {
+        /// The repository, with its format: `npm/team`.
+        repository: String,
+    },
+    /// List the names of the repositories that you may pull. `gossamer ls` shows more.
     List {
         /// Only repositories whose names contain these words.
         words: Vec<String>,
     },
     /// Delete a repository with everything in it, or one tag of an image. Repositories below its name stay.
     Delete {
-        /// The repository, as `repo list` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`.
+        /// The repository, as `gossamer ls` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`.
         repository: String,
         /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]
@@ -31,24 +36,7 @@ pub(crate) enum Repo {
         repository: String,
     },
     /// Add the files or images of one repository to another of the same format, with their signatures. No bytes are copied.
-    Promote {
-        /// The source, with its plugin: `yum/testing`. Or a repository of images: `team/app`.
-        from: String,
-        /// The target: `yum/stable`.
-        to: String,
-        /// Only the files or tags with these names; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
-        /// The other package formats take `PACKAGE[@VERSION]`.
-        names: Vec<String>,
-        /// Replace files, tags and signatures of the target that have other content.
-        #[arg(long)]
-        force: bool,
-        /// Delete the refs of an OSTree target that the source lacks.
-        #[arg(long, conflicts_with = "names")]
-        allow_deletions: bool,
-        /// Check and count, but change nothing.
-        #[arg(long)]
-        dry_run: bool,
-    },
+    Promote(RepoPromote),
     /// Make a copy of a repository as it is now. The copy never changes.
     Snapshot {
         /// The source, with its plugin: `yum/stable`. Or a repository of images: `team/app`.
@@ -68,6 +56,25 @@ pub(crate) enum Repo {
     ///
     /// A version stays if any part of the rule keeps it. Each call replaces the whole rule.
     Keep(RepoKeep),
+}
+
+#[derive(Clone, Debug, Args)]
+pub(crate) struct RepoPromote {
+    /// The source, with its plugin: `yum/testing`. Or a repository of images: `team/app`.
+    pub from: String,
+    /// The target: `yum/stable`.
+    pub to: String,
+    /// Only these packages (`NAME[@VERSION]`), tags or files; `*`, `?` and `[a-c]` match as in a shell, `**` also a slash, and `[[]` a bracket.
+    pub names: Vec<String>,
+    /// Replace files, tags and signatures of the target that have other content.
+    #[arg(long)]
+    pub force: bool,
+    /// Delete the refs of an OSTree target that the source lacks.
+    #[arg(long, conflicts_with = "names")]
+    pub allow_deletions: bool,
+    /// Check and count, but change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -41,6 +41,7 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
     };
     let answer = patiently::<Restored>(api, &path, &body).await?;
     if let Some(name) = repository.filter(|_| answer.typed.restored + answer.typed.not_restored == 0) {
+        names::resolve(api, &name).await?.require(gossamer_policy::Verb::Keep)?;
         let failure = Failure::new(Class::NotFound, format!("{name} has no clean-up to undo"));
         return Err(failure
             .advise("Check the name. Without one, the last clean-up in the registry is undone.")

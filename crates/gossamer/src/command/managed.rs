@@ -55,7 +55,7 @@ impl<'a> Managed<'a> {
         Ok(Self::new(api, plugin, &repository))
     }
 
-    /// From `PLUGIN/REPOSITORY`, or the name in full.
+    /// From `PLUGIN/REPOSITORY`, or the name in full, once the core has said that it is no image.
     pub(super) fn parse(api: &'a Api, name: &'a str) -> anyhow::Result<Self> {
         let name = name.trim_matches('/');
         let split = name.strip_prefix("artifacts/").unwrap_or(name).split_once('/');
@@ -80,15 +80,11 @@ impl<'a> Managed<'a> {
 
     /// The answer to the call `/{what}` of a package format, which has `what` as a key.
     pub(super) async fn read_of_format(&self, what: &str, query: &[(&str, &str)]) -> anyhow::Result<Value> {
-        let (plugin, message) = (self.plugin, format!("cannot read the {what} of {self}"));
-        let advice = match plugin {
-            "yum" | "mirror" | "ostree" => {
-                format!("This command is not for {plugin}: see `gossamer {plugin} --help`.")
-            }
-            _ => "This command is for npm, maven, apt, cargo, go, nuget, gems, helm, pypi and your own formats. \
-                  See `gossamer repo list` and `gossamer mesh plugins`."
-                .to_owned(),
-        };
+        let message = format!("cannot read the {what} of {self}");
+        let advice = format!(
+            "Check the name with `gossamer ls`. If it is right, the plugin {} lacks this call: see `gossamer mesh plugins`.",
+            self.plugin
+        );
         let unknown = Failure::new(Class::NotFound, &message).advise(advice);
         match self.api.send(self.get(&format!("/{what}")).query(query)).await {
             Ok(answer) => {

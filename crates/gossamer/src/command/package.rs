@@ -1,15 +1,21 @@
 //! `gossamer package`: searches, reinspects and deletes the packages of any format, and purges what was fetched.
 
+mod files;
+
 use anyhow::{Context as _, bail, ensure};
 use gossamer_format::rules::split_version;
+use gossamer_policy::Verb;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
+use super::content::Content;
 use super::managed::Managed;
+use super::repo;
 use crate::api::Api;
 use crate::cli::{Output, Package};
+use crate::names::{self, Resolved};
 use crate::print;
 
 /// The most that a format gives at once.
@@ -30,7 +36,14 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
     | Package::Delete { repository, .. }
     | Package::Reinspect { repository, .. }
     | Package::Purge { repository, .. }) = &command;
-    let repository = Managed::parse(api, repository)?;
+    let resolved = names::resolve(api, repository).await?;
+    let is_purge_of_cache = matches!(command, Package::Purge { .. })
+        && resolved.plugin().is_some()
+        && resolved.may_have(Verb::Offline);
+    if !has_calls_for_packages(&resolved) && !is_purge_of_cache {
+        return without_calls(&command, Content { api, repository: resolved }, output).await;
+    }
+    let repository = Managed::parse(api, resolved.name())?;
     let (call, fields, what) = match &command {
         Package::Search { words, .. } => return search(&repository, &words.join(" "), output).await,
         Package::Reinspect { package, dry_run, .. } => {
@@ -59,6 +72,43 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
         Output::Text => println!("Deleted {} {what} from {repository}.", text(&answer, "deleted")),
     }
     Ok(())
+}
+
+/// A kind that deletes whole versions has them, and one that declares nothing may.
+fn has_calls_for_packages(repository: &Resolved) -> bool {
+    let deletes_versions = repository.may_have(Verb::Delete) && repository.answer.delete_file.is_none();
+    repository.plugin().is_some() && (deletes_versions || repository.answer.verbs.is_none())
+}
+
+async fn without_calls(command: &Package, content: Content<'_>, output: Output) -> anyhow::Result<()> {
+    let repository = &content.repository;
+    let (name, forget) = match command {
+        Package::Delete { package, forget, .. } => (package, forget),
+        Package::Search { .. } => {
+            bail!(repository.refusal("has no search of its own", &format!("use `gossamer ls {repository}`")))
+        }
+        Package::Reinspect { .. } => {
+            bail!(repository.refusal("has nothing to reinspect", "upload a file again"))
+        }
+        Package::Purge { .. } => bail!(repository.refusal(
+            "has no fetched packages",
+            &format!("delete all with `gossamer repo delete {repository}`")
+        )),
+    };
+    repository.require(Verb::Delete)?;
+    ensure!(!forget, repository.refusal("keeps no deleted name taken", "leave out --forget"));
+    let (answer, sentence) = match &repository.answer.delete_file {
+        Some(template) => files::delete(&content, template, name).await?,
+        None => {
+            let is_tag = name.parse::<gossamer_oci::Tag>().is_ok();
+            ensure!(
+                is_tag,
+                repository.refusal("has tags", &format!("name one that `gossamer ls {repository}` shows"))
+            );
+            repo::tags::delete(content.api, &format!("{repository}:{name}"), true).await?
+        }
+    };
+    repo::show(&answer, &sentence, output)
 }
 
 /// Refuses an empty part, such as a script's unset variable, which would otherwise mean everything.
@@ -119,6 +169,9 @@ async fn search(repository: &Managed<'_>, words: &str, output: Output) -> anyhow
             packages.len() > offset,
             "the plugin has listed only {offset} of {total} packages: try again"
         );
+    }
+    if packages.is_empty() && output == Output::Text {
+        eprintln!("Only own packages were searched. `gossamer ls {repository}` also lists fetched ones.");
     }
     match output {
         Output::Json => print::json(&json!({ "total": packages.len(), "packages": packages }))?,

@@ -2,7 +2,7 @@
 
 mod go;
 mod ostree;
-mod progress;
+pub(super) mod progress;
 mod walk;
 
 use std::path::{Path, PathBuf};

@@ -1,31 +1,30 @@
-//! `gossamer repo`: lists, deletes, settings, promotion, snapshots and retention, for all formats.
+//! `gossamer repo`: lists, deletes, settings, promotion, snapshots and retention, for all kinds.
 
 pub(super) mod catalog;
-mod images;
+mod copies;
 pub(super) mod keep;
 mod members;
 pub(super) mod resource;
 mod settings;
-mod tags;
+pub(super) mod tags;
 pub(super) mod writing;
 
-use reqwest::Method;
+use anyhow::{bail, ensure};
+use gossamer_policy::Verb;
 use serde_json::{Value, json};
 
-use super::answer::{items, text};
-use super::managed::Managed;
-use super::ostree::{show_warning, with_flag};
 use crate::api::Api;
-use crate::cli::{Output, Repo};
-use crate::print;
+use crate::cli::{Output, Repo, RepoSet};
+use crate::{names, print};
 
 pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Result<()> {
-    if let Some((answer, sentence)) = images::run(&command, api).await? {
-        return show(&answer, &sentence, output);
-    }
     let (answer, sentence) = match &command {
         Repo::List { words } => return catalog::list(api, words, output).await,
-        Repo::Set(change) => return settings::set(api, change, output).await,
+        Repo::Create { repository } => create(api, repository).await?,
+        Repo::Set(change) => {
+            require_verbs(api, change).await?;
+            return settings::set(api, change, output).await;
+        }
         Repo::Settings { repository } => return settings::show(api, repository, output).await,
         Repo::Delete { repository, yes } if repository.contains(':') => {
             tags::delete(api, repository, *yes).await?
@@ -34,54 +33,64 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             catalog::delete(api, repository.trim_matches('/'), *yes).await?;
             (json!({ "deleted": repository }), format!("Deleted {repository}."))
         }
-        Repo::Promote { from, to, names, force, allow_deletions, dry_run } => {
-            let (from, to) = pair(api, from, to)?;
-            let fields = json!({ "from": from.name, "names": names, "force": force, "dry_run": dry_run });
-            let fields = with_flag(fields, "allow_deletions", *allow_deletions);
-            let answer = to.call(Method::POST, "/promote", fields).await?;
-            show_warning(&answer);
-            let deleted = items(&answer, "deleted").filter_map(|name| name.as_str());
-            let lost = deleted.fold(String::new(), |lines, name| lines + "\nIt loses " + name);
-            let (done, copied, present) = (
-                if *dry_run { "Would promote" } else { "Promoted" },
-                text(&answer, "copied"),
-                text(&answer, "present"),
-            );
-            let attached = attached(&answer);
-            (answer, format!("{done} {copied} files to {to}, which had {present} already.{attached}{lost}"))
-        }
-        Repo::Snapshot { from, to, fetched } => {
-            let (from, to) = pair(api, from, to)?;
-            let fields = with_flag(json!({ "from": from.name }), "fetched", *fetched);
-            let answer = to.call(Method::POST, "/snapshot", fields).await?;
-            show_warning(&answer);
-            (answer, format!("{to} is a snapshot of {from}."))
-        }
-        Repo::DeleteSnapshot { repository } => {
-            let repository = Managed::parse(api, repository)?;
-            (repository.call(Method::DELETE, "/snapshot", json!({})).await?, format!("Deleted {repository}."))
-        }
+        Repo::Promote(options) => copies::promote(api, options).await?,
+        Repo::Snapshot { from, to, fetched } => copies::snapshot(api, from, to, *fetched).await?,
+        Repo::DeleteSnapshot { repository } => copies::delete_snapshot(api, repository).await?,
         Repo::Keep(options) => keep::run(api, options).await?,
     };
     show(&answer, &sentence, output)
 }
 
-/// The line about what comes along with a promotion, if anything does.
-fn attached(answer: &Value) -> String {
-    let count = answer.get("attachments").and_then(Value::as_u64).filter(|count| *count > 0);
-    count.map(|count| format!("\nSignatures and other attachments: {count}.")).unwrap_or_default()
+/// A script can repeat it.
+async fn create(api: &Api, given: &str) -> anyhow::Result<(Value, String)> {
+    let repository = names::resolve(api, given).await?;
+    if repository.plugin().is_none() {
+        bail!(repository.refusal("begins with its first push", "use `podman push` or `docker push`"));
+    }
+    repository.require(Verb::List)?;
+    let is_new = !super::content::exists(api, repository.name()).await?;
+    let mut sentence = format!("{repository} exists already.");
+    if is_new {
+        resource::create(api, repository.name()).await?;
+        sentence = format!("Created {repository}.");
+    }
+    Ok((json!({ "repository": repository.name(), "created": is_new }), sentence))
 }
 
-fn show(answer: &Value, sentence: &str, output: Output) -> anyhow::Result<()> {
+/// Refuses before anything is saved. A flag that only switches something off needs no verb.
+async fn require_verbs(api: &Api, change: &RepoSet) -> anyhow::Result<()> {
+    if change.repository.contains('*') {
+        return Ok(());
+    }
+    let repository = names::resolve(api, &change.repository).await?;
+    if repository.answer.has_image_settings && !change.is_about_packages() {
+        return Ok(());
+    }
+    let has_members = !change.include.is_empty() || !change.assign.is_empty() || change.upload_to.is_some();
+    let needed = [
+        (Verb::Upstream, change.upstream.is_some()),
+        (Verb::Include, has_members),
+        (Verb::MinimumAge, change.minimum_age.as_ref().is_some_and(|age| age != "0")),
+        (Verb::Offline, change.offline),
+        (Verb::Guard, !change.guard.refuse.is_empty()),
+    ];
+    for (verb, is_needed) in needed {
+        if is_needed {
+            repository.require(verb)?;
+        }
+    }
+    ensure!(
+        repository.plugin().is_some() || !change.is_about_packages(),
+        repository
+            .refusal("has no settings for packages", "use --upstream, --refresh, --option or --readers")
+    );
+    Ok(())
+}
+
+pub(super) fn show(answer: &Value, sentence: &str, output: Output) -> anyhow::Result<()> {
     match output {
         Output::Json => print::json(answer)?,
         Output::Text => println!("{sentence}"),
     }
     Ok(())
-}
-
-fn pair<'a>(api: &'a Api, from: &'a str, to: &'a str) -> anyhow::Result<(Managed<'a>, Managed<'a>)> {
-    let (source, target) = (Managed::parse(api, from)?, Managed::parse(api, to)?);
-    anyhow::ensure!(source.plugin == target.plugin, "{from} and {to} belong to different plugins");
-    Ok((source, target))
 }

@@ -51,6 +51,12 @@ struct Client<'a> {
 }
 
 pub(super) async fn run(options: Setup, api: &Api, output: Output) -> anyhow::Result<()> {
+    let resolved = names::resolve(api, &options.repository).await?;
+    // A client can be set up before its format has joined.
+    let is_bundled = Managed::parse(api, &options.repository).is_ok_and(|it| PERSONAL.contains(&it.plugin));
+    if resolved.plugin().is_none() && !is_bundled {
+        bail!(resolved.refusal("needs no set-up", "use `docker login` or `podman login`"));
+    }
     let repository = Managed::parse(api, &options.repository)?;
     check(&options, &repository)?;
     let found = api.find(describing(api, &repository)).await?;
@@ -97,8 +103,7 @@ fn check(options: &Setup, repository: &Managed<'_>) -> anyhow::Result<()> {
     let format = repository.plugin;
     ensure!(
         PERSONAL.contains(&format) || SYSTEM.contains(&format),
-        "{format} is no bundled format. For images, use `docker login` or `podman login`; for other formats, see the \
-         repository's page in the console"
+        "{format} is no bundled format: see the repository's page in the console"
     );
     repository.name.parse::<RepositoryName>()?;
     let flags: [(_, _, &[&str]); 6] = [

@@ -146,7 +146,7 @@ fn with_parts(long: &str) -> String {
     format!("{}/**", long.strip_suffix("/*").unwrap_or(long))
 }
 
-/// Only administrators may list the plugins, so a format that is not bundled is known by what it has stored.
+/// Until a plugin that is not bundled has stored something, releases read a pattern with its name as one of images.
 fn is_of_known_format(given: &str, stored: &[RepositoryName]) -> bool {
     let Some(format) = format_of(given) else { return false };
     let prefix = format!("{PREFIX}{format}/");

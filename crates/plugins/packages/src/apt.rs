@@ -40,11 +40,8 @@ impl Format for Apt {
         description.routes = vec![pool.with("content_type", "application/vnd.debian.binary-package")];
         description.options.insert("architectures".into(), "amd64,arm64".into());
         description.proxy = true;
+        description.signs_indexes_together = true;
         description
-    }
-
-    fn has_groups(&self) -> bool {
-        false
     }
 
     fn route(&self, request: &Request) -> Result<Target> {

@@ -126,6 +126,12 @@ impl Guard {
         }
         self.check_feed(registry_has_scanners)?;
         for block in &self.blocks {
+            if block.format == IMAGE {
+                return Err(
+                    "an image cannot be blocked: delete its tag with `gossamer repo delete NAME:TAG`"
+                        .to_owned(),
+                );
+            }
             let checked = self.check_entry(&block.format, &block.package, &block.reason);
             checked
                 .and(block.parse_versions())
@@ -180,7 +186,9 @@ impl Guard {
 
     fn check_entry(&self, format: &str, package: &str, reason: &str) -> Result<(), String> {
         if !ecosystems::has_packages(format) {
-            return Err(format!("the files of {format} have no packages"));
+            return Err(format!(
+                "the files of {format} have no packages: limit who reads them with --readers"
+            ));
         } else if !self.scope().reach().includes(Some(format).filter(|format| *format != IMAGE)) {
             return Err(format!("{} has nothing of the format {format:.80}", self.scope()));
         }

@@ -43,11 +43,7 @@ pub(super) async fn a_name_stays_taken(repository: Repository<'_>, source: Repos
 async fn a_whole_package_keeps_its_names(repository: Repository<'_>, source: Repository<'_>) {
     let package = json!({ "package": repository.format.package });
     repository.call(Method::DELETE, "/packages", package).await.ok();
-    let name = if source.differs(Difference::PromotesByFileName) {
-        "demo-1.2*".to_owned()
-    } else {
-        format!("{}@{}", source.format.package, source.version(2))
-    };
+    let name = format!("{}@{}", source.format.package, source.version(2));
     let from = json!({ "from": source.full_name(), "names": [name], "force": true });
     repository.call(Method::POST, "/promote", from).await.is_refused(409, TAKEN);
     assert!(repository.listed().await.is_empty());

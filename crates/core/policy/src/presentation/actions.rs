@@ -9,8 +9,8 @@ use super::keys::Keys;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Actions {
     delete_repository: Option<String>,
-    delete_version: Option<String>,
-    delete_file: Option<String>,
+    pub delete_version: Option<String>,
+    pub delete_file: Option<String>,
     promote: Option<Promoted>,
     snapshot: bool,
     /// How the names of those parts end that have an upstream's files.

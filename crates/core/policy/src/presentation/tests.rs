@@ -144,3 +144,11 @@ proptest! {
         prop_assert_eq!(read.package_of("files", &name), version.map(|version| ("a".to_owned(), version.to_owned())));
     }
 }
+
+#[test]
+fn a_verb_of_a_later_release_is_reported_and_spoils_no_other() {
+    let written = serde_json::json!({ "label": "Notes", "verbs": ["minimum_age", "sign"] });
+    let read = super::Presentation::read(written).unwrap();
+    assert_eq!(read.ignored, ["verbs.sign"]);
+    assert_eq!(super::Verb::named(&read.verbs.unwrap()[0]), Some(super::Verb::MinimumAge));
+}

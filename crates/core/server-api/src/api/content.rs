@@ -3,6 +3,25 @@
 use serde_json::Value;
 
 answers! {
+    /// What a name means. The repository need not exist.
+    #[doc(hidden)]
+    struct ResolvedName {
+        /// The canonical spelling, such as `artifacts/npm/shop` for `npm/shop`.
+        repository: String,
+        /// The kind of the repository. Null for images.
+        plugin: Option<String>,
+        /// What the kind can do. Null if its plugin does not say.
+        verbs: Option<Vec<String>>,
+        /// What lists its content: `tags`, `packages` or `files`.
+        view: String,
+        /// The plugin's action `delete_file`, unless it deletes whole versions.
+        delete_file: Option<String>,
+        /// Whether the name, as it was given, is also that of an image that the caller may pull.
+        is_also_image: bool,
+        /// Whether images of that name have settings, from before there was such a plugin.
+        has_image_settings: bool,
+    }
+
     struct ContentRepositories {
         repositories: Vec<RepositorySummary>,
         /// The `offset` of the next page.
@@ -18,6 +37,12 @@ answers! {
         label: String,
         bytes: u64,
         pushed: Option<String>,
+        /// Where its content comes from: `own`, `cache`, `mirror`, `group` or `snapshot`. Only with `after`.
+        #[doc(hidden)]
+        source: Option<String>,
+        /// The team that owns it. Only with `after`, and visitors are not told.
+        #[doc(hidden)]
+        team: Option<String>,
     }
 
     struct ContentRepository {
@@ -65,7 +90,7 @@ answers! {
         is_partial: bool,
         /// Of a package, the highest that was published here, or else the highest.
         version: Option<String>,
-        /// All files of this package or version are an upstream's.
+        /// This file, or all files of this package or version, are an upstream's.
         is_fetched: bool,
         /// With `tag`, where a tag or a file is in the registry.
         stored: Option<String>,
@@ -94,6 +119,11 @@ requests! {
         sort: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         offset: Option<usize>,
+        /// Lists to the end in larger pages: empty for the first, and then the last name of the page before. It needs
+        /// the order `name`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
     }
 
     struct ContentRepositoryQuery {
@@ -121,5 +151,14 @@ requests! {
         sort: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         offset: Option<usize>,
+        /// Lists to the end in larger pages: empty for the first, and then the last name of the page before. It needs
+        /// the order `name` or `version`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
+        /// With `files`: only the file that has this path.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        file: Option<String>,
     }
 }

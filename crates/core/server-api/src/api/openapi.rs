@@ -128,6 +128,10 @@ const OPERATIONS: &[Operation] = &[
         "get content/repositories 200",
         "Repositories as their users name them. Open to all who may pull",
     ),
+    with::<ContentRepositoryQuery, ResolvedName>(
+        "get content/name 200",
+        "The kind, the verbs and the canonical spelling of a repository's name. Open to all",
+    ),
     with::<ContentRepositoryQuery, ContentRepository>(
         "get content/repository 200",
         "A repository's format, and the caller's rights. Needs `pull`",

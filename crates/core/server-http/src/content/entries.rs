@@ -11,7 +11,7 @@ use http::StatusCode;
 
 use super::failed;
 use super::list::{Grouping, List, subdirectory};
-use super::order::Paging;
+use super::order::{DESCRIBED_PAGE, LONG_PAGE, Paging};
 use super::parts::Reader;
 use super::place::{Place, sees_users};
 use super::tags;
@@ -31,9 +31,12 @@ pub(crate) async fn list(
     principal: &Principal,
     repository: &RepositoryName,
     view: &View,
-    Paging { filter, sort, offset }: Paging,
+    Paging { filter, sort, offset, after }: Paging,
 ) -> Result<api::ContentEntries, Problem> {
     let mut list = List::new(filter, sort, offset);
+    if let Some(after) = after {
+        list = list.after(after, if matches!(view, View::Files(_)) { LONG_PAGE } else { DESCRIBED_PAGE });
+    }
     let mut reader = Reader::begin(gateway, principal).await?;
     let package = match view {
         View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) => {
@@ -46,7 +49,7 @@ pub(crate) async fn list(
         match view {
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
             View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
-            View::Files(grouping @ Grouping::Directory(_)) if part.is_fetched() => {
+            View::Files(grouping @ (Grouping::Directory(_) | Grouping::File(_))) if part.is_fetched() => {
                 for root in roots(&mut reader, part).await? {
                     read_files(&mut reader, part, &root, grouping, &mut list).await?;
                 }
@@ -140,7 +143,7 @@ async fn read_files(
     let registry = &reader.gateway.registry;
     let deriving = part.presentation.as_ref().filter(|presentation| presentation.derives_packages());
     let (directory, package) = match grouping {
-        Grouping::Directory(directory) => (Some(directory.as_str()), None),
+        Grouping::Directory(start) | Grouping::File(start) => (Some(start.as_str()), None),
         Grouping::Packages => (None, None),
         Grouping::Versions { package } | Grouping::Version { package, .. } => (None, Some(package)),
     };
@@ -149,6 +152,8 @@ async fn read_files(
         package.filter(|_| deriving.is_none()).cloned(),
     );
     let mut count = 0;
+    // The empty files that still wait are those of the part before.
+    list.settle_empty("");
     list.adds_fetched = part.is_fetched();
     while reader.may_go_on() {
         let mut rows = registry.file_rows(&part.stored, &scan).await.map_err(|error| unreadable(&error))?;

@@ -21,6 +21,8 @@ const VERSION_BYTES: usize = 48;
 pub(crate) enum Grouping {
     /// Empty, or with a slash at its end.
     Directory(String),
+    /// The files that have exactly this path.
+    File(String),
     Packages,
     Versions {
         package: String,
@@ -42,6 +44,10 @@ pub(super) struct List {
     filter: Filter,
     sort: Sort,
     offset: usize,
+    after: Option<String>,
+    length: usize,
+    /// Whether entries after the page were dropped.
+    has_more: bool,
     /// The tags and files that can still be on the page.
     single: Vec<Entry>,
     single_count: usize,
@@ -79,6 +85,9 @@ impl List {
             filter,
             sort,
             offset,
+            after: None,
+            length: PAGE,
+            has_more: false,
             single: Vec::new(),
             single_count: 0,
             empty: Vec::new(),
@@ -88,6 +97,11 @@ impl List {
             others: 0,
             is_partial: false,
         }
+    }
+
+    /// Makes it the page of this length that follows a name, or with an empty name the first.
+    pub(super) fn after(self, name: String, length: usize) -> Self {
+        Self { after: Some(name), length, ..self }
     }
 
     pub(super) fn add_tag(&mut self, stored: &str, row: &TagRow) {
@@ -121,6 +135,7 @@ impl List {
                     None => self.keep_file(stored, row),
                 }
             }
+            (Grouping::File(path), _) if *path == row.name => self.keep_file(stored, row),
             (Grouping::Packages, None) => self.others += 1,
             (Grouping::Packages, Some((package, version))) if self.filter.admits(package) => {
                 self.group("package", package, row, Some(version));
@@ -135,7 +150,10 @@ impl List {
             {
                 self.keep_file(stored, row);
             }
-            (Grouping::Packages | Grouping::Versions { .. } | Grouping::Version { .. }, _) => {}
+            (
+                Grouping::File(_) | Grouping::Packages | Grouping::Versions { .. } | Grouping::Version { .. },
+                _,
+            ) => {}
         }
     }
 
@@ -151,6 +169,8 @@ impl List {
         let total = self.single_count + self.groups.len();
         self.single.extend(std::mem::take(&mut self.groups).into_values());
         self.prune();
+        let end = self.offset + self.length;
+        let has_next = self.has_more && (self.after.is_some() || end < REACHED_MAX);
         let entries = self.single.into_iter().skip(self.offset).map(|Entry { mut shown, pushed, .. }| {
             shown.pushed = pushed.and_then(timestamp);
             shown
@@ -158,14 +178,14 @@ impl List {
         Fields::<api::ContentEntries> {
             entries: entries.collect(),
             total,
-            next: Some(self.offset + PAGE).filter(|next| *next < total.min(REACHED_MAX)),
+            next: has_next.then_some(end),
             others: self.others,
             is_partial: self.is_partial,
         }
         .build()
     }
 
-    fn settle_empty(&mut self, next: &str) {
+    pub(super) fn settle_empty(&mut self, next: &str) {
         while let Some((stored, row)) = self.empty.pop() {
             match next.strip_prefix(&row.name).filter(|rest| !rest.is_empty()) {
                 Some(rest) if rest.starts_with('/') => {}
@@ -178,6 +198,7 @@ impl List {
     fn keep_file(&mut self, stored: &str, row: &FileRow) {
         let mut entry = Entry { pushed: Some(row.pushed), ..Entry::new("file", &row.name) };
         entry.shown.bytes = row.bytes;
+        entry.shown.is_fetched = self.adds_fetched;
         self.keep(entry, stored, Some(&row.tag));
     }
 
@@ -186,7 +207,7 @@ impl List {
         entry.shown.tag = tag.map(str::to_owned);
         self.single.push(entry);
         self.single_count += 1;
-        if self.single.len() >= 3 * (self.offset + PAGE) {
+        if self.single.len() >= 3 * (self.offset + self.length) {
             self.prune();
         }
     }
@@ -218,11 +239,18 @@ impl List {
         group.shown.is_fetched &= self.adds_fetched;
     }
 
-    /// Sorts, with directories before files, and drops what comes after the page.
+    /// Sorts, and drops what comes after the page. Pages by offset have directories before files.
     fn prune(&mut self) {
-        self.single.sort_by_cached_key(|Entry { shown, pushed, .. }| {
-            (shown.count.is_none(), self.sort.key(&shown.name, *pushed, shown.bytes))
-        });
-        self.single.truncate(self.offset + PAGE);
+        if let Some(after) = &self.after {
+            let start = self.sort.position(after);
+            self.single.retain(|entry| after.is_empty() || self.sort.position(&entry.shown.name) > start);
+            self.single.sort_by_cached_key(|entry| self.sort.position(&entry.shown.name));
+        } else {
+            self.single.sort_by_cached_key(|Entry { shown, pushed, .. }| {
+                (shown.count.is_none(), self.sort.key(&shown.name, *pushed, shown.bytes))
+            });
+        }
+        self.has_more |= self.single.len() > self.offset + self.length;
+        self.single.truncate(self.offset + self.length);
     }
 }

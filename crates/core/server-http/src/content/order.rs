@@ -8,6 +8,12 @@ use time::OffsetDateTime;
 /// The entries of a page.
 pub(super) const PAGE: usize = 50;
 
+/// With [`Paging::after`], the tags or repositories of a page. Each of them takes further queries.
+pub(super) const DESCRIBED_PAGE: usize = 200;
+
+/// With [`Paging::after`], the other entries of a page. Each page reads all files again.
+pub(super) const LONG_PAGE: usize = 10_000;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Sort {
@@ -28,9 +34,16 @@ pub(crate) struct Paging {
     pub(crate) filter: Filter,
     pub(crate) sort: Sort,
     pub(crate) offset: usize,
+    /// In place of an offset, the last name of the page before. It is empty for the first page.
+    pub(crate) after: Option<String>,
 }
 
 impl Sort {
+    /// A key that only this name has, so that a page can begin after it.
+    pub(super) fn position(self, name: &str) -> impl Ord + use<> {
+        (self.key(name, None, 0), name.to_owned())
+    }
+
     /// Of what was pushed at the same time, the higher number counts as newer.
     pub(super) fn key(self, name: &str, pushed: Option<OffsetDateTime>, bytes: u64) -> impl Ord + use<> {
         let time = pushed.map_or(0, OffsetDateTime::unix_timestamp_nanos);

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::refusal::Code;
 use gossamer_registry::browse::{RepositoryRow, SLICE};
@@ -14,7 +13,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout};
 
 use super::failed;
-use super::place::Place;
+use super::place::{Place, repository_of};
 
 /// The pages that are made at once. Visitors cannot take the turns of users.
 static OF_USERS: Semaphore = Semaphore::const_new(4);
@@ -99,12 +98,13 @@ impl<'a> Reader<'a> {
         package: Option<&str>,
     ) -> Result<(Place, Vec<Place>), Problem> {
         let rows = self.candidates(name.as_str()).await?;
-        let is_part = rows.iter().any(|row| row.name == *name) && owner_key(name) != name.as_str();
+        let whole = repository_of(self.gateway, name);
+        let is_part = rows.iter().any(|row| row.name == *name) && whole != name.as_str();
         let may_pull = self.gateway.access.may_on_whole(self.principal, Action::Pull, name).await;
         let mut parts = self.visible(rows, name.as_str(), package).await;
         if parts.is_empty() && is_part && may_pull {
-            let rows = self.candidates(owner_key(name)).await?;
-            parts = self.visible(rows, owner_key(name), package).await;
+            let rows = self.candidates(whole).await?;
+            parts = self.visible(rows, whole, package).await;
         }
         match parts.first() {
             Some(first) => Ok((first.clone(), parts)),
@@ -127,7 +127,7 @@ impl<'a> Reader<'a> {
         repository: &str,
         package: Option<&str>,
     ) -> Vec<Place> {
-        let rows = rows.into_iter().filter(|row| owner_key(&row.name) == repository);
+        let rows = rows.into_iter().filter(|row| repository_of(self.gateway, &row.name) == repository);
         let (named, others): (Vec<_>, Vec<_>) = rows
             .map(|row| Place::of(self.gateway, row.name))
             .partition(|place| package.is_some_and(|package| place.is_named_after(package)));

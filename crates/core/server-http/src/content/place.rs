@@ -25,9 +25,9 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) fn of(gateway: &Gateway, stored: RepositoryName) -> Self {
-        let plugin = stored.plugin().map(|plugin| plugin.to_string());
+        let plugin = gateway.directory.snapshot().plugin_of_path(&stored).map(|plugin| plugin.to_string());
         let presentation = plugin.as_deref().and_then(|plugin| gateway.presentation(plugin));
-        Self { repository: owner_key(&stored).to_owned(), stored, plugin, presentation }
+        Self { repository: repository_of(gateway, &stored).to_owned(), stored, plugin, presentation }
     }
 
     /// Empty if the repository has no parts.
@@ -80,6 +80,14 @@ impl Place {
     /// None if the access policy has failed.
     pub(crate) async fn is_visible(&self, gateway: &Gateway, principal: &Principal) -> Option<bool> {
         gateway.access.try_may(principal, Action::Pull, &self.stored).await
+    }
+}
+
+/// Only a plugin's repositories have parts.
+pub(super) fn repository_of<'a>(gateway: &Gateway, stored: &'a RepositoryName) -> &'a str {
+    match gateway.directory.snapshot().plugin_of_path(stored) {
+        Some(_) => owner_key(stored),
+        None => stored.as_str(),
     }
 }
 

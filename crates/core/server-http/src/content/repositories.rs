@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_events::{owner_key, snapshot_marks_of_any};
+use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::browse::RepositoryRow;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
@@ -15,9 +16,10 @@ use time::OffsetDateTime;
 
 use super::failed;
 use super::list::timestamp;
-use super::order::{Filter, PAGE, Paging};
+use super::order::{DESCRIBED_PAGE, Filter, PAGE, Paging};
 use super::parts::Reader;
-use super::place::{Place, may_browse, shown_name};
+use super::place::{Place, may_browse, repository_of, sees_users, shown_name};
+use super::source;
 
 const RIGHTS: [(&str, Action); 4] = [
     ("create", Action::Create),
@@ -29,21 +31,32 @@ const RIGHTS: [(&str, Action); 4] = [
 pub(crate) async fn list(
     gateway: &Gateway,
     principal: &Principal,
-    Paging { filter, sort, offset }: Paging,
+    caches: Option<&Caches>,
+    Paging { filter, sort, offset, after }: Paging,
 ) -> Result<api::ContentRepositories, Problem> {
     may_browse(gateway, principal).await?;
     let mut reader = Reader::begin(gateway, principal).await?;
     let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
     for row in reader.candidates("").await? {
-        grouped.entry(owner_key(&row.name).to_owned()).or_default().push(row);
+        grouped.entry(repository_of(gateway, &row.name).to_owned()).or_default().push(row);
+    }
+    if after.is_some() {
+        // A cache of images has nothing under its own name.
+        for (name, _) in caches.iter().flat_map(|caches| caches.prefixes()) {
+            grouped.entry(name.to_string()).or_insert(vec![RepositoryRow { name, bytes: 0, pushed: None }]);
+        }
     }
     let mut grouped: Vec<_> = grouped.into_iter().collect();
-    grouped.sort_by_cached_key(|(name, parts)| {
-        let (pushed, bytes) = totals(parts);
-        sort.key(shown_name(name), pushed, bytes)
-    });
+    match &after {
+        Some(after) => grouped.retain(|(name, _)| name > after),
+        None => grouped.sort_by_cached_key(|(name, parts)| {
+            let (pushed, bytes) = totals(parts);
+            sort.key(shown_name(name), pushed, bytes)
+        }),
+    }
     // Rights cost most, so they are checked only up to the end of the page.
-    let end = offset.saturating_add(PAGE);
+    let length = if after.is_some() { DESCRIBED_PAGE } else { PAGE };
+    let end = offset.saturating_add(length);
     let mut found = Vec::new();
     for (_, parts) in grouped {
         if found.len() > end || !reader.may_go_on() {
@@ -52,7 +65,18 @@ pub(crate) async fn list(
         found.extend(summary(&mut reader, &filter, parts).await);
     }
     let next = (found.len() > end).then_some(end);
-    let repositories = found.into_iter().skip(offset).take(PAGE).collect();
+    let mut repositories: Vec<_> = found.into_iter().skip(offset).take(length).collect();
+    if after.is_some() {
+        let teams = if sees_users(gateway, principal).await {
+            gateway.registry.team_shares()
+        } else {
+            Default::default()
+        };
+        for summary in &mut repositories {
+            summary.team = teams.owner(&summary.repository).map(|share| share.team.to_string());
+            summary.source = source::of(gateway, caches, summary).await.map(str::to_owned);
+        }
+    }
     Ok(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build())
 }
 
@@ -139,6 +163,8 @@ async fn summary(
             label,
             bytes,
             pushed: pushed.and_then(timestamp),
+            source: None,
+            team: None,
         }
         .build(),
     )

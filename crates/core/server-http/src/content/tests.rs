@@ -108,3 +108,26 @@ fn a_prerelease_is_below_its_release_in_the_spelling_of_each_format() {
         assert!(rising.iter().rev().is_sorted_by_key(|name| Sort::Version.key(name, None, 0)), "{rising:?}");
     }
 }
+
+#[test]
+fn pages_after_a_name_have_each_entry_once_even_if_names_sort_alike() {
+    let mut stored = ["A1", "a01", "a1", "a10", "a2", "b/x", "b/y", "c", "v1", "z/x"];
+    stored.sort_unstable();
+    for (length, sort) in (1..=10).flat_map(|length| [(length, Sort::Name), (length, Sort::Version)]) {
+        let mut listed: Vec<String> = Vec::new();
+        loop {
+            let after = listed.last().cloned().unwrap_or_default();
+            let mut list = List::new(Filter::new(None), sort, 0).after(after, length);
+            for name in stored {
+                list.add_file(&Grouping::Directory(String::new()), "stored", &file(name, None, 0));
+            }
+            let page = list.page();
+            listed.extend(page.entries.into_iter().map(|entry| entry.name));
+            if page.next.is_none() {
+                break;
+            }
+        }
+        listed.sort();
+        assert_eq!(listed, ["A1", "a01", "a1", "a10", "a2", "b/", "c", "v1", "z/"], "{length} {sort:?}");
+    }
+}

@@ -112,6 +112,7 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
         .route("/api/v1/certificate", get(boxed(&admin, certificate::show)))
         .route("/api/v1/content/formats", get(boxed(&admin, content::formats)))
+        .route("/api/v1/content/name", get(boxed(&admin, content::name)))
         .route("/api/v1/content/repositories", get(boxed(&admin, content::repositories)))
         .route("/api/v1/content/repository", get(boxed(&admin, content::repository)))
         .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))

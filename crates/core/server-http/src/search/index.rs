@@ -95,6 +95,14 @@ impl Index {
 
     /// Another version of a plugin may show other names.
     fn follow_presentations(&mut self, gateway: &Gateway) {
+        let snapshot = gateway.directory.snapshot();
+        for part in self.parts.values_mut().filter(|part| part.place.plugin.is_none()) {
+            // The part was stored before its plugin joined.
+            if let Some(plugin) = snapshot.plugin_of_path(&part.place.stored) {
+                self.presentations.entry(plugin.to_string()).or_default();
+                *part = Part::new(Place::of(gateway, part.place.stored.clone()), part.summary.clone());
+            }
+        }
         for (plugin, known) in &mut self.presentations {
             let Some(active) = gateway.presentation(plugin) else { continue };
             if known.as_ref() == Some(&active) {

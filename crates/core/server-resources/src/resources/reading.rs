@@ -180,6 +180,12 @@ impl Resources {
 // === repositories ===
 
 impl Resources {
+    /// Whether the catalog has settings of this repository.
+    #[doc(hidden)]
+    pub fn has_settings(&self, name: &str) -> bool {
+        self.in_force().0.entry(Kind::Repository, name).is_some()
+    }
+
     /// Settings for images called `npm/shop` would be a misunderstanding, unless they are older than that format.
     pub(super) fn check_repository_name(&self, name: &str) -> Result<(), Error> {
         parse_name(name).map_err(|error| error.about(Kind::Repository, name))?;
@@ -187,7 +193,7 @@ impl Resources {
         let mut components = name.split('/');
         let first = components.next().unwrap_or_default();
         let second = components.next();
-        if self.in_force().0.entry(Kind::Repository, name).is_some() {
+        if self.has_settings(name) {
             Ok(())
         } else if formats.contains(first) && second.is_some() {
             Err(Error::ShortName(name.to_owned()))

@@ -53,7 +53,8 @@ impl Shared {
     ) -> Result<Settings> {
         let has_packages = !matches!(self.hosting, Hosting::Files);
         if (!has_packages && new.hiding_uploads.is_some())
-            || (new.selections().next().is_some() && !(has_packages && self.format.has_groups()))
+            || (new.selections().next().is_some()
+                && (!has_packages || self.description.signs_indexes_together))
         {
             return Err(Error::invalid(format!(
                 "a repository of the format {} cannot be a group",

@@ -13,7 +13,9 @@ pub(super) async fn run(name: &str, api: &Api, output: Output) -> anyhow::Result
     let answer = api.call::<RemovedPlugin>(request).await?;
     let unheard = answer.typed.unheard.join(", ");
     answer.print(output, |_| {
-        println!("Removed the routes, pins, claims and lanes of {name}. Its artifacts stay: see `gossamer repo list`.");
+        println!(
+            "Removed the routes, pins, claims and lanes of {name}. Its artifacts stay: see `gossamer ls`."
+        );
     })?;
     anyhow::ensure!(
         unheard.is_empty(),

@@ -1,6 +1,6 @@
 //! Lists and deletes repositories as users know them: a plugin stores each of its own in several OCI repositories.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
@@ -43,14 +43,21 @@ fn format(parts: &[RepositoryName]) -> String {
 
 pub(super) async fn list(api: &Api, words: &[String], output: Output) -> anyhow::Result<()> {
     let found = search(api, &words.join(" ")).await?;
+    let mut known: Vec<_> = found.values().filter_map(|parts| parts.first().cloned()).collect();
+    names::retain_known(api, &mut known).await?;
+    let formats: BTreeSet<_> =
+        known.iter().filter_map(RepositoryName::plugin).map(|plugin| plugin.to_string()).collect();
     let mut described = Vec::new();
     let mut rows = Vec::new();
     for (name, parts) in &found {
+        let (format, short) = match formats.get(&format(parts)) {
+            Some(format) => (format.as_str(), names::short(name)),
+            None => ("oci", name.as_str()),
+        };
         // Where an image has the short name, only the long one leads to the format's repository.
-        let short = names::short(name);
         let shown = if found.contains_key(short) { name.as_str() } else { short };
-        described.push(json!({ "name": name, "short_name": short, "format": format(parts) }));
-        rows.push([shown.to_owned(), format(parts)]);
+        described.push(json!({ "name": name, "short_name": short, "format": format }));
+        rows.push([shown.to_owned(), format.to_owned()]);
     }
     rows.sort();
     match output {
@@ -67,9 +74,10 @@ pub(super) async fn delete(api: &Api, given: &str, is_confirmed: bool) -> anyhow
     let Some(mut parts) = found.remove(name) else {
         // `go/main` is also a part of `artifacts/cargo/main`.
         let is_alike = |like: &&String| format!("/{like}").contains(&format!("/{name}"));
-        let advice = found.keys().find(is_alike).map_or("See `gossamer repo list`.".to_owned(), |like| {
-            format!("Did you mean {}?", names::short(like))
-        });
+        let advice = found
+            .keys()
+            .find(is_alike)
+            .map_or("See `gossamer ls`.".to_owned(), |like| format!("Did you mean {}?", names::short(like)));
         bail!(
             Failure::new(Class::NotFound, format!("there is no repository {name} that you may pull"))
                 .advise(advice)

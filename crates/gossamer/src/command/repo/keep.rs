@@ -4,6 +4,7 @@ use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::refusal::released;
+use gossamer_policy::Verb;
 use gossamer_server::api::KeepRule;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -32,6 +33,9 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     let (name, keeper) = if names::is_image(api, given).await? {
         (given.to_owned(), Keeper::Core(api, given))
     } else {
+        if wanted(options).is_some_and(|rule| !rule.keeps_all()) {
+            names::resolve(api, given).await?.require(Verb::Keep)?;
+        }
         let repository = Managed::parse(api, given)?;
         (repository.to_string(), Keeper::Plugin(repository))
     };

@@ -15,7 +15,11 @@ use crate::exit::{Class, Failure};
 const NAMED_MAX: usize = 10;
 
 /// Returns the result as JSON, and in words.
-pub(super) async fn delete(api: &Api, name: &str, is_confirmed: bool) -> anyhow::Result<(Value, String)> {
+pub(in crate::command) async fn delete(
+    api: &Api,
+    name: &str,
+    is_confirmed: bool,
+) -> anyhow::Result<(Value, String)> {
     let (repository, tag) = parse(name)?;
     let mut image = find(api, &repository, &tag).await?;
     if !is_confirmed {
@@ -48,9 +52,7 @@ async fn find(api: &Api, repository: &RepositoryName, tag: &Tag) -> anyhow::Resu
     let request = api.request(Method::GET, "/api/v1/content/artifact").query(&query);
     let Some(answer) = api.find(request).await? else {
         let unknown = Failure::new(Class::NotFound, format!("{repository} has no tag {tag}"));
-        return Err(unknown
-            .advise("See `gossamer repo list`, and the repository's tags in the console.")
-            .into());
+        return Err(unknown.advise(format!("See `gossamer ls {repository}`.")).into());
     };
     answer.json().await.context("cannot read the core's answer")
 }

@@ -8,6 +8,8 @@ use gossamer_oci::RepositoryName;
 use gossamer_policy::Shows;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
+use gossamer_server_cache::cache::Caches;
+use gossamer_server_resources::resources::Resources;
 
 use super::Admin;
 use super::input::{QueryOf, bad, field, query};
@@ -44,14 +46,27 @@ pub(super) async fn formats(
     Ok(Json(Fields::<api::Formats> { formats, may_create }.build()))
 }
 
+pub(super) async fn name(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    resources: Option<Extension<Arc<Resources>>>,
+    wanted: QueryOf<api::ContentRepositoryQuery>,
+) -> Result<Json<api::ResolvedName>, Problem> {
+    // A router that an embedding program has put together has no resources.
+    let Some(Extension(resources)) = resources else { return Err(super::unknown().await) };
+    let given: RepositoryName = field("repository", &query(wanted)?.repository)?;
+    content::name::resolve(&admin.gateway, &resources, &principal, &given).await.map(Json)
+}
+
 pub(super) async fn repositories(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
+    caches: Option<Extension<Caches>>,
     wanted: QueryOf<api::ContentRepositoriesQuery>,
 ) -> Result<Json<api::ContentRepositories>, Problem> {
-    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset } = query(wanted)?.into();
-    let paging = parse_paging(filter, sort, offset)?;
-    content::repositories::list(&admin.gateway, &principal, paging).await.map(Json)
+    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset, after } = query(wanted)?.into();
+    let paging = parse_paging(filter, sort, offset, after)?;
+    content::repositories::list(&admin.gateway, &principal, caches.as_deref(), paging).await.map(Json)
 }
 
 pub(super) async fn repository(
@@ -77,9 +92,17 @@ pub(super) async fn entries(
         filter,
         sort,
         offset,
+        after,
+        file,
     } = query(wanted)?.into();
-    let view = parse_view(&view, package, version, directory)?;
-    let paging = parse_paging(filter, sort, offset)?;
+    let view = match (parse_view(&view, package, version, directory)?, file) {
+        (view, None) => view,
+        (View::Files(Grouping::Directory(directory)), Some(file)) => {
+            View::Files(Grouping::File(directory + &file))
+        }
+        (_, Some(_)) => return Err(bad("file: it needs the view `files`")),
+    };
+    let paging = parse_paging(filter, sort, offset, after)?;
     if paging.sort == Sort::Largest && !matches!(view, View::Files(_)) {
         return Err(bad("sort: images cannot be sorted by size"));
     }
@@ -94,12 +117,13 @@ fn parse_paging(
     filter: Option<String>,
     sort: Option<String>,
     offset: Option<usize>,
+    after: Option<String>,
 ) -> Result<Paging, Problem> {
-    Ok(Paging {
-        filter: Filter::new(filter.as_deref()),
-        sort: field::<Option<Sort>>("sort", &sort)?.unwrap_or_default(),
-        offset: offset.unwrap_or(0),
-    })
+    let sort = field::<Option<Sort>>("sort", &sort)?.unwrap_or_default();
+    if after.is_some() && (offset.is_some() || !matches!(sort, Sort::Name | Sort::Version)) {
+        return Err(bad("after: it needs the order `name` or `version`, and no offset"));
+    }
+    Ok(Paging { filter: Filter::new(filter.as_deref()), sort, after, offset: offset.unwrap_or(0) })
 }
 
 fn parse_view(

@@ -64,7 +64,7 @@ impl Selection {
             return Err(Failure::Unknown(format!("no tag of {from} matches {pattern:?}")));
         }
         if self.tags.is_empty() {
-            return Err(Failure::Unknown(format!("{from} has no tags: see `gossamer repo list`")));
+            return Err(Failure::Unknown(format!("{from} has no tags: see `gossamer ls`")));
         }
         Ok(())
     }

@@ -1,0 +1,159 @@
+//! Reads what the core lists of repositories of any kind, to the last page.
+
+use anyhow::ensure;
+use gossamer_oci::refusal::Code;
+use gossamer_server::api::{
+    ContentEntries, ContentEntry, ContentRepositories, ContentRepository, RepositorySummary,
+};
+use gossamer_wildcard::split_version;
+use reqwest::Method;
+
+use crate::api::Api;
+use crate::exit::{Class, Failure};
+use crate::names::{self, Resolved};
+
+/// The content of one repository.
+pub(super) struct Content<'a> {
+    pub(super) api: &'a Api,
+    pub(super) repository: Resolved,
+}
+
+/// The repositories whose short names contain these words.
+pub(super) async fn repositories(api: &Api, words: &str) -> anyhow::Result<Vec<RepositorySummary>> {
+    let mut all: Vec<RepositorySummary> = Vec::new();
+    loop {
+        let after = all.last().map_or("", |last| &last.repository);
+        let query = [("sort", "name"), ("filter", words), ("after", after)];
+        let request = api.request(Method::GET, "/api/v1/content/repositories").query(&query);
+        let page: ContentRepositories = api.call(request).await?.typed;
+        ensure!(!page.is_partial, partial());
+        all.extend(page.repositories);
+        if page.next.is_none() {
+            return Ok(all);
+        }
+    }
+}
+
+/// `name` is in full.
+pub(super) async fn exists(api: &Api, name: &str) -> anyhow::Result<bool> {
+    let request = api.request(Method::GET, "/api/v1/content/repository").query(&[("repository", name)]);
+    match api.call::<ContentRepository>(request).await {
+        // For the name of a part, the core answers with its repository.
+        Ok(found) => Ok(found.typed.repository == name),
+        Err(error) if Failure::code_of(&error) == Some(Code::UnknownRepository) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+fn partial() -> Failure {
+    Failure::new(Class::Unavailable, "the core could not read the whole list")
+        .advise("Try again, or name a package or a directory.")
+}
+
+impl<'a> Content<'a> {
+    pub(super) async fn of(api: &'a Api, given: &str) -> anyhow::Result<Self> {
+        let repository = names::resolve(api, given).await?;
+        if repository.is_guessed {
+            // Wrong credentials also keep a core from resolving a name.
+            api.get("/api/v1/version").await?;
+            anyhow::bail!(
+                "this command needs a core of 0.4.0 or later: use `gossamer repo list` or the console"
+            );
+        }
+        Ok(Self { api, repository })
+    }
+
+    pub(super) fn has_packages(&self) -> bool {
+        self.repository.answer.view == "packages"
+    }
+
+    /// Its tags, its packages or its top directory.
+    pub(super) async fn top(&self) -> anyhow::Result<Vec<ContentEntry>> {
+        self.entries(&self.repository.answer.view, "name", &[]).await
+    }
+
+    pub(super) async fn directory(&self, path: &str) -> anyhow::Result<Vec<ContentEntry>> {
+        self.entries("files", "name", &[("directory", path)]).await
+    }
+
+    /// The highest comes first.
+    pub(super) async fn versions(&self, package: &str) -> anyhow::Result<Vec<ContentEntry>> {
+        self.entries("packages", "version", &[("package", package)]).await
+    }
+
+    pub(super) async fn files_of(&self, package: &str, version: &str) -> anyhow::Result<Vec<ContentEntry>> {
+        let files = self.entries("packages", "name", &[("package", package), ("version", version)]).await?;
+        Ok(served(files))
+    }
+
+    /// The name under which a package is stored, for formats that accept several spellings.
+    pub(super) async fn spelling(&self, package: &str) -> anyhow::Result<String> {
+        let normalised =
+            |name: &str| gossamer_guards::ecosystems::normalised_in(self.repository.kind(), name);
+        if !self.versions(package).await?.is_empty() {
+            return Ok(package.to_owned());
+        }
+        let alike = self.entries("packages", "name", &[("filter", package)]).await?;
+        let same = alike.into_iter().find(|other| normalised(&other.name) == normalised(package));
+        Ok(same.map_or_else(|| package.to_owned(), |same| same.name))
+    }
+
+    /// The file with this path, if there is one.
+    pub(super) async fn file(&self, path: &str) -> anyhow::Result<Vec<ContentEntry>> {
+        Ok(served(self.entries("files", "name", &[("file", path.trim_start_matches('/'))]).await?))
+    }
+
+    /// The files of `NAME@VERSION`, or else the file with this path, which may have an `@` too.
+    pub(super) async fn files(&self, name: &str) -> anyhow::Result<Vec<ContentEntry>> {
+        if self.has_packages()
+            && let (package, Some(version)) = split_version(name)
+        {
+            let files = self.files_of(&self.spelling(package).await?, version).await?;
+            if !files.is_empty() {
+                return Ok(files);
+            }
+        }
+        self.file(name).await
+    }
+
+    pub(super) fn lacks(&self, name: &str) -> Failure {
+        let repository = &self.repository;
+        let package = match split_version(name) {
+            (package, Some(_)) if self.has_packages() => format!(" {package}"),
+            _ => String::new(),
+        };
+        Failure::new(Class::NotFound, format!("{repository} does not store {name:?}"))
+            .advise(format!("See `gossamer ls {repository}{package}`."))
+    }
+
+    async fn entries(
+        &self,
+        view: &str,
+        sort: &str,
+        selection: &[(&str, &str)],
+    ) -> anyhow::Result<Vec<ContentEntry>> {
+        let mut all: Vec<ContentEntry> = Vec::new();
+        loop {
+            let after = all.last().map_or("", |last| &last.name);
+            let query =
+                [("repository", self.repository.name()), ("view", view), ("sort", sort), ("after", after)];
+            let request =
+                self.api.request(Method::GET, "/api/v1/content/entries").query(&query).query(selection);
+            let page: ContentEntries = self.api.call(request).await?.typed;
+            ensure!(!page.is_partial, partial());
+            all.extend(page.entries);
+            if page.next.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+}
+
+/// Of files with one name, an own one hides a fetched one, and that of the latest upstream those of earlier ones.
+fn served(mut files: Vec<ContentEntry>) -> Vec<ContentEntry> {
+    files.sort_by_cached_key(|file| {
+        (file.name.clone(), file.is_fetched, std::cmp::Reverse(file.pushed.clone()))
+    });
+    files.dedup_by(|later, first| later.name == first.name);
+    files
+}

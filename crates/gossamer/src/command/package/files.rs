@@ -1,0 +1,57 @@
+//! `gossamer package delete` for the kinds that delete one file at a time, such as yum and static.
+
+use anyhow::{Context as _, ensure};
+use gossamer_oci::escape;
+use gossamer_server::api::ContentEntry;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::command::content::{self, Content};
+
+/// `template` is the plugin's action `delete_file`. Returns the result as JSON, and in words.
+pub(super) async fn delete(
+    content: &Content<'_>,
+    template: &str,
+    given: &str,
+) -> anyhow::Result<(Value, String)> {
+    let Content { api, repository } = content;
+    ensure!(content::exists(api, repository.name()).await?, content.lacks(given));
+    let mut files = select(content, given).await?;
+    ensure!(!files.is_empty(), content.lacks(given));
+    files.retain(|file| !file.is_fetched);
+    ensure!(
+        !files.is_empty(),
+        "{given} is an upstream's file: see `gossamer package purge` and `gossamer repo keep`"
+    );
+    let own_name = repository.name().splitn(3, '/').last().unwrap_or_default();
+    let count = files.len();
+    for (done, file) in files.iter().enumerate() {
+        // A URL would resolve these to another file.
+        ensure!(!file.name.split('/').any(|it| matches!(it, "." | "..")), "no URL can name {:?}", file.name);
+        let part = file.stored.as_deref().and_then(|stored| stored.rsplit('/').next()).unwrap_or_default();
+        let path = template
+            .replace("{repository}", own_name)
+            .replace("{part}", part)
+            .replace("{name}", &escape::path(&file.name).to_string());
+        let deletion = api.request(Method::DELETE, &format!("/artifacts/{}{path}", repository.kind()));
+        let deleted = api.send(deletion).await;
+        deleted
+            .with_context(|| format!("cannot delete {:?}; {done} of {count} files are deleted", file.name))?;
+    }
+    Ok((json!({ "deleted": count }), format!("Deleted {count} files of {given} from {repository}.")))
+}
+
+/// Only the exact spelling counts, since another may be another package.
+async fn select(content: &Content<'_>, given: &str) -> anyhow::Result<Vec<ContentEntry>> {
+    let mut files = content.file(given).await?;
+    if !files.is_empty() || !content.has_packages() {
+        return Ok(files);
+    }
+    let (package, wanted) = super::parse(given)?;
+    for version in content.versions(package).await? {
+        if wanted.is_none_or(|wanted| wanted == version.name) {
+            files.extend(content.files_of(package, &version.name).await?);
+        }
+    }
+    Ok(files)
+}

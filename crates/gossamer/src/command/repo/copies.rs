@@ -1,0 +1,90 @@
+//! `gossamer repo promote`, `snapshot` and `delete-snapshot`. The core copies images, and a plugin its own files.
+
+use anyhow::ensure;
+use gossamer_oci::escape;
+use gossamer_policy::Verb;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::api::Api;
+use crate::cli::RepoPromote;
+use crate::command::answer::{items, text};
+use crate::command::managed::Managed;
+use crate::command::ostree::{show_warning, with_flag};
+use crate::names::{self, Resolved};
+
+/// The result as JSON, and in words.
+type Done = (Value, String);
+
+pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<Done> {
+    let RepoPromote { from, to, names, force, allow_deletions, dry_run } = options;
+    let (from, to) = pair(api, from, to, Verb::Promote).await?;
+    let fields = json!({ "from": from.name(), "repository": to.name(), "names": names, "force": force, "dry_run": dry_run });
+    let (answer, unit) = match to.plugin() {
+        Some(plugin) => {
+            let fields = with_flag(fields, "allow_deletions", *allow_deletions);
+            (Managed::new(api, plugin, to.name()).call(Method::POST, "/promote", fields).await?, "files")
+        }
+        None => {
+            ensure!(!allow_deletions, to.refusal("has no refs", "leave out --allow-deletions"));
+            (post(api, "/api/v1/images/promote", &fields).await?, "tags")
+        }
+    };
+    show_warning(&answer);
+    let done = if *dry_run { "Would promote" } else { "Promoted" };
+    let copied = text(&answer, "copied");
+    let present = text(&answer, "present");
+    let mut lines = vec![format!("{done} {copied} {unit} to {to}, which had {present} already.")];
+    if let Some(count @ 1..) = answer.get("attachments").and_then(Value::as_u64) {
+        lines.push(format!("Signatures and other attachments: {count}."));
+    }
+    lines.extend(items(&answer, "deleted").filter_map(Value::as_str).map(|name| format!("It loses {name}")));
+    Ok((answer, lines.join("\n")))
+}
+
+pub(super) async fn snapshot(api: &Api, from: &str, to: &str, fetched: bool) -> anyhow::Result<Done> {
+    let (from, to) = pair(api, from, to, Verb::Snapshot).await?;
+    let fields = json!({ "from": from.name(), "repository": to.name() });
+    let answer = match to.plugin() {
+        Some(plugin) => {
+            let fields = with_flag(fields, "fetched", fetched);
+            Managed::new(api, plugin, to.name()).call(Method::POST, "/snapshot", fields).await?
+        }
+        None => post(api, "/api/v1/images/snapshots", &fields).await?,
+    };
+    show_warning(&answer);
+    Ok((answer, format!("{to} is a snapshot of {from}.")))
+}
+
+pub(super) async fn delete_snapshot(api: &Api, given: &str) -> anyhow::Result<Done> {
+    let snapshot = names::resolve(api, given).await?;
+    snapshot.require(Verb::Snapshot)?;
+    let answer = match snapshot.plugin() {
+        Some(plugin) => {
+            Managed::new(api, plugin, snapshot.name()).call(Method::DELETE, "/snapshot", json!({})).await?
+        }
+        None => {
+            let path = format!("/api/v1/images/snapshots/{}", escape::path(snapshot.name()));
+            api.call(api.request(Method::DELETE, &path)).await?.typed
+        }
+    };
+    Ok((answer, format!("Deleted {snapshot}.")))
+}
+
+async fn pair(api: &Api, from: &str, to: &str, verb: Verb) -> anyhow::Result<(Resolved, Resolved)> {
+    let from = names::resolve(api, from).await?;
+    let to = names::resolve(api, to).await?;
+    from.require(verb)?;
+    ensure!(
+        from.plugin() == to.plugin(),
+        "{from} and {to} are of different kinds, {} and {}: name two of one kind",
+        from.kind(),
+        to.kind()
+    );
+    to.require(verb)?;
+    Ok((from, to))
+}
+
+async fn post(api: &Api, path: &str, fields: &Value) -> anyhow::Result<Value> {
+    Ok(api.call(api.request(Method::POST, path).json(fields)).await?.typed)
+}
