@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use futures::TryStreamExt as _;
+use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName};
 use gossamer_policy::parts::Part;
 use gossamer_registry::{Error, Registry, StoredManifest};
 use gossamer_settings::{MirrorKind, pypi};
 use serde_json::Value;
-
-const FACTS: &str = "dev.gossamer.file.facts";
 
 /// The size of the largest layer with settings.
 const BYTES_MAX: u64 = 2 << 20;

@@ -4,7 +4,7 @@
 
 use std::num::NonZeroUsize;
 
-use gossamer_oci::files::{Naming, Query};
+use gossamer_oci::files::{FACTS, Naming, PACKAGE, Query};
 use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
 use gossamer_policy::parts::Part;
 use gossamer_policy::routes::{FileRoute, TITLE};
@@ -19,9 +19,6 @@ use time::OffsetDateTime;
 
 use super::{Gateway, access};
 use crate::admission::Admission;
-
-const FACTS: &str = "dev.gossamer.file.facts";
-const PACKAGE: &str = "dev.gossamer.file.package";
 
 /// A decision for the file's blob, as if the policy had found it.
 pub(super) struct StoredFile {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_guards::{GuardSet, Reach, Scope, refuse_more};
+use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, RepositoryName};
 use serde_json::Value;
 
@@ -10,7 +11,6 @@ use super::Guards;
 use crate::admission::artifact::find;
 use crate::problem::Problem;
 
-const FACTS: &str = "dev.gossamer.file.facts";
 /// The types of the layer in which pypi keeps its upstream. Other formats have it among the facts.
 const PYPI_UPSTREAM: [&str; 2] = [
     "application/vnd.gossamer.pypi.upstream.v1+json",

@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, stream};
 use gossamer_format::embedded::PUBLISHED;
 use gossamer_oci::escape;
-use gossamer_oci::files::Naming;
+use gossamer_oci::files::{FACTS, Naming};
 use gossamer_plugin_packages::{Gems, Helm, Nuget};
 use gossamer_plugin_pypi::import::Listed;
 use gossamer_sdk::Checksum;
@@ -173,7 +173,7 @@ impl<'a> Uploader<'a> {
         };
         let manifest: Value = answer.json().await?;
         let layer = manifest.pointer("/layers/0").context("its manifest here has no layer")?;
-        let facts = layer.pointer("/annotations/dev.gossamer.file.facts").and_then(Value::as_str);
+        let facts = layer.pointer(&format!("/annotations/{FACTS}")).and_then(Value::as_str);
         let facts: Value = serde_json::from_str(facts.unwrap_or_default()).unwrap_or_default();
         let others = facts.get("checksums").and_then(Value::as_object).into_iter().flatten();
         let others = others.filter_map(|(_, hex)| hex.as_str().map(str::to_owned));
