@@ -130,6 +130,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-base",
             "server-routing",
             "wire",
+            "settings",
         ],
     ),
     (

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
-use std::time::Duration;
 
 use gossamer_oci::RepositoryName;
 use gossamer_policy::parts::Part;
@@ -11,6 +10,7 @@ use gossamer_policy::{Decision, Input, Trail};
 use gossamer_server_access::access::Action;
 use gossamer_server_base::headers::value;
 use gossamer_server_routing::directory::Snapshot;
+use gossamer_settings::LEASE;
 use http::StatusCode;
 use http::request::Parts;
 use tokio::sync::OnceCell;
@@ -23,8 +23,6 @@ use super::{Gateway, access, rewrite};
 use crate::groups::{Grouping, Members};
 use crate::responses::problem::Problem;
 
-/// Formats acknowledge a change of the settings only after this time.
-const LEASE: Duration = Duration::from_millis(200);
 const LEASES_MAX: usize = 1024;
 /// Tells the plugin to which group the client has sent an upload.
 const GROUP: &str = "gossamer-group";

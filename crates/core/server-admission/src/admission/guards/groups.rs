@@ -5,17 +5,12 @@ use std::collections::BTreeSet;
 use gossamer_guards::{GuardSet, Reach, Scope, refuse_more};
 use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, RepositoryName};
+use gossamer_settings::pypi::{RESTRICTED_TYPE, SETTING_TYPE};
 use serde_json::Value;
 
 use super::Guards;
 use crate::admission::artifact::find;
 use crate::problem::Problem;
-
-/// The types of the layer in which pypi keeps its upstream. Other formats have it among the facts.
-const PYPI_UPSTREAM: [&str; 2] = [
-    "application/vnd.gossamer.pypi.upstream.v1+json",
-    "application/vnd.gossamer.pypi.upstream.restricted.v1+json",
-];
 
 /// A group through which guards refuse more than at some of its members.
 pub struct OpenGroup {
@@ -95,8 +90,9 @@ fn partial_scopes(in_force: &GuardSet) -> Vec<Scope<'_>> {
     in_force.all().map(|active| active.guard.scope()).filter(is_partial).collect()
 }
 
+/// pypi keeps its upstream in a layer of its own. Other formats have it among the facts.
 fn names_upstream(layer: &Descriptor) -> bool {
     let facts = layer.annotations.get(FACTS).and_then(|text| serde_json::from_str::<Value>(text).ok());
     let url = facts.as_ref().and_then(|facts| facts.pointer("/facts/upstream"));
-    url.is_some_and(Value::is_string) || PYPI_UPSTREAM.contains(&layer.media_type.as_str())
+    url.is_some_and(Value::is_string) || [SETTING_TYPE, RESTRICTED_TYPE].contains(&layer.media_type.as_str())
 }
