@@ -374,6 +374,7 @@ const RENAMERS: &[(&str, &str)] = &[
     ("running/agent/src/homes.rs", "directories"),
     ("running/install/src/go.rs", "a program that was built"),
     ("running/install/src/store.rs", "downloads, directories and links"),
+    ("gossamer/src/command/get.rs", "downloads"),
     ("core/registry/src/blobs", "uploads and blobs"),
     ("core/server-routing/src/decisions/log/sink.rs", "a rotated log"),
 ];

@@ -122,10 +122,7 @@ pub(crate) async fn filter(api: &Api, given: &str) -> anyhow::Result<Filter> {
     if !may_have_parts(given) {
         return Ok(Filter { repository: given.to_owned(), name: None });
     }
-    let mut stored = visible(api, short(given).trim_end_matches("/**")).await?;
-    if format_of(given).is_some() {
-        retain_known(api, &mut stored).await?;
-    }
+    let stored = visible(api, short(given).trim_end_matches("/**")).await?;
     let (repository, name) = meaning::of_filter(given, &stored);
     Ok(Filter { repository: tell(repository), name })
 }

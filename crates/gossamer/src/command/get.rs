@@ -13,7 +13,7 @@ use gossamer_oci::{Digest, Hasher, Manifest, media_type};
 use gossamer_policy::Verb;
 use gossamer_server::api::ContentEntry;
 use reqwest::Method;
-use reqwest::header::ACCEPT;
+use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -85,11 +85,13 @@ impl Download {
         let ContentEntry { name, stored, tag, .. } = entry;
         let (part, tag) = stored.zip(tag).context("the core does not say where the file is")?;
         let request = api.request(Method::GET, &format!("/v2/{part}/manifests/{tag}"));
-        let bytes = api.send(request.header(ACCEPT, media_type::IMAGE_MANIFEST)).await?.bytes().await?;
+        let answer = api.send(request.header(ACCEPT, media_type::IMAGE_MANIFEST)).await?;
+        let content_type = answer.headers().get(CONTENT_TYPE).and_then(|it| it.to_str().ok()?.parse().ok());
+        let bytes = answer.bytes().await?;
         let source = Source {
             tag: &tag.parse()?,
             digest: Digest::sha256(&bytes),
-            manifest: &Manifest::parse(&bytes, None)?,
+            manifest: &Manifest::parse(&bytes, content_type.as_ref())?,
             time: OffsetDateTime::UNIX_EPOCH,
         };
         // The stored name of a fetched file begins with a directory that lists leave out.
@@ -122,12 +124,17 @@ impl Download {
             return self.copy(api, progress, &mut std::io::stdout()).await;
         };
         let unwritable = || format!("cannot write {target:?}");
-        // A device such as /dev/null, a pipe, or a link to one must not be replaced.
-        if target.symlink_metadata().is_ok_and(|about| !about.is_file()) {
+        // A pipe or a device such as /dev/null must not be replaced.
+        if target.metadata().is_ok_and(|about| !about.is_file()) {
             return self
                 .copy(api, progress, &mut std::fs::File::create(target).with_context(unwritable)?)
                 .await;
         }
+        if has_digest(target, &self.file.digest).unwrap_or(false) {
+            return Ok(());
+        }
+        // A link stays a link.
+        let target = &target.canonicalize().unwrap_or_else(|_| target.clone());
         let mut builder = tempfile::Builder::new();
         // The umask decides, as for any new file.
         builder.permissions(Permissions::from_mode(0o666));

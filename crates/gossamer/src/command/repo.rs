@@ -72,7 +72,7 @@ async fn require_verbs(api: &Api, change: &RepoSet) -> anyhow::Result<()> {
         (Verb::Include, has_members),
         (Verb::MinimumAge, change.minimum_age.as_ref().is_some_and(|age| age != "0")),
         (Verb::Offline, change.offline),
-        (Verb::Guard, !change.guard.refuse.is_empty()),
+        (Verb::Guard, !change.guard.refuse.is_empty() && !change.remove),
     ];
     for (verb, is_needed) in needed {
         if is_needed {

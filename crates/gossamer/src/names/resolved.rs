@@ -111,7 +111,7 @@ impl Resolved {
             Verb::Get if is_image => ("has no files", "use `podman pull` or `oras pull`".to_owned()),
             Verb::Get => ("has no files", String::new()),
             Verb::Delete => {
-                ("cannot delete single files", format!("delete all with `gossamer repo delete {self}`"))
+                ("keeps its files together", format!("delete all with `gossamer repo delete {self}`"))
             }
             Verb::Keep => ("has no clean-up", format!("delete all with `gossamer repo delete {self}`")),
             Verb::Promote => ("has no promotion", format!("copy it with {snapshot}")),

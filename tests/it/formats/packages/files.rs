@@ -35,7 +35,10 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
     assert_eq!(["absent", "secret/a", "/secret/a"].map(|name| world.status("", &path(name))), ["404"; 3]);
     assert!(!world.read("mirror.log").contains("secret"));
-    world.refuses("gossamer repo set static/releases --minimum-age 3d", "no versions");
+    world.refuses(
+        "gossamer repo set static/releases --minimum-age 3d",
+        "kind static, which has no minimum age",
+    );
     world.eventually(
         "gossamer repo keep static/releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
     );
