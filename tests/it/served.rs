@@ -22,10 +22,11 @@ output := {"action": "deny", "status": 403, "reason": "it is bad"} if {
 const OPEN: &str = "artifacts/guest/open/files";
 const CLOSED: &str = "artifacts/guest/closed/files";
 
-/// How often the core has sent a blob through `/v2`, which is the only way by which content reaches a plugin.
-pub(crate) async fn blobs_read(mesh: &TestMesh) -> u64 {
+/// How often the core has sent a range of a blob through `/v2`, which is how content reaches a plugin. A plugin passes
+/// its client's range on, and reads its settings and indexes whole.
+pub(crate) async fn ranges_read(mesh: &TestMesh) -> u64 {
     let metrics = mesh.get("/metrics").await.error_for_status().unwrap().text().await.unwrap();
-    let series = r#"gossamer_v2_requests_total{method="GET",object="blob""#;
+    let series = r#"gossamer_v2_requests_total{method="GET",object="blob",status="206""#;
     let lines = metrics.lines().filter(|line| line.starts_with(series));
     lines.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
 }
@@ -102,9 +103,9 @@ async fn the_first_download_of_a_plain_file_does_not_return_to_its_plugin() {
     let upstream = format!("{}/artifacts/static/own/file/", mesh.base());
     gossamer_tests::tool::run(mesh.command().args(["repo", "set", "static/cache", "--upstream", &upstream]));
 
-    let before = blobs_read(&mesh).await;
-    assert_eq!(outcome(mesh.request(Method::GET, "/artifacts/static/cache/file/a")).await, "200 content");
-    assert_eq!(blobs_read(&mesh).await, before);
-    mesh.get(&format!("/v2/artifacts/static/own/files/blobs/{}", oci::digest(b"content"))).await;
-    assert_eq!(blobs_read(&mesh).await, before + 1, "a read would have been seen");
+    let rest = |path: &str| outcome(mesh.request(Method::GET, path).header("range", "bytes=3-"));
+    assert_eq!(rest("/artifacts/static/cache/file/a").await, "206 tent");
+    assert_eq!(ranges_read(&mesh).await, 0);
+    rest(&format!("/v2/artifacts/static/own/files/blobs/{}", oci::digest(b"content"))).await;
+    assert_eq!(ranges_read(&mesh).await, 1, "a read would have been seen");
 }

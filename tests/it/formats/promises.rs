@@ -159,11 +159,11 @@ async fn a_first_download_does_not_return_to_the_plugin(cache: Repository<'_>, u
         downloads.push((group, 2));
     }
     for (repository, minor) in downloads {
-        // The plugin does read indexes.
         assert_eq!(repository.listed().await, [1, 2, 9, 10]);
-        let before = crate::served::blobs_read(cache.mesh).await;
-        assert!(repository.serves(minor, "own").await);
-        assert_eq!(crate::served::blobs_read(cache.mesh).await, before, "{}", repository.name);
+        let rest = repository.file(Method::GET, minor).header("range", "bytes=1-").send().await.unwrap();
+        assert_eq!(rest.status(), 206);
+        assert_eq!(rest.bytes().await.unwrap(), repository.content(minor, "own")[1..]);
+        assert_eq!(crate::served::ranges_read(cache.mesh).await, 0, "{}", repository.name);
     }
 }
 

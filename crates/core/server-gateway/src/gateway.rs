@@ -177,7 +177,7 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (head, Considered { route, decision, instances, body, upload, modified, trail }) =
+            let (mut head, Considered { route, decision, instances, body, upload, modified, trail }) =
                 self.consider(record, request).await?;
             // Only its plugin can tell which member of a group answers.
             let asks_group = if record.is_dry_run()
@@ -195,7 +195,8 @@ impl Gateway {
                         || self.is_mounted((&head.uri, &head.headers), "/v2/")
                         || Box::pin(self.is_fetched_and_lost(&blob.repository, digest)).await;
                     let answers = if is_inline { BlobAnswers::Inline } else { self.blobs };
-                    let response = match blob::answer(&self.registry, answers, record, &head, blob).await {
+                    let response = match blob::answer(&self.registry, answers, record, &mut head, blob).await
+                    {
                         Ok(response) => response,
                         Err(problem) => {
                             let forwarded =

@@ -34,7 +34,7 @@ pub(super) async fn answer(
     registry: &Registry,
     answers: BlobAnswers,
     record: &mut RecordBuilder,
-    head: &Parts,
+    head: &mut Parts,
     chosen: Chosen,
 ) -> Result<Response<Body>, Problem> {
     if !matches!(head.method, Method::GET | Method::HEAD) {
@@ -45,6 +45,10 @@ pub(super) async fn answer(
         BlobAnswers::Redirect => redirect(&format!("/v2/{repository}/blobs/{digest}")),
         BlobAnswers::Inline => {
             let blob = registry.blob(repository, digest).await.map_err(|error| gone(record, &error))?;
+            // Ranges, and the count of downloads, know only entity tags.
+            if chosen.modified.is_some_and(|modified| modified.meets_if_range(&head.headers)) {
+                head.headers.insert(header::IF_RANGE, value(format_args!("\"{digest}\"")));
+            }
             let key = Key {
                 digest,
                 content_type: chosen.media_type.as_ref().map_or(media_type::OCTET_STREAM, MediaType::as_str),
@@ -54,8 +58,6 @@ pub(super) async fn answer(
             {
                 with_cache_control(content::not_modified(&content::etag(digest), digest), key)
             } else {
-                let resumed = chosen.modified.and_then(|modified| modified.without_met_if_range(head));
-                let head = resumed.as_deref().unwrap_or(head);
                 inline(head, &blob, key).await.map_err(|error| gone(record, &error))?
             };
             if let Some(modified) = chosen.modified {

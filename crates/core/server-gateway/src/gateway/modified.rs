@@ -64,14 +64,9 @@ impl Modified {
         value(httpdate::fmt_http_date(self.before - Duration::from_secs((!self.is_settled).into())))
     }
 
-    /// The request without its `If-Range`, if that is this date. apt resumes so, and ranges know only entity tags.
-    pub(super) fn without_met_if_range(self, head: &Parts) -> Option<Box<Parts>> {
-        if !self.is_settled || *head.headers.get(IF_RANGE)? != self.header() {
-            return None;
-        }
-        let mut head = Box::new(head.clone());
-        head.headers.remove(IF_RANGE);
-        Some(head)
+    /// Whether `If-Range` has this date, as when apt resumes a download.
+    pub(super) fn meets_if_range(self, headers: &HeaderMap) -> bool {
+        self.is_settled && headers.get(IF_RANGE).is_some_and(|date| *date == self.header())
     }
 
     /// Whether the client's copy is current. Entity tags take precedence.

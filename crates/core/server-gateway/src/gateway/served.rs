@@ -47,7 +47,8 @@ impl Gateway {
         admitted::check(self, record, &head, plugin, &trail).await?;
 
         // A redirect to `/v2` would need other rights than those that this request was authorised by.
-        let Ok(mut response) = blob::answer(&self.registry, BlobAnswers::Inline, record, &head, chosen).await
+        let Ok(mut response) =
+            blob::answer(&self.registry, BlobAnswers::Inline, record, &mut head, chosen).await
         else {
             // The content may be lost. A plugin that has to read it notices that, and can fetch it again.
             return self.forward(record, destination, Request::from_parts(head, Body::empty())).await;
