@@ -164,9 +164,12 @@ fn an_advisory_for_a_source_rpm_refuses_its_sub_packages() {
 #[test]
 fn advisories_apply_to_what_any_format_states_to_be_mirrored() {
     let Some(world) = World::new(&["nginx"]) else { return };
-    let world = world.with_packages("", &["static"]);
+    let world = world.with_packages("", &[]);
     let _plugin = start_plugin(&world);
-    // An advisory for all versions needs no plugin to compare them.
+    world.sh("gossamer plugin new apk --format --language python --path apk");
+    let _format = world.sidecar("apk", "apk");
+    world.until_admitted("apk", 1);
+    // An advisory for all versions does not depend on the template's order of versions.
     advise(&world, "MAL-2026-1", ("Alpine:v3", "xz"), "1", json!({}));
     world.sh("cd www/osv/Alpine; jq 'del(.affected[0].ranges[0].events[1])' MAL-2026-1.json >new; mv new MAL-2026-1.json");
     as_admin(&world, "gossamer advisories add osv www/osv --ecosystem Alpine:v3");
