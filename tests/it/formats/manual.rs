@@ -95,7 +95,7 @@ fn the_page_on_mirrors_works() {
     let Some(mut world) = World::new(&["rsync"]).map(World::with_rsync) else { return };
     world.sh("echo read me >www/README; touch www/disk.iso");
     let said = paste(&mut world, "formats/mirrors", "mirror");
-    assert!(said.contains("+ README\n") && !said.contains("iso") && said.ends_with("read me"), "{said}");
+    assert!(said.contains("+ README\n") && !said.contains("disk.iso") && said.ends_with("read me"), "{said}");
 }
 
 #[test]

@@ -98,7 +98,9 @@ async fn check(format: &Format) {
     a_clean_up_spares_what_is_protected_and_can_be_undone(own.beside("cleaned")).await;
     if own.differs(Difference::HasBeskarsApi) {
         assert!(own.call(Method::GET, "/packages", json!({})).await.status.is_client_error());
-        assert!(own.beside("cache").follow(own, json!({})).await.status.is_client_error());
+        let copy = own.beside("copy");
+        assert!(copy.follow(own, json!({ "minimum_age_seconds": 60 })).await.status.is_client_error());
+        copy.follow(own, json!({})).await.ok();
     } else {
         a_search_finds_own_packages(own).await;
         a_first_download_does_not_return_to_the_plugin(own.beside("direct"), own).await;

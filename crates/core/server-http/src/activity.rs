@@ -163,7 +163,8 @@ impl Activity {
     }
 
     async fn settings(&self, event: &Event) -> Option<Value> {
-        let manifest = Manifest::parse(&event.payload, None).ok()?;
+        let image = "application/vnd.oci.image.manifest.v1+json".parse().ok()?;
+        let manifest = Manifest::parse(&event.payload, Some(&image)).ok()?;
         let shown: Value = match manifest.annotations().get(RETENTION) {
             Some(text) => serde_json::from_str(text).ok()?,
             None => settings::shown(&self.gateway.registry, &event.repository, &manifest).await?,
