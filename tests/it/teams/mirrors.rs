@@ -95,6 +95,8 @@ async fn an_export_has_whole_mirrors_and_a_released_one_changes_none() {
     let before = ["base", "root"].map(|name| settings(&admin, name));
     apply(&admin, &released);
     assert_eq!(["base", "root"].map(|name| settings(&admin, name)), before);
+    // `apply` refuses a file without any resource.
+    elsewhere.run("team create shop");
     let empty = elsewhere.run("export");
     apply(&elsewhere, &released);
     assert!(settings(&elsewhere, "base").iter().all(|settings| settings["upstream"].is_null()));
