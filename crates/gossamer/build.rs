@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// The folders below `crates` of the SDK, of the libraries for drivers and formats, and of what they need.
-const LIBRARIES: [&str; 18] = [
+const LIBRARIES: [&str; 19] = [
     "gossamer-cluster",
     "gossamer-disk",
     "gossamer-drivers",
@@ -26,6 +26,7 @@ const LIBRARIES: [&str; 18] = [
     "support/guards",
     "support/keep",
     "support/openpgp",
+    "support/settings",
     "support/wildcard",
 ];
 const FILES: [&str; 6] = [
