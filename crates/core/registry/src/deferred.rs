@@ -40,7 +40,7 @@ impl Registry {
         if tags > 0 {
             info!(tags, "Listed the files of existing tags");
         }
-        self.record_missing().await
+        Ok(())
     }
 
     /// Returns when this process has left work for [`Registry::finish_deferred`]. For one caller.

@@ -32,7 +32,7 @@ pub(crate) async fn end_idle_uploads(registry: Registry, closing: CancellationTo
 /// How often a core looks for work that another one has left, or that has failed.
 const DEFERRED_PAUSE: Duration = Duration::from_secs(60);
 
-/// Removes the rows of deleted repositories and fills the table of files, until `closing` is cancelled.
+/// Removes the rows of deleted repositories and fills the tables of files, until `closing` is cancelled.
 pub(crate) async fn finish_deferred(registry: Registry, closing: CancellationToken) {
     let work = async {
         loop {
@@ -42,7 +42,20 @@ pub(crate) async fn finish_deferred(registry: Registry, closing: CancellationTok
             let _is_due = timeout(DEFERRED_PAUSE, registry.until_deferred()).await;
         }
     };
-    closing.run_until_cancelled(work).await;
+    // After an upgrade this reads every RPM's header, which must not hold up the other work.
+    let identifying = async {
+        loop {
+            if let Err(error) = registry.record_missing().await {
+                warn!(error = %Chain(&error), "Cannot record the packages of stored files, will try again");
+            }
+            tokio::time::sleep(DEFERRED_PAUSE).await;
+        }
+    };
+    closing
+        .run_until_cancelled(async {
+            tokio::select! { () = work => {}, () = identifying => {} }
+        })
+        .await;
 }
 
 /// All downloads of an artifact within this time cost one write. A crash loses their count.

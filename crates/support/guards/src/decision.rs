@@ -21,6 +21,8 @@ pub struct Evidence {
     pub version: String,
     /// From advisories.
     pub flaws: BTreeSet<Flaw>,
+    /// The ids of the flaws for which a waiver must have its own name.
+    pub own_flaws: BTreeSet<String>,
     /// Why there may be more flaws.
     pub unjudged: Option<String>,
     /// Those that apply.
@@ -150,17 +152,19 @@ impl Evidence {
         let overriding =
             guards.iter().flat_map(|it| &it.guard.waivers).filter(|it| it.overrides == Some(true));
         let mut waivers = by.guard.waivers.iter().chain(overriding);
-        waivers
-            .any(|waiver| now < waiver.until && flaw.is_called(&waiver.advisory) && self.is_named_by(waiver))
+        waivers.any(|waiver| {
+            now < waiver.until && flaw.is_called(&waiver.advisory) && self.is_named_by(waiver, flaw)
+        })
     }
 
-    fn is_named_by(&self, Waiver { format, package, version, .. }: &Waiver) -> bool {
+    fn is_named_by(&self, Waiver { format, package, version, .. }: &Waiver, flaw: &Flaw) -> bool {
         let normalised = |name| ecosystems::normalised_in(format, name);
         let is_meant = |name| {
             name == package || (format != IMAGE && normalised(String::as_str(name)) == normalised(package))
         };
+        let names = if self.own_flaws.contains(&flaw.id) { 1 } else { self.names.len() };
         *format == self.format
-            && self.names.iter().any(is_meant)
+            && self.names.iter().take(names).any(is_meant)
             && version.as_ref().is_none_or(|version| self.has_version(version))
     }
 

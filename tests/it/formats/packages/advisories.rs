@@ -141,10 +141,11 @@ fn an_advisory_for_a_source_rpm_refuses_its_sub_packages() {
     let _plugin = start_plugin(&world);
     // As in perl, the sub-package has a version and an epoch of its own.
     let spec = "Name: xz\nEpoch: 4\nVersion: 5.%{minor}\nRelease: 1\nSummary: s\nLicense: MIT\nBuildArch: noarch\n\
-        %description\n%package -n lzma\nEpoch: 0\nVersion: 7.%{minor}\nSummary: s\n%description -n lzma\n%files -n lzma\n";
+        %description\n%package -n lzma\nEpoch: 0\nVersion: 7.%{minor}\nSummary: s\n%description -n lzma\n%files -n lzma\n\
+        %package libs\nSummary: s\n%description libs\n%files libs\n";
     world.write("xz.spec", spec);
     world.sh(r#"for minor in 9 10; do rpmbuild -bb -D "_topdir $PWD/top" -D "minor $minor" xz.spec >&2; done
-        gossamer push yum --repo os top/RPMS/noarch/*.rpm"#);
+        gossamer push yum --repo os top/RPMS/noarch/lzma*.rpm"#);
     advise(&world, "MAL-2026-1", ("AlmaLinux:9", "xz"), "4:5.10-1", json!({}));
     as_admin(&world, "gossamer advisories add osv www/osv --ecosystem AlmaLinux:9");
     world.sh("gossamer repo set yum/os --refuse malware --ecosystem AlmaLinux:9");
@@ -155,10 +156,23 @@ fn an_advisory_for_a_source_rpm_refuses_its_sub_packages() {
     world.sh("gossamer waiver add yum xz MAL-2026-1 --repo yum/os --reason test --until 1d");
     assert_eq!(status("7.9"), "200");
 
+    // Another advisory for the sub-package, which the guard lets pass, leaves that waiver in force.
+    advise(&world, "ALSA-2026-2", ("AlmaLinux:9", "lzma"), "7.10-1", json!({}));
+    as_admin(&world, "gossamer advisories sync");
+    assert_eq!(status("7.9"), "200");
+
     // Neither the source nor its waiver frees a package that an advisory names itself.
     advise(&world, "MAL-2026-1", ("AlmaLinux:9", "lzma"), "7.10-1", json!({}));
     as_admin(&world, "gossamer advisories sync");
     assert_eq!(["7.9", "7.10"].map(status), ["403", "200"]);
+
+    // xz-libs has the epoch 4 of its source, so it is newer than any version of the epoch 3.
+    world.sh("gossamer push yum --repo os top/RPMS/noarch/xz-libs-5.10-1.noarch.rpm");
+    for (id, fixed, expected) in [("MAL-2026-3", "3:2019-1", "200"), ("MAL-2026-4", "5:1-1", "403")] {
+        advise(&world, id, ("AlmaLinux:9", "xz"), fixed, json!({}));
+        as_admin(&world, "gossamer advisories sync");
+        assert_eq!(world.status("", "/artifacts/yum/os/repo/xz-libs-5.10-1.noarch.rpm"), expected);
+    }
 }
 
 #[test]

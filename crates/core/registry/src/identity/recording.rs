@@ -87,7 +87,8 @@ impl Registry {
     }
 
     /// Records what the manifests are that have come since this process last did so, or at first all.
-    pub(crate) async fn record_missing(&self) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub async fn record_missing(&self) -> Result<(), Error> {
         let first = self.inner.unidentified.load(Ordering::Relaxed);
         let next = self.inner.catalog.head().borrow().next();
         for repository in self.query(move |catalog| catalog.parts_pushed_since(first)).await? {

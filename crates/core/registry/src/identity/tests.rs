@@ -126,13 +126,13 @@ async fn what_an_older_core_has_stored_is_recorded_later_despite_a_malformed_fil
     fixture.image("shop/web", "1", b"layer").await;
     assert_eq!(count(), 301);
     forget();
-    fixture.registry.finish_deferred().await.unwrap();
+    fixture.registry.record_missing().await.unwrap();
     assert_eq!(count(), 301);
     assert!(matches!(fixture.identity_of(PACKAGES, malformed).await, Err(IdentityError::Malformed)));
 
     let later = fixture.push_rpm(PACKAGES, &rpm(1)).await;
     forget();
-    fixture.registry.finish_deferred().await.unwrap();
+    fixture.registry.record_missing().await.unwrap();
     assert_eq!(fixture.record_of(PACKAGES, later).await, Some(xz(Origin::Own)));
     assert_eq!(count(), 1, "a later pass looks only at what is new");
     assert_eq!(fixture.identity_of(PACKAGES, first).await.unwrap(), xz(Origin::Own));

@@ -266,8 +266,9 @@ impl Walk<'_> {
             let identity = match identities.get(&file.manifest) {
                 _ if file.layer > 0 && file.package.is_some() => Identity::of_file(stored, &file),
                 Some(Ok(identity)) => identity.clone(),
-                Some(Err(IdentityError::NotStored)) | None => continue,
-                Some(Err(IdentityError::Malformed | IdentityError::Registry(_))) => {
+                // No guard lets such a file pass, and reading it again would not help.
+                Some(Err(IdentityError::NotStored | IdentityError::Malformed)) | None => continue,
+                Some(Err(IdentityError::Registry(_))) => {
                     page.unidentified = Some(format!("cannot read which package {} is", file.name));
                     continue;
                 }

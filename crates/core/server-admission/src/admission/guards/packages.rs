@@ -44,11 +44,17 @@ impl Guards {
         }
         let Some(source) = source else { return Some(evidence) };
         // For the same reason, a waiver for the source must not lift an advisory that names the package itself.
-        if evidence.flaws.is_empty() {
-            evidence.names.push(source.name.clone());
-        }
-        let release = Release { format, package: &source.name, version: &source.version };
-        let epochs = if released::lacks_source_epochs(part) { Epochs::Ignored } else { Epochs::Compared };
+        evidence.own_flaws = evidence.flaws.iter().map(|flaw| flaw.id.clone()).collect();
+        evidence.names.push(source.name.clone());
+        let (of_source, epochs) = if !released::lacks_source_epochs(part) {
+            (&source.version, Epochs::Compared)
+        } else if version.rsplit(':').next() == Some(&source.version) {
+            // A sub-package that has its source's version has inherited the epoch too.
+            (version, Epochs::Compared)
+        } else {
+            (&source.version, Epochs::Ignored)
+        };
+        let release = Release { format, package: &source.name, version: of_source };
         let mut of_source = Evidence::default();
         self.add_flaws(coverage, release, epochs, &mut of_source).await;
         of_source.flaws.retain(|flaw| evidence.flaws.iter().all(|known| known.id != flaw.id));
