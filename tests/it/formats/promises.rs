@@ -230,7 +230,8 @@ async fn a_promotion_copies_what_is_named_and_replaces_nothing(
             )
             .await
     };
-    let ninth = format!("{}@{}", source.format.package, source.version(9));
+    let release = if source.format.name == "yum" { "-1" } else { "" };
+    let ninth = format!("{}@{}{release}", source.format.package, source.version(9));
     promote(&[ninth], false).await.ok();
     assert_eq!(target.listed().await, [9]);
     assert!(target.serves(9, "own").await);

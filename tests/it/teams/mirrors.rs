@@ -83,6 +83,9 @@ async fn an_export_has_whole_mirrors_and_a_released_one_changes_none() {
             "[[repositories]]\nname = '{kind}/base'\nupstream = {{ url = '{origin}', allow = ['127.0.0.1'] }}\n"
         );
     }
+    admin.run(&format!("repo set mirror/part --upstream {origin} {LOGIN}"));
+    let part = admin.json(&format!("mirror set part {origin}/a --destination a"));
+    assert_eq!(part["properties"]["mirror_configs"].as_array().unwrap().len(), 1, "{part}");
     admin.run("mirror set two rsync://me@127.0.0.1:1/a --destination a");
     admin.run("mirror set two rsync://127.0.0.1:1/b --destination b");
     admin.run(&format!("repo set mirror/two --upstream {origin} {LOGIN}"));

@@ -44,8 +44,11 @@ async function read(session, about) {
   if (about.is_snapshot || !about.presentation?.sync) return {};
   const [answer, retention] = await Promise.all([manageIfOffered(about, "settings"), manageIfOffered(about, "retention")]);
   const keep = retention && offers(about.presentation.verbs, "keep") && (retention.keep ?? { versions: retention.keep_versions || undefined });
-  const isMirror = MIRRORING.includes(about.plugin) && Boolean(answer?.settings?.upstream);
-  return { ...answer?.settings, isMirror, keep: !isMirror && keep };
+  const mirrors = MIRRORING.includes(about.plugin);
+  // Before 0.4.0 such a plugin shows no settings, but the core reads them.
+  const settings = answer?.settings ?? (mirrors ? { upstream: (await resourceOf(session, about.repository))?.upstream?.url } : {});
+  const isMirror = mirrors && Boolean(settings.upstream);
+  return { ...settings, isMirror, keep: !isMirror && keep };
 }
 
 /** @param {Json} about @param {Json} known @returns {Content} */

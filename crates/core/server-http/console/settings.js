@@ -107,6 +107,8 @@ const origin = (url) => plain(url).split("/", 3).join("/");
 /** What belongs to one server does not follow the URL to another. @param {Json} session @param {Stored} stored @param {URLSearchParams} values */
 function upstreamOf(session, stored, values) {
   const { resource: { upstream: present }, mirror } = stored;
+  // The form has no upstream for a plugin that takes no settings.
+  if (stored.plugin && !stored.ofFormat && !mirror) return present;
   let url = typed(values, "url");
   // The login of a mirror may be for any of its servers.
   if (mirror && present && plain(url) === plain(stored.url ?? "") && origin(url) !== origin(present.url)) url = present.url;
@@ -180,7 +182,6 @@ export async function settings({ rest, query, session }) {
   const isNew = query.has("new");
   const title = h("h1", {}, isNew ? ["New repository ", shownName(rest)] : ["Settings of ", link(placeOf(rest), shownName(rest))]);
   if (isOfFile(stored.resource)) return [title, empty("The core's configuration file defines this cache, so change it there.")];
-  if (MIRRORING.includes(stored.plugin ?? "") && !stored.mirror) return [title, empty("Its plugin has not joined, or is older than 0.4.0. Upgrade it, or use the command line.")];
   if (!stored.plugin && stored.resource.upstream && !session.may_administer) return [title, empty("Only an administrator changes a cache of images.")];
   const said = h("div", { "aria-live": "polite" });
   const button = h("button", { type: "submit" }, isNew ? "Create" : "Save");

@@ -11,7 +11,7 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::lifecycle::{Hosted, Item, Newest, Role, Selection};
-use gossamer_sdk::{RepositoryName, TagEntry};
+use gossamer_sdk::{ClientError, Code, RepositoryName, TagEntry};
 
 use super::Shared;
 use super::row::Stored;
@@ -103,6 +103,9 @@ fn stored(entry: &TagEntry) -> Option<Stored> {
 
 pub fn in_api(error: Error) -> ApiError {
     match error.status() {
+        403 if error.code() == Code::Quota => {
+            ClientError::refusal(axum::http::StatusCode::FORBIDDEN, Code::Quota, &error.to_string()).into()
+        }
         403 => ApiError::PermissionDenied,
         409 => ApiError::Aborted(error.to_string()),
         400..500 => ApiError::InvalidArgument(error.to_string()),

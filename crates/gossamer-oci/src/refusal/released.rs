@@ -56,3 +56,8 @@ pub fn is_refused_status(status: &str) -> bool {
 pub fn is_program_status(status: &str) -> bool {
     status.starts_with("the program ")
 }
+
+/// Whether a note of `apply` says that a new clean-up deletes something.
+pub fn is_note_of_deletions(note: &str) -> bool {
+    note.starts_with("the clean-up of ")
+}

@@ -141,10 +141,15 @@ fn unprobed(error: PluginError) -> ApiError {
 /// What the author of a new upstream still has to do or know.
 fn warnings(kind: MirrorKind, repository: &str, old: &Settings, new: &Settings) -> Vec<String> {
     let mut warnings = Vec::new();
+    let name = repository.trim_start_matches("artifacts/");
+    if old.upstream.is_some() && new.upstream.is_none() {
+        warnings.push(format!(
+            "{name} keeps its files, and is no mirror now; `gossamer activity` shows its earlier settings"
+        ));
+    }
     if new.upstream.is_none() || new.upstream == old.upstream {
         return warnings;
     }
-    let name = repository.trim_start_matches("artifacts/");
     for key in ["more_upstreams", "http_url"] {
         if new.options.contains_key(key) && new.options.get(key) == old.options.get(key) {
             warnings.push(format!(
@@ -166,6 +171,11 @@ fn warnings(kind: MirrorKind, repository: &str, old: &Settings, new: &Settings) 
 
 impl From<Invalid> for ApiError {
     fn from(error: Invalid) -> Self {
-        Self::InvalidArgument(error.to_string())
+        let refusal = Self::InvalidArgument(error.to_string());
+        if matches!(error, Invalid::Unsupported { .. }) {
+            refusal.with_code(crate::Code::Unsupported)
+        } else {
+            refusal
+        }
     }
 }

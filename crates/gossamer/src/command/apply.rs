@@ -4,6 +4,7 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
+use gossamer_oci::refusal::released;
 use gossamer_server::api::{ApplyResources, ResourceChanges, Resources};
 use reqwest::Method;
 use serde_json::Value;
@@ -111,7 +112,7 @@ fn confirm(
     let deleted = deleted.map(|it| {
         format!("{} {} {}", resource::shown_action(&it.action, &it.kind), it.kind, names::short(&it.name))
     });
-    let cleaned = notes.iter().filter(|note| note.starts_with("the clean-up of ")).cloned();
+    let cleaned = notes.iter().filter(|note| released::is_note_of_deletions(note)).cloned();
     let losses: Vec<_> = deleted.chain(cleaned).collect();
     if losses.is_empty() && undone.is_empty() {
         return Ok(());

@@ -12,6 +12,9 @@ use crate::api::Api;
 use crate::exit::{Class, Failure};
 use crate::names::{self, Resolved};
 
+const ONLY_OWN: &str = "Write a package as NAME@VERSION. Only own content counts: for a group, name its member, and for \
+    what a cache has fetched, see `gossamer package purge`.";
+
 /// The content of one repository.
 pub(super) struct Content<'a> {
     pub(super) api: &'a Api,
@@ -43,6 +46,15 @@ pub(super) async fn exists(api: &Api, name: &str) -> anyhow::Result<bool> {
         Err(error) if Failure::code_of(&error) == Some(Code::UnknownRepository) => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// Explains a 404 of a promotion or a deletion, for a name that clients do get from the repository.
+pub(super) fn only_own(mut error: anyhow::Error) -> anyhow::Error {
+    if let Some(failure) = error.downcast_mut::<Failure>().filter(|failure| failure.class == Class::NotFound)
+    {
+        failure.advice = Some(ONLY_OWN.to_owned());
+    }
+    error
 }
 
 fn partial() -> Failure {

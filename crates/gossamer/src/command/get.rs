@@ -43,8 +43,9 @@ pub(super) async fn run(Get { repository, name, to }: Get, api: &Api, output: Ou
     content.repository.require(Verb::Get)?;
     let entries = content.files(&name).await?;
     if entries.is_empty() {
-        let advice =
-            format!("Name a file's whole path, or NAME@VERSION, as `gossamer ls {repository}` shows them.");
+        let advice = format!(
+            "Name a file's whole path, or NAME@VERSION, as `gossamer ls {repository}` shows them. For a group, name its member."
+        );
         bail!(content.lacks(&name).advise(advice));
     }
     let mut downloads = Vec::new();

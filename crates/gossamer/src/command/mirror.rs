@@ -35,6 +35,17 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
         .or_else(|error| if force { Ok(None) } else { Err(error) })?
         .unwrap_or_default();
     let mut configs: Vec<_> = items(&present, "mirror_configs").cloned().collect();
+    // A released script stores a login with `repo set` first, which now names the server's root as a source.
+    if let [only] = configs.as_slice()
+        && is_root_of(only, &url)
+        && repository
+            .read("/sync:status")
+            .await?
+            .pointer("/sync_status/start_time")
+            .is_none_or(|time| time == "")
+    {
+        configs.clear();
+    }
     let safeguards: Vec<_> = safeguard_properties(safeguards).collect();
     let is_for_safeguards = !safeguards.is_empty() && http_url.is_none() && exclusions.is_empty();
     let new = json!({ "url": url, "http_url": http_url.unwrap_or_default(), "destination": destination, "exclusions": exclusions });
@@ -61,6 +72,13 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
         properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
     }
     repository.announce(&repository.change(properties.into(), force).await?, output)
+}
+
+/// Whether a source is the root of the server that has `url`, and says nothing else.
+fn is_root_of(source: &Value, url: &str) -> bool {
+    let root = reqwest::Url::parse(url).and_then(|url| url.join("/"));
+    let is_plain = text(source, "destination").is_empty() && items(source, "exclusions").next().is_none();
+    is_plain && url.starts_with("http") && root.is_ok() && root == text(source, "url").parse()
 }
 
 async fn plan(repository: &Managed<'_>, output: Output) -> anyhow::Result<()> {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
-use super::content::Content;
+use super::content::{Content, only_own};
 use super::managed::Managed;
 use super::repo;
 use crate::api::Api;
@@ -66,6 +66,7 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
     // To a plugin that is no format, the DELETE could mean something else.
     repository.settings().await?;
     let answer = repository.call(Method::DELETE, call, fields).await;
+    let answer = if matches!(command, Package::Delete { .. }) { answer.map_err(only_own) } else { answer };
     let answer = answer.with_context(|| format!("cannot delete the {what} from {repository}"))?;
     match output {
         Output::Json => print::json(&answer)?,

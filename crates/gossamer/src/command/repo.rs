@@ -9,7 +9,7 @@ mod settings;
 pub(super) mod tags;
 pub(super) mod writing;
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use gossamer_policy::Verb;
 use serde_json::{Value, json};
 
@@ -44,14 +44,18 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
 /// A script can repeat it.
 async fn create(api: &Api, given: &str) -> anyhow::Result<(Value, String)> {
     let repository = names::resolve(api, given).await?;
-    if repository.plugin().is_none() {
+    if crate::bundled::reserves(repository.name()) {
+        bail!("{repository} is a format: name one of its repositories, such as {repository}/shop");
+    } else if repository.plugin().is_none() {
         bail!(repository.refusal("begins with its first push", "use `podman push` or `docker push`"));
     }
     repository.require(Verb::List)?;
     let is_new = !super::content::exists(api, repository.name()).await?;
     let mut sentence = format!("{repository} exists already.");
     if is_new {
-        resource::create(api, repository.name()).await?;
+        resource::create(api, repository.name())
+            .await
+            .with_context(|| format!("cannot create {repository}"))?;
         sentence = format!("Created {repository}.");
     }
     Ok((json!({ "repository": repository.name(), "created": is_new }), sentence))

@@ -127,7 +127,19 @@ impl MirrorSettings<Format> for Ostree {
         }
     }
 
-    async fn check(&self, _: &Repository, _: &Properties, new: &Properties) -> Result<(), ApiError> {
+    async fn check(
+        &self,
+        repository: &Repository,
+        old: &Properties,
+        new: &Properties,
+    ) -> Result<(), ApiError> {
+        if old.remotes.is_empty() && !new.remotes.is_empty() && self.refs(repository).await?.get(0).is_some()
+        {
+            return Err(ApiError::FailedPrecondition(format!(
+                "{repository} has refs, and a sync sets them to the upstream's: mirror into another repository, or \
+                 accept that with `gossamer ostree mirror`"
+            )));
+        }
         let mut checked = Properties::default();
         new.remotes.iter().try_for_each(|remote| checked.add(remote.clone()))?;
         let Some(sync) = &new.sync else { return Ok(()) };

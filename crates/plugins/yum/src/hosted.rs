@@ -49,13 +49,11 @@ impl Hosted for Packages {
         }
     }
 
-    /// As for dnf, a version without a release means all its releases.
     fn is_of(file: &str, package: &str, version: &str) -> bool {
         let name = file.rsplit('/').next().unwrap_or(file);
         let own = Nevra::parse(name.trim_end_matches(".rpm"));
         let with_release = format!("{}-{}", own.version(), own.release());
-        matches_pattern(package, own.name())
-            && (matches_pattern(version, &with_release) || version == own.version())
+        matches_pattern(package, own.name()) && matches_pattern(version, &with_release)
     }
 
     async fn ensure_hosted(&self, repository: &Repository) -> Result<(), ApiError> {

@@ -65,7 +65,9 @@ impl Kind<'_> {
     fn create(&self) {
         if self.offers("create", "repo create ~/new") {
             assert_eq!(self.source("new"), "own");
-            assert!(self.names("ls ~/new").is_empty());
+            // OSTree's clients need two files even of an empty repository.
+            let expected: &[&str] = if self.name == "ostree" { &["config", "summary"] } else { &[] };
+            assert_eq!(self.names("ls ~/new"), expected, "{}", self.name);
             assert_eq!(self.json("repo create ~/new")["created"], false);
         }
     }
@@ -148,6 +150,10 @@ impl Kind<'_> {
         assert!(self.offers("upstream", &format!("repo set ~/copy --upstream {url}{more}")));
         let is_mirror = ["yum", "ostree", "mirror"].contains(&self.name);
         assert_eq!(self.source("copy"), if is_mirror { "mirror" } else { "cache" }, "{}", self.name);
+        if ["yum", "ostree"].contains(&self.name) {
+            let over_own = self.attempt(&format!("repo set ~/prod --upstream {url}{more}"));
+            assert!(String::from_utf8_lossy(&over_own.stderr).contains("another repository"), "{over_own:?}");
+        }
         match (self.name, self.format) {
             _ if is_mirror => drop(self.run(&format!("{} sync ~/copy", self.name))),
             (_, Some(format)) => {

@@ -41,6 +41,10 @@ impl Gateway {
             Problem::new(StatusCode::BAD_GATEWAY, "cannot read which file the plugin has named")
         })?;
         self.require_readable(&head, plugin, key, &file.part).await?;
+        // An upstream can go back to a file with an earlier date, so only the same date shows that a copy is current.
+        if head.headers.get(header::IF_MODIFIED_SINCE) != answer.headers.get(header::LAST_MODIFIED) {
+            head.headers.remove(header::IF_MODIFIED_SINCE);
+        }
         let chosen = chosen(&file, &answer.headers);
         let trail = trail_of(trail, file);
         admitted::note_group(&mut head, key, &trail);

@@ -100,7 +100,10 @@ impl Present<'_> {
         let consequence = match after.get(UPSTREAM).and_then(Value::as_str) {
             _ if wanted.settings.contains_key(UPSTREAM) => return None,
             Some(url) if url == given || self.login == Some(given) => return None,
-            Some(url) => format!("{name} still mirrors {url}"),
+            Some(url) => format!(
+                "{name} still mirrors {url}. To mirror the server's root instead, see `gossamer {} --help`",
+                name.split('/').next()?
+            ),
             None => format!(
                 "{name} mirrors nothing until `gossamer repo set {name} --upstream {}/PATH`",
                 given.trim_end_matches('/')

@@ -124,12 +124,12 @@ impl Restorer {
             let resources =
                 resources::plan(&self.api, &self.snapshot, &name, &self.options, &mut report.notes).await?;
             self.apply(&plan, &mut report).await;
-            if report.failures.is_empty() {
-                self.restore_resources(resources, &mut report).await;
-            }
             if report.failures.is_empty() && !report.dry_run {
                 let summarised = formats::summarise(&self.api, &report.repositories).await;
                 report.failures.extend(summarised.err().map(|error| format!("{error:#}")));
+            }
+            if report.failures.is_empty() {
+                self.restore_resources(resources, &mut report).await;
             }
         }
         Ok(report)

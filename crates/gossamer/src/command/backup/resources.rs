@@ -37,6 +37,12 @@ pub(super) async fn plan(
             ));
             continue;
         }
+        if old.upstream.is_some() && !name.starts_with("artifacts/") && has_images_below(api, &name).await? {
+            notes.push(format!(
+                "{short} does not become a cache again, which could evict the images that are below it now"
+            ));
+            continue;
+        }
         if !options.with_readers && !old.readers.is_empty() {
             let readers = std::mem::take(&mut old.readers).join(",");
             notes.push(format!("without --with-readers, {short} lacks its readers: `gossamer repo set {short} --readers {readers}` adds them"));
@@ -56,6 +62,11 @@ pub(super) async fn plan(
     Ok(planned)
 }
 
+async fn has_images_below(api: &Api, prefix: &str) -> anyhow::Result<bool> {
+    let start = format!("{prefix}/");
+    Ok(names::search(api, &start).await?.iter().any(|name| name.as_str().starts_with(&start)))
+}
+
 async fn has_tags(api: &Api, name: &str) -> anyhow::Result<bool> {
     let request = api.request(Method::GET, &format!("/v2/{name}/tags/list?n=1"));
     let Some(answer) = api.find(request).await? else { return Ok(false) };
@@ -68,9 +79,14 @@ pub(super) async fn restore(
     old: &RepositoryResource,
     notes: &mut Vec<String>,
 ) -> anyhow::Result<bool> {
+    // A core of 0.3.0 keeps only the login of a mirror, and refuses its settings.
+    let is_released = names::resolve(api, &old.name).await?.is_guessed;
     let edit = |present: &mut Fields| {
         anyhow::ensure!(!is_stored(present), "somebody has set others meanwhile");
         complete(present, old);
+        if is_released && MirrorKind::of(&old.name).is_some() {
+            present.remove("settings");
+        }
         Ok(())
     };
     let written = writing::change(api, &old.name, Intent::Whole, &edit);

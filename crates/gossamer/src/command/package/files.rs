@@ -35,8 +35,7 @@ pub(super) async fn delete(
             .replace("{name}", &escape::path(&file.name).to_string());
         let deletion = api.request(Method::DELETE, &format!("/artifacts/{}{path}", repository.kind()));
         let deleted = api.send(deletion).await;
-        deleted
-            .with_context(|| format!("cannot delete {:?}; {done} of {count} files are deleted", file.name))?;
+        deleted.with_context(|| format!("stopped at {:?}, after {done} of {count} files", file.name))?;
     }
     Ok((json!({ "deleted": count }), format!("Deleted {count} files of {given} from {repository}.")))
 }

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::api::Api;
 use crate::cli::RepoPromote;
 use crate::command::answer::{items, text};
+use crate::command::content::only_own;
 use crate::command::managed::Managed;
 use crate::command::ostree::{show_warning, with_flag};
 use crate::names::{self, Resolved};
@@ -23,7 +24,8 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
     let (answer, unit) = match to.plugin() {
         Some(plugin) => {
             let fields = with_flag(fields, "allow_deletions", *allow_deletions);
-            (Managed::new(api, plugin, to.name()).call(Method::POST, "/promote", fields).await?, "files")
+            let answer = Managed::new(api, plugin, to.name()).call(Method::POST, "/promote", fields).await;
+            (answer.map_err(only_own)?, "files")
         }
         None => {
             ensure!(!allow_deletions, to.refusal("has no refs", "leave out --allow-deletions"));

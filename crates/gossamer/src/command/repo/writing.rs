@@ -1,4 +1,4 @@
-//! Changes the resource of a repository. Where no core takes that, this alone writes to the repository's format.
+//! Changes the resource of a repository. Where no core takes that, it writes to the repository's format.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
