@@ -55,7 +55,7 @@ async fn every_verb_works_on_every_kind_or_is_refused_with_the_kinds_name() {
         kind.set_up();
         kind.show_in_the_console().await;
         kind.keep_undo_and_delete().await;
-        kind.block_and_guard();
+        kind.block_and_guard().await;
     }
 }
 
@@ -166,7 +166,8 @@ impl Kind<'_> {
         }
         let copy = if self.name == "image" { "copy/shop/own" } else { "copy" };
         self.mesh.until("the copy has a version", async || self.stored(copy).contains(&2)).await;
-        let url = url.trim_end_matches('/');
+        // NuGet stores the directory of its index.
+        let url = url.trim_end_matches("index.json").trim_end_matches('/');
         assert!(self.run("repo show ~/copy").contains(url), "{}", self.name);
         let exported = self.json("export");
         let ours =
@@ -233,7 +234,11 @@ impl Kind<'_> {
         }
     }
 
-    fn block_and_guard(&self) {
+    async fn block_and_guard(&self) {
+        if self.name == "maven" {
+            // No guard refuses a POM.
+            self.mesh.put("/artifacts/maven/own/org/example/demo/1.3.0/demo-1.3.0.txt", "3").await;
+        }
         let package = self.format.map_or("demo", |format| format.package);
         if self.offers("block", &format!("block add {} {package} --repo ~/own --reason bad", self.name)) {
             assert_eq!(
