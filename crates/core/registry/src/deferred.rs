@@ -1,5 +1,5 @@
-//! Work that is too large for one transaction: removing the rows of a deleted repository, listing the files of tags
-//! that lack their rows, and recording what they are. It is done in slices, between which other writes have their turn.
+//! Work that is too large for one transaction: removing the rows of a deleted repository, and listing the files of tags
+//! that lack their rows. It is done in slices, between which other writes have their turn.
 //!
 //! The catalog records what is left, so any core continues it, also after a crash.
 

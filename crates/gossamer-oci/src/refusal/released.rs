@@ -8,6 +8,9 @@ use super::Code;
 /// How the reason of a policy's failed lookup begins if anyone may read it.
 pub const OUTAGE: &str = "the registry is unavailable: ";
 
+/// How the reason ends if a repository is moving to another instance of its plugin.
+pub const NOT_OWNER: &str = "is changing, and this instance is not it";
+
 /// The first match counts. Guards and policies come first, since their reasons quote an operator.
 const WORDS: [(&str, Code); 13] = [
     ("refused by the guard of", Code::Guard),
@@ -45,6 +48,10 @@ pub fn names_decision(reason: &str) -> bool {
 /// Whether a policy's lookup has failed in an outage of the registry's storage.
 pub fn is_outage(reason: &str) -> bool {
     reason.starts_with(OUTAGE)
+}
+
+pub fn is_not_owner(reason: &str) -> bool {
+    reason.ends_with(NOT_OWNER)
 }
 
 /// Whether the status line of a plugin's process says that the cores refuse it.

@@ -2,6 +2,7 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use gossamer_oci::refusal::released;
 use serde_json::json;
 use tracing::error;
 
@@ -58,8 +59,7 @@ impl ApiError {
     /// For a request that only the owner of `name` can answer. A core sends it again, so that must be harmless.
     #[doc(hidden)]
     pub fn not_owner(name: impl std::fmt::Display) -> Self {
-        Self::Busy(format!("the owner of {name} is changing, and this instance is not it"))
-            .with_code(Code::NotOwner)
+        Self::Busy(format!("the owner of {name} {}", released::NOT_OWNER))
     }
 
     /// The same answer, with this code in place of that of its status.
@@ -75,6 +75,10 @@ impl ApiError {
     fn refusal_code(&self, status: StatusCode) -> Code {
         if let Self::ResourceExhausted(error) = self {
             return error.code();
+        }
+        // Released plugins repeat a call after `Busy`, so this error must stay one.
+        if matches!(self, Self::Busy(reason) if released::is_not_owner(reason)) {
+            return Code::NotOwner;
         }
         self.coded().map_or(Code::of_status(status), |coded| coded.code)
     }

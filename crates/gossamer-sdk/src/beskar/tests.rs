@@ -83,3 +83,10 @@ async fn a_registry_that_deletes_nothing_forbids_it() {
     let body: Value = serde_json::from_slice(&to_bytes(answer.into_body(), 1024).await.unwrap()).unwrap();
     assert_eq!(body["error"]["code"], "PermissionDenied");
 }
+
+#[test]
+fn a_change_of_owners_stays_the_error_that_released_plugins_repeat_a_call_for() {
+    let error = ApiError::not_owner("yum/base");
+    assert!(matches!(error, ApiError::Busy(_)));
+    assert_eq!(error.into_response().headers()["gossamer-code"], "not_owner");
+}

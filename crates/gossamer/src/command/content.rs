@@ -12,8 +12,8 @@ use crate::api::Api;
 use crate::exit::{Class, Failure};
 use crate::names::{self, Resolved};
 
-const ONLY_OWN: &str = "Write a package as NAME@VERSION. Only own content counts: for a group, name its member, and for \
-    what a cache has fetched, see `gossamer package purge`.";
+const ONLY_OWN: &str = "Write a package as NAME@VERSION, and a file or a ref by its whole name. Only own content counts: \
+    for a group, name its member, and for what a cache has fetched, see `gossamer package purge`.";
 
 /// The content of one repository.
 pub(super) struct Content<'a> {

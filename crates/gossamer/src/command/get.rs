@@ -125,8 +125,9 @@ impl Download {
             return self.copy(api, progress, &mut std::io::stdout()).await;
         };
         let unwritable = || format!("cannot write {target:?}");
-        // A pipe or a device such as /dev/null must not be replaced.
-        if target.metadata().is_ok_and(|about| !about.is_file()) {
+        // A pipe, a device or a link such as /dev/stdout must not be replaced.
+        let is_descriptor = target.starts_with("/dev") && target.is_symlink();
+        if is_descriptor || target.metadata().map_or(target.is_symlink(), |about| !about.is_file()) {
             return self
                 .copy(api, progress, &mut std::fs::File::create(target).with_context(unwritable)?)
                 .await;

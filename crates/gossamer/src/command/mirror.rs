@@ -37,13 +37,19 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
     let mut configs: Vec<_> = items(&present, "mirror_configs").cloned().collect();
     // A released script stores a login with `repo set` first, which now names the server's root as a source.
     if let [only] = configs.as_slice()
+        && !destination.is_empty()
         && is_root_of(only, &url)
+        && has_login(api, &repository.name).await
         && repository
             .read("/sync:status")
             .await?
             .pointer("/sync_status/start_time")
             .is_none_or(|time| time == "")
     {
+        eprintln!(
+            "Warning: {} is no longer a source; to keep it, run `mirror set` for it again.",
+            text(only, "url")
+        );
         configs.clear();
     }
     let safeguards: Vec<_> = safeguard_properties(safeguards).collect();
@@ -72,6 +78,11 @@ async fn set(options: MirrorSet, api: &Api, output: Output) -> anyhow::Result<()
         properties.insert("sync_every_seconds".to_owned(), seconds(&every)?.into());
     }
     repository.announce(&repository.change(properties.into(), force).await?, output)
+}
+
+async fn has_login(api: &Api, name: &str) -> bool {
+    let resource = super::resource::Resource::new(api, "repository", name).read().await;
+    resource.is_ok_and(|resource| super::repo::resource::is_stored(&resource.typed))
 }
 
 /// Whether a source is the root of the server that has `url`, and says nothing else.

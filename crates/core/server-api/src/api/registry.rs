@@ -107,6 +107,7 @@ answers! {
         title: String,
         /// What programs branch on. Cores up to 0.3.0 send none, and later ones may add codes.
         #[schemars(extend("examples" = gossamer_oci::refusal::Code::ALL))]
+        #[doc(hidden)]
         code: String,
         detail: String,
         #[serde(skip_serializing_if = "Option::is_none")]
