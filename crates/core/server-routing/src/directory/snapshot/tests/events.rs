@@ -156,7 +156,7 @@ async fn an_event_is_for_its_claimant_and_for_every_subscriber_that_selects_it()
         ("artifacts/notes/shop/files", Some(NOTE), "notes shop typed"),
         ("artifacts/notes/shop/files", Some(INDEX), "notes shop"),
         ("artifacts/notes/other/files", Some(NOTE), "notes typed"),
-        ("artifacts/team/shop/files", Some(NOTE), "typed"),
+        ("artifacts/typed/shop/files", Some(NOTE), "typed"),
         // No plugin has this name, so the path says nothing.
         ("artifacts/builds/app", Some(NOTE), "notes typed"),
         ("artifacts/builds/app", Some(INDEX), ""),
