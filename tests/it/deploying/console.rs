@@ -298,6 +298,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("{id}", decision.as_str().unwrap());
         let url = url
             .replace("content/repository", "content/repository?repository=artifacts/static/docs")
+            .replace("content/name", "content/name?repository=static/docs")
             .replace("content/entries", "'content/entries?repository=team/app&view=tags'")
             .replace("v1/search", "v1/search?words=hello")
             .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
