@@ -161,7 +161,7 @@ impl<'a> Content<'a> {
     }
 }
 
-/// Of files with one name, an own one hides a fetched one, and that of the latest upstream those of earlier ones.
+/// Keeps one file of each name: the own one, or else the one that was fetched last.
 fn served(mut files: Vec<ContentEntry>) -> Vec<ContentEntry> {
     files.sort_by_cached_key(|file| {
         (file.name.clone(), file.is_fetched, std::cmp::Reverse(file.pushed.clone()))
