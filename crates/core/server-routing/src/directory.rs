@@ -18,7 +18,7 @@ mod snapshot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Instant as StdInstant, SystemTime, UNIX_EPOCH};
 
 use futures::FutureExt as _;
@@ -45,6 +45,7 @@ use crate::proxy::Pool;
 
 use agreement::Agreement;
 use allowance::Allowances;
+use arrival::Joining;
 use cache::{Cache, Writer};
 use comparing::CoreReport;
 use reach::Unreachable;
@@ -98,6 +99,7 @@ pub struct Directory {
     pins: Arc<BTreeMap<PluginName, Version>>,
     view: watch::Receiver<Arc<View>>,
     waiters: Arc<Semaphore>,
+    joining: Arc<OnceLock<Joining>>,
 }
 
 /// The cores that route differently from this one, and since when.
@@ -129,6 +131,8 @@ pub struct Follower {
     implied: Arc<pull::Implied>,
     repository_mounts: Vec<snapshot::RepositoryMount>,
     work: JoinSet<Input<Arc<Policy>>>,
+    /// Begins once the remembered plugins are admitted, which can take long.
+    joining: Arc<OnceLock<Joining>>,
 }
 
 // === impl Config ===
@@ -160,13 +164,18 @@ impl Config {
             implied: Arc::default(),
             repository_mounts: Vec::new(),
             work: JoinSet::new(),
+            joining: Arc::default(),
             config: self,
         };
         let overlaps = watch::Sender::default();
         let (plans, pins) = (follower.plans.clone(), Arc::new(follower.config.pins.clone()));
         let view = follower.view.clone();
         let waiters = Arc::new(Semaphore::new(arrival::WAITERS_MAX));
-        Ok((Directory { snapshot, dissent: dissenting, overlaps, plans, pins, view, waiters }, follower))
+        let joining = Arc::clone(&follower.joining);
+        Ok((
+            Directory { snapshot, dissent: dissenting, overlaps, plans, pins, view, waiters, joining },
+            follower,
+        ))
     }
 }
 
@@ -286,6 +295,7 @@ impl Follower {
             self.perform(Input::Tick);
         }
         self.publish();
+        self.joining.get_or_init(Joining::begin);
     }
 
     /// Follows the cluster until `closing` is cancelled.
@@ -437,6 +447,9 @@ impl Follower {
         self.allowances.retain(&snapshot.nodes(), Instant::now().into_std());
         metrics::gauge!("gossamer_directory_plugins").set(snapshot.plugins().len() as f64);
         let before = self.snapshots.send_replace(Arc::clone(&snapshot));
+        if let Some(joining) = self.joining.get() {
+            joining.meet(snapshot.admitted().iter().map(|instance| &instance.plugin));
+        }
         // Not for an instance that was there before: this core may only be late to see it leave.
         for (plugin, retirement) in &preferences.retired {
             if snapshot.instances(plugin).iter().any(|instance| !before.admitted().contains(instance)) {

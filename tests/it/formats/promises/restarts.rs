@@ -9,7 +9,7 @@ use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
 use gossamer_tests::process::Process;
-use gossamer_tests::{ports, site, tool, wait};
+use gossamer_tests::{ports, running, site, tool, wait};
 use reqwest::{Client, Method, StatusCode};
 use rustix::process::Signal;
 use serde_json::json;
@@ -28,6 +28,8 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_request_fails_while_each_process_is_restarted_in_turn() {
+    // Thirty processes fill a small machine. Beside another test they would take each other for dead.
+    running::alone();
     let (Some(postgres), Some(_)) = (Postgres::shared(), tool::find("nginx")) else { return };
     let s3 = S3::start();
     let mut mesh = TestMesh::start_with(PROGRAMS, &stores::shared(&postgres.database(), &s3)).await;
@@ -168,4 +170,20 @@ async fn the_only_core_lets_a_plugin_finish_an_upload() {
     assert_eq!(lines.next_line().await.unwrap().unwrap(), "");
     assert_eq!(lines.next_line().await.unwrap().unwrap(), "HTTP/1.1 201 Created");
     assert!(mesh.core().wait().success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_core_that_has_just_started_waits_for_a_plugin_that_it_has_not_heard_of_yet() {
+    let mut mesh = crate::core().await.plugin("npm").await;
+    mesh.until_announcement_is_stored().await;
+    assert!(mesh.core().stop().success());
+    mesh.process("npm-1").signal(Signal::STOP);
+    mesh.start_core();
+    let asking = mesh.request(Method::GET, "/artifacts/npm/team/absent").send();
+    let resuming = async {
+        tokio::time::sleep(PAUSE).await;
+        mesh.process("npm-1").signal(Signal::CONT);
+    };
+    let (answer, ()) = tokio::join!(asking, resuming);
+    assert_eq!(answer.unwrap().status(), StatusCode::NOT_FOUND);
 }

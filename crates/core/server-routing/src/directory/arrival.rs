@@ -1,13 +1,14 @@
 //! Lets a request wait for an instance that is alive, but that this core has not admitted yet.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use gossamer_cluster::{Member, State};
 use gossamer_oci::PluginName;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use super::{AnnouncementState, Directory, Hint, Snapshot};
+use super::{AnnouncementState, Directory, Hint, Snapshot, until};
 
 /// How long one request waits. A busy core needs seconds to meet all instances after its start.
 const WAITING_MAX: Duration = Duration::from_secs(10);
@@ -17,6 +18,32 @@ pub(super) const WAITERS_MAX: usize = 256;
 
 /// An instance that could not be asked this often is not waited for: it may never be reached.
 const ATTEMPTS_MAX: u32 = 3;
+
+/// For how long after its start a core may not have heard of members that have been there all along.
+const JOINING_MAX: Duration = Duration::from_secs(5);
+
+/// Tells a plugin that a core has yet to meet from one that has no instance.
+pub(super) struct Joining {
+    ends: Instant,
+    met: Mutex<BTreeSet<PluginName>>,
+}
+
+impl Joining {
+    pub(super) fn begin() -> Self {
+        Self { ends: Instant::now() + JOINING_MAX, met: Mutex::default() }
+    }
+
+    pub(super) fn meet<'a>(&self, plugins: impl Iterator<Item = &'a PluginName>) {
+        if Instant::now() < self.ends {
+            self.met.lock().unwrap_or_else(PoisonError::into_inner).extend(plugins.cloned());
+        }
+    }
+
+    fn may_meet(&self, plugin: &PluginName) -> bool {
+        Instant::now() < self.ends
+            && !self.met.lock().unwrap_or_else(PoisonError::into_inner).contains(plugin)
+    }
+}
 
 impl Directory {
     /// Returns the plugins once `plugin` has an instance, or none is about to be admitted.
@@ -32,6 +59,8 @@ impl Directory {
         let mut snapshots = self.snapshot.clone();
         let mut views = self.view.clone();
         loop {
+            // Before the snapshot is read, since a plugin counts as met only after its snapshot is published.
+            let may_meet = self.joining.get().filter(|joining| joining.may_meet(plugin));
             let snapshot = Arc::clone(&snapshots.borrow_and_update());
             let view = Arc::clone(&views.borrow_and_update());
             let state_of = |hint: &Hint| {
@@ -39,12 +68,13 @@ impl Directory {
                 Some(announced.standing.clone())
             };
             let is_any_arriving = view.others().any(|member| is_arriving(member, plugin, state_of));
-            if !is_any_arriving || !snapshot.instances(plugin).is_empty() {
+            if (!is_any_arriving && may_meet.is_none()) || !snapshot.instances(plugin).is_empty() {
                 return;
             }
             let changed = tokio::select! {
                 changed = snapshots.changed() => changed,
                 changed = views.changed() => changed,
+                () = until(may_meet.map(|joining| joining.ends)) => Ok(()),
             };
             if changed.is_err() {
                 return;
@@ -72,5 +102,21 @@ fn is_arriving(
         Some(
             AnnouncementState::Admitted | AnnouncementState::Refused { .. } | AnnouncementState::HeldBack(_),
         ) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_plugin_is_waited_for_until_it_is_met_or_the_core_has_had_time_to_join() {
+        let [npm, yum] = ["npm", "yum"].map(|name| name.parse::<PluginName>().unwrap());
+        let joining = Joining::begin();
+        joining.meet([&npm].into_iter());
+        assert!(!joining.may_meet(&npm));
+        assert!(joining.may_meet(&yum));
+        tokio::time::sleep(JOINING_MAX).await;
+        assert!(!joining.may_meet(&yum));
     }
 }
