@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context as _;
-use gossamer_agent::Program;
-use gossamer_agent::sidecar::MeshConfig;
+use gossamer_agent::sidecar::{InvalidMeshConfig, MeshConfig};
+use gossamer_agent::{InvalidProgram, Program};
 use gossamer_drivers::Manifest;
 use gossamer_drivers::manifest::{Checked, InvalidManifest, Problem, SCHEMA};
 use gossamer_events::subscription::Subscription;
@@ -96,17 +96,23 @@ fn read_with_subscription(file: &Path) -> anyhow::Result<Result<Whole, InvalidMa
     }))
 }
 
+fn mesh_problem(error: InvalidProgram) -> Problem {
+    let InvalidProgram::MeshConfig { source, .. } = error else {
+        let cause = std::error::Error::source(&error).map(|cause| Chain(cause).to_string());
+        return problem("mesh", cause.unwrap_or_default());
+    };
+    match source {
+        InvalidMeshConfig::Value { key, reason } => problem(&format!("mesh.{key}"), reason),
+        InvalidMeshConfig::File { key, path, source } => {
+            problem(&format!("mesh.{key}"), format!("cannot read {}: {}", path.display(), Chain(&source)))
+        }
+    }
+}
+
 /// Refuses what a sidecar would in the `mesh` section, and a policy that a core would. Warns of each key and each part
 /// of the policy that has no effect.
 fn check_mesh(file: &Path, text: String) -> Result<CheckedMesh, Problem> {
-    let program = Program::parse(file, text).map_err(|error| {
-        let cause =
-            std::error::Error::source(&error).map(|cause| Chain(cause).to_string()).unwrap_or_default();
-        match cause.split_once(": ").filter(|(key, _)| key.starts_with("mesh.")) {
-            Some((key, reason)) => problem(key, reason.to_owned()),
-            None => problem("mesh", cause),
-        }
-    })?;
+    let program = Program::parse(file, text).map_err(mesh_problem)?;
     let Some(mesh) = program.mesh_config else { return Ok(CheckedMesh::default()) };
     let policy = &mesh.declaration.policy;
     let data =

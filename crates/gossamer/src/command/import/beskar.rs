@@ -211,14 +211,13 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
 }
 
 /// Whether `repository` must wait for what has failed, which is named as `<repository>: …` or `<repository>:<tag>: …`.
-pub(super) fn is_needed_by(failure: &str, repository: &str) -> bool {
+pub(super) fn is_needed_by(failed: &str, repository: &str) -> bool {
     let parent = |name: &str| name.rsplit_once('/').map(|(parent, _)| parent.to_owned());
-    let failed = failure.split(':').next();
     if !repository.starts_with("artifacts/") {
-        return repository.strip_suffix("/gossamer.snapshot") == failed;
+        return repository.strip_suffix("/gossamer.snapshot") == Some(failed);
     }
     let is_last = ["/repodata", "/gossamer.snapshot"].iter().any(|part| repository.ends_with(part));
-    is_last && failed.and_then(parent) == parent(repository)
+    is_last && parent(failed) == parent(repository)
 }
 
 /// The plugin and its repository to which an OCI repository belongs, if that has settings outside the registry.
@@ -304,10 +303,10 @@ mod tests {
 
     #[test]
     fn metadata_waits_for_the_packages_of_its_own_repository() {
-        let failure = "artifacts/yum/a/packages:0f: the source answers 500";
+        let failure = "artifacts/yum/a/packages";
         assert!(is_needed_by(failure, "artifacts/yum/a/repodata"));
-        assert!(is_needed_by("shop/then:v1: it is refused", "shop/then/gossamer.snapshot"));
-        assert!(!is_needed_by("shop/web:v1: it is refused", "shop/then/gossamer.snapshot"));
+        assert!(is_needed_by("shop/then", "shop/then/gossamer.snapshot"));
+        assert!(!is_needed_by("shop/web", "shop/then/gossamer.snapshot"));
         assert!(
             !is_needed_by(failure, "artifacts/yum/ab/repodata")
                 && !is_needed_by(failure, "artifacts/yum/a/files")

@@ -1,6 +1,6 @@
 //! Goes through what there is to import, and says in the end whether all of it is here.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use futures::{StreamExt as _, stream};
 use gossamer_oci::Digest;
@@ -22,6 +22,8 @@ pub(super) struct Report {
     /// By repository, and by what follows that in a message.
     handled: BTreeMap<String, HashMap<String, Handled>>,
     failures: Vec<String>,
+    /// The repositories that those failures are about.
+    failed: BTreeSet<String>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -83,7 +85,7 @@ impl Report {
         let (show, stage) = (stages::show(), if self.handled.is_empty() { "import" } else { "recheck" });
         for Work { repository, items } in works {
             // An index must not name what is missing, and a snapshot must be whole.
-            if self.failures.iter().any(|failure| beskar::is_needed_by(failure, repository)) {
+            if self.failed.iter().any(|failed| beskar::is_needed_by(failed, repository)) {
                 self.warnings.push(format!("{repository} waits until the rest of its repository is here"));
                 continue;
             }
@@ -122,6 +124,8 @@ impl Report {
     pub(super) fn fail(&mut self, name: &str, error: &anyhow::Error) {
         eprintln!("Cannot import {}: {error:#}", names::shortened(name));
         self.failures.push(format!("{name}: {error:#}"));
+        let (repository, _tag) = name.split_once(':').unwrap_or((name, ""));
+        self.failed.insert(repository.to_owned());
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -182,7 +186,7 @@ impl Report {
             (FAILURES_MAX.., _) => {
                 (format!("it stopped after {FAILURES_MAX} failures"), "Run the command again to continue.")
             }
-            (failures, _) if self.failures.iter().all(|failure| failure.contains("/gossamer.snapshot:")) => (
+            (failures, _) if self.failed.iter().all(|failed| failed.ends_with("/gossamer.snapshot")) => (
                 format!("failures: {failures}"),
                 "Snapshots need the administrator's token: set GOSSAMER_TOKEN_FILE.",
             ),
