@@ -113,8 +113,10 @@ fn a_named_host_needs_no_default_route_and_its_bundled_plugins_do_not_conflict()
     site.eventually(
         "gossamer login https://localhost:5000 --ca depot/tls.pem --user ada --password-file admin.token",
     );
-    site.eventually("gossamer policy list | grep 'the order of Accept decides'");
-    site.sh("metric policy_overlaps 0");
+    site.eventually("gossamer policy list | grep -c ': active 0' | grep -x 3");
+    site.eventually("metric policy_overlaps 0");
+    // static and mirror have the same layout of URLs.
+    site.sh("gossamer policy list --output json | jq -e '.overlaps == []'");
     assert!(agent.stop().success());
 
     site.sh("jq '.memroy = 1' depot/static.json >changed; mv changed depot/static.json");

@@ -181,10 +181,7 @@ impl Policies {
     /// Returns every overlap among `parties`, with one witness for each pair. Searches with requests made from the
     /// policies' own texts and with recorded ones. Requests that a policy does not decide are skipped.
     pub async fn overlaps(&self, parties: &[Party]) -> Vec<Overlap> {
-        let mut overlaps = Vec::new();
-        for party in parties {
-            overlaps.extend(self.trespasses(party, parties).await);
-        }
+        let mut overlaps = self.trespasses_among(parties).await;
         for (place, first) in parties.iter().enumerate() {
             for second in parties.iter().skip(place + 1) {
                 if !first.media_types.is_empty() && !second.media_types.is_empty() {
@@ -193,6 +190,16 @@ impl Policies {
             }
         }
         overlaps
+    }
+
+    /// Like [`Self::overlaps`], without [`Overlap::Ambiguous`]: there a client gets the media type that it prefers.
+    #[doc(hidden)]
+    pub async fn trespasses_among(&self, parties: &[Party]) -> Vec<Overlap> {
+        let mut found = Vec::new();
+        for party in parties {
+            found.extend(self.trespasses(party, parties).await);
+        }
+        found
     }
 
     /// Finds the repositories of other plugins that `party` sends its own requests to, with one witness for each owner.

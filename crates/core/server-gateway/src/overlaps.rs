@@ -62,11 +62,8 @@ impl Scanner {
             let now = scan_inputs(&snapshot);
             if now != seen {
                 let scan = self.scan(&snapshot).await;
-                // Where the order of Accept decides, a client gets what it prefers. Bundled plugins have such paths.
-                let conflicts = scan.iter().filter(|overlap| !matches!(overlap, Overlap::Ambiguous { .. }));
-                let conflicts: Vec<_> = conflicts.collect();
-                metrics::gauge!("gossamer_policy_overlaps").set(conflicts.len() as f64);
-                for overlap in conflicts {
+                metrics::gauge!("gossamer_policy_overlaps").set(scan.len() as f64);
+                for overlap in &scan {
                     let example = overlap.witness();
                     warn!(target: LOG_TARGET, %example, "{overlap}; `gossamer policy list` shows the rules");
                 }
@@ -83,7 +80,7 @@ impl Scanner {
     async fn scan(&self, snapshot: &Snapshot) -> Vec<Overlap> {
         let active = snapshot.plugins().values().filter_map(|plugin| plugin.active.as_ref());
         let parties: Vec<Party> = active.map(|active| self.party(active)).collect();
-        let mut scan = self.policies.overlaps(&parties).await;
+        let mut scan = self.policies.trespasses_among(&parties).await;
         for Claimants { media_type, pair } in contested(snapshot).into_values().take(PAIRS_MAX) {
             let [first, second] = pair.map(|active| self.party(active));
             scan.extend(self.policies.contest([&first, &second], media_type).await);

@@ -40,23 +40,19 @@ export async function routes(view) {
     route.instances.length || h("span", { class: "badge warn" }, "none; files are still served"),
   ];
   /** @param {Json} conflict */
-  const conflict = ({ summary, witness, overlap }) =>
-    card(overlap === "ambiguous" ? "" : "bad", summary, witness && h("div", {}, "For example ", link(`try?${new URLSearchParams({ method: witness.method, url: witness.path, headers: witness.accept ? `Accept: ${witness.accept}` : "" })}`, `${witness.method} ${witness.path}`)));
+  const conflict = ({ summary, witness }) =>
+    card("bad", summary, witness && h("div", {}, "For example ", link(`try?${new URLSearchParams({ method: witness.method, url: witness.path, headers: witness.accept ? `Accept: ${witness.accept}` : "" })}`, `${witness.method} ${witness.path}`)));
   const render = async () => {
     const [all, { policies, overlaps }] = await Promise.all([get("routes"), get("policies")]);
     const kept = policies.flatMap((/** @type {Json} */ policy) =>
       policy.not_routed.map((/** @type {Json} */ one) => card("warn", `${policy.name} ${one.version} is not routed to: ${one.reason}`)));
     const differing = all.cores.filter((/** @type {Json} */ core) => core.agrees !== true);
-    // Any mesh with several formats has these.
-    const ambiguous = overlaps.filter((/** @type {Json} */ one) => one.overlap === "ambiguous");
-    const others = overlaps.filter((/** @type {Json} */ one) => !ambiguous.includes(one));
-    const conflicts = [...[...all.conflicts, ...others].map(conflict), ...kept, ...differing.map((/** @type {Json} */ core) => card("warn", "The core ", short(core.node), core.agrees === false ? " has other routes." : " has not yet said which routes it has."))];
+    const conflicts = [...[...all.conflicts, ...overlaps].map(conflict), ...kept, ...differing.map((/** @type {Json} */ core) => card("warn", "The core ", short(core.node), core.agrees === false ? " has other routes." : " has not yet said which routes it has."))];
     return [
       table(["Path and media types", "Lead to", "Instances"], all.routes.map(row), empty("No plugin has announced a route. The registry answers below /v2.")),
       table(["Host", "Prefix", "Mounted plugin"], all.mounts.map((/** @type {Json} */ mount) => [mount.host ?? "any", code(mount.prefix ?? "/"), mount.plugin])),
       h("h2", {}, "Conflicts"),
       conflicts.length > 0 ? conflicts : empty("No two plugins claim the same, and all cores agree."),
-      ambiguous.length > 0 && [h("h2", {}, "Paths that two plugins understand"), ambiguous.map(conflict)],
     ];
   };
   return [h("h1", {}, "Routes"), await live(view, render)];
