@@ -143,6 +143,15 @@ async fn why_not_names_the_first_condition_that_failed() {
     assert!(words.contains("output (line 4): line 5 did not hold"), "{words}");
     let chosen = explain(&mesh, &["--why-not", "static", "PUT", path]);
     assert_eq!(chosen["why_not"]["first_failed"], Value::Null, "{chosen:#}");
+
+    let claimed = "application/vnd.ciq.static.file.v1.config+json";
+    let request = mesh.request(Method::GET, "/artifacts/-/docs/file/absent");
+    let answer = request.header("accept", format!("text/html, {claimed}")).send().await.unwrap();
+    let said = explain(&mesh, &["--why-not", "guest", &id(&answer)]);
+    assert_eq!(said["selected"]["because"], format!("it claims the media type {claimed}"));
+    let failed = &said["why_not"]["first_failed"];
+    assert_eq!(failed["condition"], "media_type");
+    assert!(failed["because"].as_str().unwrap().ends_with(&format!("{claimed} leads to static")), "{failed}");
 }
 
 fn lines(path: &std::path::Path) -> Vec<Value> {

@@ -210,7 +210,7 @@ pub(super) async fn entry(copier: &Copier<'_>, files: &str, record: &Record) -> 
     Ok(outcome)
 }
 
-/// Whether `repository` must wait for what has failed, which is named as `<repository>: …` or `<repository>:<tag>: …`.
+/// Whether `repository` must wait for the repository in which something has failed.
 pub(super) fn is_needed_by(failed: &str, repository: &str) -> bool {
     let parent = |name: &str| name.rsplit_once('/').map(|(parent, _)| parent.to_owned());
     if !repository.starts_with("artifacts/") {

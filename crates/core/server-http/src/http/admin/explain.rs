@@ -6,15 +6,17 @@ use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use gossamer_node::Chain;
-use gossamer_oci::PluginName;
-use gossamer_policy::{Attempt, Explanation, Input, Policy, Request, Trail, WhyNot};
+use gossamer_oci::{MediaType, PluginName};
+use gossamer_policy::{
+    Attempt, Explanation, Input, Policy, Request, Route, Selected, Selection, Trail, WhyNot,
+};
 use gossamer_server_access::access::{Access, Principal, User, UserKind};
 use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::input::input;
 use gossamer_server_gateway::listeners::path_token::PathToken;
-use gossamer_server_routing::decisions::{DecisionId, Record};
+use gossamer_server_routing::decisions::{Chosen, DecisionId, Record};
 use gossamer_server_routing::directory::media_types;
 use http::{HeaderMap, StatusCode, Uri};
 
@@ -23,6 +25,9 @@ use super::input::{QueryOf, bad as invalid, field, query};
 use super::other_cores::{self, Answers};
 use super::{Admin, record, why_not};
 use crate::http::problem::Problem;
+
+/// The paths on which a media type selects the plugin begin with this.
+const BY_MEDIA_TYPE: &str = "/artifacts/-/";
 
 const RECENT: usize = 100;
 const RECENT_MAX: usize = 1000;
@@ -155,6 +160,9 @@ async fn shown(
     let admission = admission.as_ref();
     let mut shown = record::explanation(record);
     shown.passed_over = passed_over(record);
+    if let Some((selected, chosen)) = shown.selected.as_mut().zip(record.selected.as_ref()) {
+        selected.because = why_chosen(record, chosen);
+    }
     if let Some(trail) = shown.trail.as_mut().filter(|_| is_by_route(gateway, record)) {
         "route".clone_into(&mut trail.how);
     }
@@ -302,7 +310,7 @@ fn passed_over(record: &Record) -> Option<Vec<api::PassedOver>> {
         Fields::<api::PassedOver> {
             plugin: other.route.plugin.to_string(),
             version: other.route.version.to_string(),
-            because: because(&other.why),
+            because: why_passed_over(record, &other.why),
         }
         .build()
     });
@@ -315,7 +323,47 @@ pub(super) fn asked(record: &Record) -> Option<Arc<Input>> {
         let target = record.target.parse().ok()?;
         input(record.method.as_str(), &target, &HeaderMap::new(), &Principal::Anonymous).ok().map(Arc::new)
     };
-    record.input().cloned().or_else(outline)
+    let Some(recorded) = record.input() else { return outline() };
+    // A policy gets the path with its own plugin's name, as if that had selected it.
+    match outline().filter(|sent| sent.path.starts_with(BY_MEDIA_TYPE)) {
+        Some(sent) => {
+            let mut input = Input::clone(recorded);
+            input.path.clone_from(&sent.path);
+            Some(Arc::new(input))
+        }
+        None => Some(Arc::clone(recorded)),
+    }
+}
+
+/// The media type that has selected a plugin, and that plugin's route.
+fn deciding(record: &Record) -> Option<(MediaType, Arc<Route>)> {
+    let input = asked(record)?;
+    let media_types = media_types(&input);
+    let request = Request { path: &input.path, host: &input.host, media_types: &media_types };
+    let Selection::Route { route, by: Selected::MediaType } = record.routes.as_ref()?.select(&request) else {
+        return None;
+    };
+    let claimed = media_types.iter().find(|media_type| route.media_types.contains(*media_type))?;
+    Some((claimed.clone(), route))
+}
+
+pub(super) fn why_chosen(record: &Record, chosen: &Chosen) -> String {
+    let Some((media_type, active)) = deciding(record) else { return chosen.because.to_string() };
+    let claim = format!("it claims the media type {media_type}");
+    // A canary also has a reason of its own.
+    if chosen.version == active.version { claim } else { format!("{claim}; {}", chosen.because) }
+}
+
+pub(super) fn why_passed_over(record: &Record, why: &WhyNot) -> String {
+    match (why, deciding(record)) {
+        (WhyNot::NotClaimed, Some((deciding, route))) => {
+            format!("it claims no media type of the request, and {deciding} leads to {}", route.plugin)
+        }
+        (WhyNot::ClaimedLater { media_type }, Some((deciding, route))) => {
+            format!("it claims {media_type}, but {deciding} comes first, and leads to {}", route.plugin)
+        }
+        _ => because(why),
+    }
 }
 
 /// The route table's reason as a sentence.

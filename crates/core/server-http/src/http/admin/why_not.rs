@@ -9,7 +9,7 @@ use gossamer_server_routing::decisions::Record;
 use gossamer_server_routing::directory::{AnnouncementState, Snapshot, media_types};
 use http::StatusCode;
 
-use super::explain::{asked, because};
+use super::explain::{asked, because, why_chosen, why_passed_over};
 
 /// A condition and its outcome. Only the last condition of a list can have failed.
 struct Condition {
@@ -118,7 +118,7 @@ fn standing(snapshot: &Snapshot, plugin: &PluginName) -> String {
 
 fn selected(table: &RouteTable, record: &Record, plugin: &PluginName) -> Condition {
     if let Some(chosen) = record.selected.as_ref().filter(|chosen| chosen.plugin == *plugin) {
-        return Condition { name: "selected", outcome: Ok(chosen.because.to_string()) };
+        return Condition { name: "selected", outcome: Ok(why_chosen(record, chosen)) };
     }
     let Some(input) = asked(record) else {
         return Condition { name: "request", outcome: Err("the request names no path".to_owned()) };
@@ -140,7 +140,7 @@ fn selected(table: &RouteTable, record: &Record, plugin: &PluginName) -> Conditi
         None => "selected",
     };
     let outcome = match (why, table.select(&request)) {
-        (Some(why), _) => Err(because(why)),
+        (Some(why), _) => Err(why_passed_over(record, why)),
         (None, Selection::Route { route, .. }) if route.plugin == *plugin => {
             // The table selects the plugin, but the request was refused earlier.
             Err(record.detail.clone().unwrap_or_else(|| "the request was refused earlier".to_owned()))
