@@ -205,6 +205,39 @@ async fn subscribers_and_webhooks_learn_who_has_published_which_version() {
     assert!(derived.iter().any(|one| one["file"] == "demo/-/tags/latest"), "{derived:?}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attachment_has_the_package_and_the_version_of_its_subject() {
+    let mesh = crate::core().await.plugin("npm").await;
+    let body = packages::npm_publish("demo", "1.0.0", &packages::npm_tarball("demo", "1.0.0", ""));
+    let published = mesh.request(Method::PUT, "/artifacts/npm/shop/demo").json(&body).send().await.unwrap();
+    assert_eq!(published.status(), StatusCode::CREATED);
+    let of_kind = async |kind: &str| {
+        let mut events = mesh.api("/api/v1/events").await["events"].as_array().unwrap().clone();
+        events.retain(|event| event["kind"] == kind);
+        events
+    };
+    let part = "artifacts/npm/shop/files";
+    let package = text(&of_kind("published").await[0], "digest");
+    mesh.push(part, &format!("{}.sig", package.replace(':', "-")), &sample("report")).await;
+    // The second referrer is about the first.
+    let mut subject = mesh.get(&format!("/v2/{part}/manifests/{package}")).await.text().await.unwrap();
+    for _ in 0..2 {
+        let mut referrer = sample("report").manifest();
+        referrer["subject"] = json!({
+            "mediaType": "application/vnd.oci.image.manifest.v1+json",
+            "digest": oci::digest(subject.as_bytes()),
+            "size": subject.len(),
+        });
+        subject = referrer.to_string();
+        let digest = oci::digest(subject.as_bytes());
+        let stored = oci::put_manifest(mesh.client(), &mesh.base(), part, &digest, &subject).await;
+        assert_eq!(stored.status(), StatusCode::CREATED);
+    }
+
+    let named = |event: &Value| format!("{}@{}", text(event, "package"), text(event, "version"));
+    assert_eq!(of_kind("attached").await.iter().map(named).collect::<Vec<_>>(), ["demo@1.0.0"; 3]);
+}
+
 // === An instance that gossips and cannot be reached ===
 
 /// Two hosts, if the machine has these programs.

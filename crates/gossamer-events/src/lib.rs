@@ -42,6 +42,6 @@ pub use sequence::Sequence;
 pub use snapshot_mark::SnapshotMark;
 pub use subscriber_name::{InvalidSubscriberName, SubscriberName};
 #[doc(hidden)]
-pub use summary::{CACHE_PRINCIPAL, COLLECTOR, repository_name};
+pub use summary::{CACHE_PRINCIPAL, COLLECTOR, repository_name, subject_of};
 pub use summary::{ContentKind, Summary};
 pub use timeline::{EventId, History, InvalidEventId, Span, TimelineId};

@@ -4,7 +4,8 @@ use std::error::Error;
 use std::future::Future;
 use std::time::Duration;
 
-use gossamer_oci::{PluginName, RepositoryName};
+use bytes::Bytes;
+use gossamer_oci::{Digest, PluginName, RepositoryName};
 
 use crate::backlog::{Attempted, LaneStarts, Range};
 use crate::{
@@ -52,6 +53,16 @@ pub trait EventLog: Send + Sync + 'static {
     #[doc(hidden)]
     fn details(&self, _event: &Event) -> impl Future<Output = Result<Details, Self::Error>> + Send {
         async { Ok(Details::default()) }
+    }
+
+    /// The manifest that an attachment is about, while that is stored.
+    #[doc(hidden)]
+    fn subject(
+        &self,
+        _repository: &RepositoryName,
+        _digest: Digest,
+    ) -> impl Future<Output = Result<Option<Bytes>, Self::Error>> + Send {
+        async { Ok(None) }
     }
 
     /// How far `subscriber` has come; `None` if it is unknown.

@@ -1,7 +1,8 @@
 //! What an event means to users: which repository, package, version and file it is about, and who caused it.
 
+use gossamer_oci::attachments::named_after;
 use gossamer_oci::files::Source;
-use gossamer_oci::{Manifest, MediaType, RepositoryName, Tag, media_type};
+use gossamer_oci::{Digest, Manifest, MediaType, RepositoryName, Tag, media_type};
 
 use crate::{Action, Details, Event, Origin, UNKNOWN_AUTHOR, owner_key};
 
@@ -12,6 +13,7 @@ pub struct Summary {
     /// The repository as users name it: `npm/shop` for an event of `artifacts/npm/shop/files`.
     pub repository: String,
     pub kind: ContentKind,
+    /// For an attachment, the package and the version are those of its subject.
     pub package: Option<String>,
     pub version: Option<String>,
     /// The name of the file in its repository.
@@ -53,6 +55,12 @@ pub const CACHE_PRINCIPAL: &str = "cache/";
 pub fn repository_name(stored: &RepositoryName) -> &str {
     let key = owner_key(stored);
     key.strip_prefix("artifacts/").filter(|_| stored.plugin().is_some()).unwrap_or(key)
+}
+
+/// The manifest to which the event's manifest is attached, by its `subject` or by cosign's tag.
+pub fn subject_of(event: &Event) -> Option<Digest> {
+    let stated = manifest(&event.payload)?.subject().map(|subject| subject.digest);
+    stated.or_else(|| named_after(event.tag.as_ref()?)?.replacen('-', ":", 1).parse().ok())
 }
 
 // === impl Summary ===
@@ -158,7 +166,6 @@ impl ContentKind {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use gossamer_oci::Digest;
     use gossamer_oci::files::Naming;
     use serde_json::{Value, json};
     use time::OffsetDateTime;

@@ -3,12 +3,13 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use bytes::Bytes;
 use gossamer_events::backlog::{Attempted, Backlog, BacklogReport, LaneStarts, Range};
 use gossamer_events::{
     Backfill, Cursors, DeadLetter, Details, Event, EventId, EventLog, Found, Head, History, Holding, Lane,
     LeaseRequest, LetterCause, LetterState, LogId, Owner, Ownership, Sequence, SubscriberName, TimelineId,
 };
-use gossamer_oci::{MediaType, RepositoryName};
+use gossamer_oci::{Digest, MediaType, RepositoryName};
 use metrics::counter;
 use time::OffsetDateTime;
 use tracing::error;
@@ -63,6 +64,15 @@ impl EventLog for Registry {
     async fn details(&self, event: &Event) -> Result<Details, Error> {
         let event = event.clone();
         self.query(move |catalog| catalog.event_details(&event)).await
+    }
+
+    async fn subject(&self, repository: &RepositoryName, digest: Digest) -> Result<Option<Bytes>, Error> {
+        match self.manifest(repository, &digest.into()).await {
+            Ok(stored) => Ok(Some(stored.content.clone())),
+            Err(error) if error.outage().is_some() => Err(error),
+            // A subject that is gone or damaged must not hold up the repository's events.
+            Err(_) => Ok(None),
+        }
     }
 
     async fn cursors(&self, subscriber: &SubscriberName) -> Result<Option<Cursors>, Error> {

@@ -19,6 +19,7 @@ pub mod retention;
 mod sending;
 mod subscriber;
 mod succession;
+mod summary;
 mod transport;
 mod turns;
 
@@ -28,7 +29,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Parking, Progress};
-use gossamer_events::{Event, EventLog, Lane, LogId, Sequence, SubscriberName, Summary};
+use gossamer_events::{EventLog, Lane, LogId, Sequence, SubscriberName};
 use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_registry::Registry;
 use gossamer_server_routing::directory::Snapshot;
@@ -40,6 +41,8 @@ use tokio_util::sync::CancellationToken;
 pub use self::destinations::Destinations;
 pub use self::dispatcher::Dispatcher;
 pub use self::subscriber::Subscriber;
+#[doc(hidden)]
+pub use self::summary::summarise;
 pub use self::transport::Transport;
 
 /// How many orders of operators may wait. Beyond that, senders wait.
@@ -121,20 +124,6 @@ pub fn start(
 ) -> (Fanout, BoxFuture<'static, ()>) {
     let (fanout, dispatcher) = config.open();
     (fanout, Box::pin(dispatcher.guarded(may_pull).run(closing)))
-}
-
-/// What the event, read with its manifest, means to users.
-#[doc(hidden)]
-pub async fn summarise<L: EventLog>(
-    log: &L,
-    destinations: &impl Destinations,
-    event: &Event,
-) -> Result<Summary, L::Error> {
-    let details = log.details(event).await?;
-    // A plugin's own records are told by their author, whom a trimmed event does not name.
-    let by_plugin = |name| Event { origin: gossamer_events::Origin::Plugin { name }, ..event.clone() };
-    let with_author = details.plugin.clone().map(by_plugin);
-    Ok(destinations.summary(with_author.as_ref().unwrap_or(event)).with_details(event, details))
 }
 
 // === impl Fanout ===

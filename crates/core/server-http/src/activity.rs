@@ -132,6 +132,8 @@ impl Activity {
         let Event { repository: stored, tag, digest, .. } = event;
         let is_settings = tag.as_ref().is_some_and(|tag| self.gateway.access.is_settings(stored, tag));
         let action = action(event, &summary, is_settings)?;
+        // The deletion of a report must not read like that of its package.
+        let names_package = summary.kind != ContentKind::Attached || action == "attach";
         let settings = if is_settings { self.settings(event).await } else { None };
         let state = settings.unwrap_or_else(|| digest.to_string().into());
         let repository = owner_key(stored).to_owned();
@@ -149,8 +151,8 @@ impl Activity {
             team: team.clone(),
             resource: None,
             repository: Some(repository.clone()),
-            package: summary.package,
-            version: summary.version,
+            package: summary.package.filter(|_| names_package),
+            version: summary.version.filter(|_| names_package),
             file: if is_settings { is_delete.then(|| "settings".to_owned()) } else { summary.file },
             // A plugin's tags are hashes of the names of its files.
             tag: tag.as_ref().filter(|_| stored.plugin().is_none()).map(ToString::to_string),
