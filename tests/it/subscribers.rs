@@ -42,7 +42,7 @@ type Tags = BTreeMap<String, Vec<String>>;
 /// plugin `report` stores a file for each event.
 fn describe(mesh: &TestMesh, plugin: &str, instance: &str, mut wants: Value) {
     wants["version"] = json!("1.0.0");
-    wants["events"] = json!("/events");
+    wants["events"]["path"] = json!("/events");
     let mut environment = json!({
         "INSTANCE": instance,
         "HANDLED": mesh.path(format!("{plugin}.handled")),
@@ -138,6 +138,28 @@ async fn one_push_reaches_its_claimant_and_each_subscriber_within_its_limit() {
         let report = format!("/v2/artifacts/report/all/manifests/report-{}", event["sequence"]);
         assert_eq!(mesh.get(&report).await.status(), StatusCode::OK, "{report}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_subscriber_from_now_gets_no_earlier_event_even_after_it_has_lost_its_inbox() {
+    if tool::find("python3").is_none() {
+        return;
+    }
+    let mut mesh = crate::core().await;
+    mesh.push("team/app", "before", &sample("before")).await;
+    let wants = json!({ "subscribe": {}, "events": { "from": "now", "concurrency": 1 } });
+    join(&mut mesh, "scan", "scan-1", wants).await;
+    mesh.push("team/app", "after", &sample("after")).await;
+    mesh.until("it has an event", async || !handled(&mesh, "scan").is_empty()).await;
+    until_idle(&mesh, "scan").await;
+
+    assert!(mesh.process("scan-1").stop().success());
+    std::fs::remove_file(mesh.path("scan-1/plugin.db")).unwrap();
+    let command = sidecar(&mesh, "scan-1");
+    mesh.spawn_plugin(command, "scan-1", "");
+    mesh.until("it has recovered", async || handled(&mesh, "scan").len() >= 2).await;
+    let tags: Vec<_> = handled(&mesh, "scan").iter().map(|event| text(event, "tag")).collect();
+    assert_eq!(tags, ["after", "after"]);
 }
 
 /// The fields of an event that speak of what a user did.

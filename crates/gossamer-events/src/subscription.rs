@@ -19,6 +19,9 @@ use crate::{Head, RepositoryPattern};
 /// The key in a policy's data.
 pub const KEY: &str = "dev.gossamer.subscribe";
 
+/// A key of its own, since cores of 0.3.0 refuse a subscription with an unknown one.
+const FROM_KEY: &str = "dev.gossamer.events.from";
+
 /// In one list. Patterns are tried one after the other for every event.
 const PATTERNS_MAX: usize = 64;
 
@@ -55,6 +58,18 @@ pub struct Subscribed {
     pub limit: Limit,
 }
 
+/// Where the events of a plugin begin that the cores do not know yet.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EventsFrom {
+    /// The oldest event that is still in the log.
+    #[default]
+    Log,
+    /// The first event after the plugin has joined.
+    Now,
+}
+
 /// Only the key of the subscription is read from a policy's data, which may be large.
 #[derive(Deserialize)]
 struct Data {
@@ -85,16 +100,7 @@ impl Subscription {
     /// Returns the data of a policy with this subscription in them.
     pub fn add_to(&self, data: &str) -> Result<String, String> {
         self.check()?;
-        let mut document: Map<String, Value> = match data.trim() {
-            "" => Map::new(),
-            text => serde_json::from_str(text)
-                .map_err(|error| format!("the policy's data must be a JSON object: {error}"))?,
-        };
-        let subscription = serde_json::to_value(self).map_err(|error| error.to_string())?;
-        if document.insert(KEY.to_owned(), subscription).is_some() {
-            return Err(format!("the policy's data have {KEY} already; keep only one of the two"));
-        }
-        Ok(Value::Object(document).to_string())
+        add_key(data, KEY, self)
     }
 
     fn check(&self) -> Result<(), String> {
@@ -103,6 +109,41 @@ impl Subscription {
         }
         Ok(())
     }
+}
+
+// === impl EventsFrom ===
+
+impl EventsFrom {
+    /// What the data of a policy say.
+    pub fn of_data(data: &str) -> Result<Self, String> {
+        if !data.contains(FROM_KEY) {
+            return Ok(Self::default());
+        }
+        let invalid = |error: serde_json::Error| format!("{FROM_KEY} in the data: {error}");
+        let document: Value = serde_json::from_str(data).map_err(invalid)?;
+        document.get(FROM_KEY).map_or(Ok(Self::default()), Self::deserialize).map_err(invalid)
+    }
+
+    /// Returns the data of a policy that say this. The default leaves them as they are, and so the policy's digest.
+    pub fn add_to(self, data: &str) -> Result<String, String> {
+        match self {
+            Self::Log => Ok(data.to_owned()),
+            Self::Now => add_key(data, FROM_KEY, &self),
+        }
+    }
+}
+
+fn add_key(data: &str, key: &str, value: &impl Serialize) -> Result<String, String> {
+    let mut document: Map<String, Value> = match data.trim() {
+        "" => Map::new(),
+        text => serde_json::from_str(text)
+            .map_err(|error| format!("the policy's data must be a JSON object: {error}"))?,
+    };
+    let value = serde_json::to_value(value).map_err(|error| error.to_string())?;
+    if document.insert(key.to_owned(), value).is_some() {
+        return Err(format!("the policy's data have {key} already; keep only one of the two"));
+    }
+    Ok(Value::Object(document).to_string())
 }
 
 // === impl Limits ===

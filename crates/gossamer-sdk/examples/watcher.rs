@@ -12,6 +12,8 @@ impl Plugin for Watcher {
     const NAME: &'static str = "watcher";
     const VERSION: &'static str = env!("CARGO_PKG_VERSION");
     const SUBSCRIBE: Option<Subscribe> = Some(Subscribe::ALL.repositories(&["**"]).without_derived());
+    const EVENTS_FROM_NOW: bool = true;
+    const EVENTS_CONCURRENCY: usize = 2;
 
     async fn start(_context: Context) -> Result<Self, PluginError> {
         Ok(Self)

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use gossamer_events::RepositoryPattern;
 use gossamer_events::delivery::FailurePolicy;
-use gossamer_events::subscription::Subscription;
+use gossamer_events::subscription::{EventsFrom, Subscription};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_wire::Policy;
 use gossamer_wire::{Announcement, EventProtocol, EventsWanted, Generation, NodeId};
@@ -46,7 +46,7 @@ pub enum InvalidDeclaration {
 
 /// [`InvalidDeclaration`] cannot gain a variant, so the cause goes to the log.
 fn unsubscribable(cause: String) -> InvalidDeclaration {
-    tracing::error!(cause, "SUBSCRIBE cannot be announced");
+    tracing::error!(cause, "SUBSCRIBE or EVENTS_FROM_NOW cannot be announced");
     InvalidDeclaration::Repository("(more than 64 patterns, or policy data that cannot take them)")
 }
 
@@ -98,6 +98,9 @@ impl Declaration {
         let mut policy = P::policy();
         if let Some(subscribe) = P::SUBSCRIBE {
             policy.data = subscribe.parse()?.add_to(&policy.data).map_err(unsubscribable)?;
+        }
+        if P::EVENTS_FROM_NOW {
+            policy.data = EventsFrom::Now.add_to(&policy.data).map_err(unsubscribable)?;
         }
         Ok(Self {
             name: P::NAME.parse().map_err(|_| InvalidDeclaration::Name(P::NAME))?,

@@ -66,6 +66,8 @@ pub use inbox::{EnqueueError, Inbox, Tenure, WaitError};
 pub use instances::{Epoch, Instances};
 pub use manifest::manifest_of;
 pub use pattern::matches_pattern;
+#[doc(hidden)]
+pub use plugin::EVENTS_CONCURRENCY_MAX;
 pub use plugin::{Effect, Handlers, Plugin, PluginError, Retry};
 pub use runner::{Ending, RunError, main, main_declared, main_with, run, run_declared, run_until};
 pub use schema::{Migration, Schema};

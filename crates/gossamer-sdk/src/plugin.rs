@@ -17,6 +17,9 @@ use crate::{Context, Subscribe, routing};
 /// Any error of the plugin's own; it is logged with its whole chain.
 pub type PluginError = Box<dyn std::error::Error + Send + Sync>;
 
+/// The most events that one instance handles at once. Each has a manifest of at most 4 MiB, or is one of a few small ones.
+pub const EVENTS_CONCURRENCY_MAX: usize = 64;
+
 /// A plugin: what it declares, what it serves and how it handles events.
 ///
 /// Pass the type to [`main`](crate::main()), and the process joins the mesh, serves, renews its certificate and drains
@@ -36,11 +39,16 @@ pub trait Plugin: Send + Sync + Sized + 'static {
     /// Further events that the plugin gets, whichever plugin claims them. Any number of plugins may subscribe to an
     /// event. A subscriber gets no events of its own changes, and does not become the owner of a repository.
     const SUBSCRIBE: Option<Subscribe> = None;
-    /// Whether a new plugin receives existing content as events of [`Occasion::Backfill`]. Otherwise it receives the
-    /// log from its beginning.
+    /// Whether a new plugin receives existing content as events of [`Occasion::Backfill`]. Otherwise
+    /// [`EVENTS_FROM_NOW`](Self::EVENTS_FROM_NOW) says where it begins.
     ///
     /// [`Occasion::Backfill`]: crate::Occasion::Backfill
     const BACKFILL: bool = false;
+    /// Whether a new plugin begins with the events after it has joined. Otherwise it receives the log from its beginning.
+    const EVENTS_FROM_NOW: bool = false;
+    /// How many calls of [`on_event`](Self::on_event) run at once in one instance, each for another repository: from 1
+    /// to 64, which is the default.
+    const EVENTS_CONCURRENCY: usize = EVENTS_CONCURRENCY_MAX;
     /// Whether the effects of successive events of a repository may share one commit, which makes a busy repository
     /// several times as fast. They keep their order, but [`on_event`](Self::on_event) is then called before the effects
     /// of earlier events are in the tables: only the effects themselves may read those.
@@ -113,6 +121,12 @@ pub trait Handlers: Send + Sync + Sized + 'static {
     /// See [`Plugin::on_event`]. `log` is the log to which the event's sequence belongs.
     fn on_event(&self, log: LogId, event: &Event) -> impl Future<Output = Result<Effect, Retry>> + Send;
 
+    /// See [`Plugin::EVENTS_CONCURRENCY`].
+    #[doc(hidden)]
+    fn events_concurrency(&self) -> usize {
+        EVENTS_CONCURRENCY_MAX
+    }
+
     /// See [`Plugin::on_start`].
     fn on_start(&self, key: &str) -> impl Future<Output = ()> + Send {
         let _ = key;
@@ -140,6 +154,7 @@ pub trait Handlers: Send + Sync + Sized + 'static {
 /// [`Handlers`] of any type. The runtime knows a plugin only as this, so that it is compiled once for all plugins.
 pub(crate) trait AnyHandlers: Send + Sync {
     fn allows_group_commit(&self) -> bool;
+    fn events_concurrency(&self) -> usize;
     fn router(self: Arc<Self>) -> Router;
     fn on_event<'a>(&'a self, log: LogId, event: &'a Event) -> BoxFuture<'a, Result<Effect, Retry>>;
     fn on_start<'a>(&'a self, key: &'a str) -> BoxFuture<'a, ()>;
@@ -178,6 +193,14 @@ pub struct Retry {
 impl<P: Plugin> Handlers for P {
     const GROUP_COMMIT: bool = <P as Plugin>::GROUP_COMMIT;
 
+    fn events_concurrency(&self) -> usize {
+        const {
+            let is_valid = matches!(P::EVENTS_CONCURRENCY, 1..=EVENTS_CONCURRENCY_MAX);
+            assert!(is_valid, "EVENTS_CONCURRENCY must be from 1 to 64");
+            P::EVENTS_CONCURRENCY
+        }
+    }
+
     fn router(self: Arc<Self>) -> Router {
         Plugin::router(self)
     }
@@ -204,6 +227,10 @@ impl<P: Plugin> Handlers for P {
 impl<H: Handlers> AnyHandlers for H {
     fn allows_group_commit(&self) -> bool {
         H::GROUP_COMMIT
+    }
+
+    fn events_concurrency(&self) -> usize {
+        Handlers::events_concurrency(self)
     }
 
     fn router(self: Arc<Self>) -> Router {

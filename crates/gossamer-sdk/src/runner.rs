@@ -271,7 +271,8 @@ async fn serve(
     // 4. Work: events, old and new, and requests.
     let failures = failures(declaration.failures, &registry);
     let lanes = Lanes::new(inbox.clone(), arrivals, handler(Arc::clone(&plugin)), failures);
-    let lanes = lanes.with_group_commit(plugin.allows_group_commit());
+    let lanes =
+        lanes.with_group_commit(plugin.allows_group_commit()).with_concurrency(plugin.events_concurrency());
     let reporter =
         Reporter { inbox: inbox.clone(), registry, instance: Owner::from_bytes(*id.node.as_bytes()) };
     requests.spawn(lanes.resume(reporter.clone(), handling.clone()));

@@ -107,6 +107,7 @@ impl InProcess {
                 runner::handler(Arc::clone(&plugin)),
                 runner::failures(failures, &registry),
             );
+            let lanes = lanes.with_concurrency(plugin.events_concurrency());
             tasks.spawn(lanes.with_group_commit(plugin.allows_group_commit()).run(handling.clone()));
             let service = service::router(
                 inbox.clone(),

@@ -20,14 +20,14 @@ use tracing::{Instrument as _, info_span, warn};
 
 use super::schedule::{Schedule, Turn};
 use super::{Arrivals, Handled, Inbox, Reporter};
-use crate::{ClientError, Effect, Retry};
+use crate::{ClientError, EVENTS_CONCURRENCY_MAX, Effect, Retry};
 use attempt::Halt;
-
-/// Lanes that run concurrently. Each holds one event, with a manifest of at most 4 MiB, or a few small ones.
-const RUNNING_MAX: usize = 64;
 
 /// Commits that a lane makes per turn, so that a busy repository does not delay the others.
 const TURN_COMMITS: usize = 32;
+
+/// A turn begins no further event after this time, since a slow handler may have only few lanes.
+const TURN_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Events of one repository whose effects share a commit, if the plugin allows that.
 const GROUP_MAX: usize = 32;
@@ -56,6 +56,7 @@ pub(crate) struct Lanes {
     handler: Handler,
     failures: Failures,
     group_max: usize,
+    running_max: usize,
     arrivals: Arrivals,
     schedule: Schedule,
     running: JoinSet<(RepositoryName, Turn)>,
@@ -66,12 +67,26 @@ pub(crate) struct Lanes {
 impl Lanes {
     pub(crate) fn new(inbox: Inbox, arrivals: Arrivals, handler: Handler, failures: Failures) -> Self {
         let (schedule, running) = (Schedule::default(), JoinSet::new());
-        Self { inbox, handler, failures, group_max: 1, arrivals, schedule, running }
+        Self {
+            inbox,
+            handler,
+            failures,
+            group_max: 1,
+            running_max: EVENTS_CONCURRENCY_MAX,
+            arrivals,
+            schedule,
+            running,
+        }
     }
 
     /// See [`Plugin::GROUP_COMMIT`](crate::Plugin::GROUP_COMMIT).
     pub(crate) fn with_group_commit(self, is_allowed: bool) -> Self {
         Self { group_max: if is_allowed { GROUP_MAX } else { 1 }, ..self }
+    }
+
+    /// See [`Plugin::EVENTS_CONCURRENCY`](crate::Plugin::EVENTS_CONCURRENCY).
+    pub(crate) fn with_concurrency(self, running_max: usize) -> Self {
+        Self { running_max, ..self }
     }
 
     /// Like [`Self::run`], once it is known which of the last run's events are still this instance's.
@@ -109,7 +124,7 @@ impl Lanes {
     }
 
     fn start_ready(&mut self, shutdown: &CancellationToken) {
-        while let Some((repository, failed)) = self.schedule.start_next(RUNNING_MAX) {
+        while let Some((repository, failed)) = self.schedule.start_next(self.running_max) {
             let span = info_span!("lane", %repository);
             let work = Work {
                 inbox: self.inbox.clone(),
@@ -151,8 +166,9 @@ impl Work {
     ) -> (RepositoryName, Turn) {
         let mut attempts = failed.saturating_add(1);
         let mut progress = false;
+        let deadline = now() + TURN_TIME_MAX;
         for _ in 0..TURN_COMMITS {
-            if shutdown.is_cancelled() {
+            if shutdown.is_cancelled() || (progress && now() > deadline) {
                 break;
             }
             let (settled, outcome) = self.run_next(&repository).await;

@@ -549,3 +549,29 @@ fn an_event_that_ends_the_process_is_held_and_can_be_given_up_while_its_neighbou
 
 /// Programs of the releases may rely on it.
 const _: fn(&Inbox) -> &(dyn std::panic::UnwindSafe + std::panic::RefUnwindSafe) = |inbox| inbox;
+
+#[tokio::test]
+async fn a_handler_gets_no_more_events_at_once_than_it_takes() {
+    let directory = tempfile::tempdir().unwrap();
+    let (_database, inbox, arrivals) = open(directory.path()).await;
+    for sequence in 1..=12 {
+        enqueue(&inbox, &event(sequence, &format!("r{sequence}"))).await.unwrap();
+    }
+    let seats = Arc::new(tokio::sync::Semaphore::new(2));
+    let pair = Arc::new(tokio::sync::Barrier::new(2));
+    let handler: Handler = Arc::new(move |_, _| {
+        let seat = Arc::clone(&seats).try_acquire_owned();
+        let pair = Arc::clone(&pair);
+        Box::pin(async move {
+            let _seat = seat.map_err(Retry::never)?;
+            pair.wait().await;
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            Ok(Effect::none())
+        })
+    });
+    let lanes = Lanes::new(inbox.clone(), arrivals, handler, silent()).with_concurrency(2);
+    inbox.storing.spawn(lanes.run(CancellationToken::new()));
+    for sequence in 1..=12 {
+        inbox.handled(at(sequence), SOON).await.unwrap();
+    }
+}

@@ -20,6 +20,7 @@ pub struct Program {
     pub(crate) text: String,
     mesh_files: Vec<PathBuf>,
     pub(crate) probes: Probes,
+    pub(crate) events_concurrency: Option<usize>,
     pub(crate) format: Option<FormatConfig>,
 }
 
@@ -74,17 +75,19 @@ impl Program {
             manifest.config.entry("working_directory").or_insert_with(here);
         }
         let (mut mesh_files, mut probes, mut format) = (Vec::new(), Probes::default(), None);
+        let mut events_concurrency = None;
         let mesh_config = match mesh {
             Some(mesh) => {
                 let mesh: MeshDocument = serde_json::from_value(mesh)
                     .map_err(|source| InvalidProgram::Mesh { path: at(), source })?;
                 (mesh_files, probes, format) = (mesh.files(directory), mesh.probes, mesh.format.clone());
+                events_concurrency = mesh.events_concurrency();
                 let mesh_config = MeshConfig::read(mesh, &manifest.name.to_string(), directory);
                 Some(mesh_config.map_err(|source| InvalidProgram::MeshConfig { path: at(), source })?)
             }
             None => None,
         };
-        Ok(Self { manifest, mesh_config, text, mesh_files, probes, format })
+        Ok(Self { manifest, mesh_config, text, mesh_files, probes, events_concurrency, format })
     }
 
     /// The files that the `mesh` section names. Whoever changes them changes the plugin's policy.

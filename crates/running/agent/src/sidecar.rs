@@ -61,6 +61,7 @@ pub struct Sidecar {
     /// The program is already running, and something else looks after it.
     is_attached: bool,
     probes: Probes,
+    events_concurrency: Option<usize>,
     format: Option<FormatConfig>,
     /// The sidecar exits with the program, because something else restarts both.
     pub is_supervised: bool,
@@ -101,11 +102,19 @@ impl Sidecar {
     /// Reads the manifest at `path`. With an `address`, the program already runs there; otherwise the manifest's
     /// command is run.
     pub fn read(path: &Path, address: Option<Address>) -> Result<Self, SidecarError> {
-        let Program { manifest, mesh_config, probes, format, .. } = Program::read(path)?;
+        let Program { manifest, mesh_config, probes, events_concurrency, format, .. } = Program::read(path)?;
         let mesh_config = mesh_config.ok_or_else(|| SidecarError::NoMeshSection(path.to_owned()))?;
         let is_attached = address.is_some();
         let mesh_config = MeshConfig { address: address.or(mesh_config.address.clone()), ..mesh_config };
-        Ok(Self { manifest, mesh_config, is_attached, probes, format, is_supervised: false })
+        Ok(Self {
+            manifest,
+            mesh_config,
+            is_attached,
+            probes,
+            events_concurrency,
+            format,
+            is_supervised: false,
+        })
     }
 
     /// Runs the program and represents it in the mesh, until `stop` is ready or the program is given up.

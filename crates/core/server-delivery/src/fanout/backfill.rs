@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use gossamer_events::subscription::Subscribed;
-use gossamer_events::{Backfill, Cursors, EventLog, Head, RepositoryPattern, SubscriberName};
+use gossamer_events::{Backfill, Cursors, EventLog, Head, RepositoryPattern, Sequence, SubscriberName};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_server_base::info;
 use gossamer_server_routing::directory::is_index;
@@ -14,12 +14,14 @@ use super::destinations::Destinations;
 /// How many events one step makes due: one transaction of some milliseconds.
 const STEP: usize = 256;
 
-/// The events that a plugin asks for. It is stored as two lines of words and, if it subscribes, a line of JSON.
+/// The events that a plugin asks for. It is stored as two lines of words, a line of JSON if it subscribes, and a line
+/// with a sequence if it has not begun with the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Selection {
     media_types: BTreeSet<MediaType>,
     repositories: Vec<RepositoryPattern>,
     subscribed: Option<Subscribed>,
+    begins_after: Sequence,
 }
 
 impl Selection {
@@ -30,7 +32,13 @@ impl Selection {
         if media_types.is_empty() && subscribed.is_none() {
             return None;
         }
-        Some(Self { media_types, repositories: destinations.wanted(plugin).repositories, subscribed })
+        let repositories = destinations.wanted(plugin).repositories;
+        Some(Self { media_types, repositories, subscribed, begins_after: Sequence::ZERO })
+    }
+
+    /// The same without the events up to this one.
+    pub(super) fn after(&self, begins_after: Sequence) -> Self {
+        Self { begins_after, ..self.clone() }
     }
 
     fn parse(text: &str) -> Self {
@@ -41,10 +49,14 @@ impl Selection {
             media_types: media_types.split_whitespace().flat_map(str::parse).collect(),
             repositories: repositories.split_whitespace().flat_map(str::parse).collect(),
             subscribed: lines.next().and_then(|line| serde_json::from_str(line).ok()),
+            begins_after: Sequence::new(lines.next().and_then(|line| line.parse().ok()).unwrap_or_default()),
         }
     }
 
     fn covers(&self, plugin: Option<&PluginName>, head: &Head, destinations: &impl Destinations) -> bool {
+        if head.sequence <= self.begins_after {
+            return false;
+        }
         let is_subscribed = |subscribed| destinations.selects(subscribed, head);
         self.claims(plugin, head, destinations) || self.subscribed.as_ref().is_some_and(is_subscribed)
     }
@@ -66,9 +78,24 @@ impl fmt::Display for Selection {
         self.media_types.iter().try_for_each(|media_type| write!(f, "{media_type} "))?;
         writeln!(f)?;
         self.repositories.iter().try_for_each(|pattern| write!(f, "{pattern} "))?;
-        let Some(subscribed) = &self.subscribed else { return Ok(()) };
-        write!(f, "\n{}", serde_json::to_string(subscribed).map_err(|_| fmt::Error)?)
+        let begins_later = self.begins_after > Sequence::ZERO;
+        if self.subscribed.is_some() || begins_later {
+            write!(f, "\n{}", serde_json::to_string(&self.subscribed).map_err(|_| fmt::Error)?)?;
+        }
+        if begins_later {
+            write!(f, "\n{}", self.begins_after.get())?;
+        }
+        Ok(())
     }
+}
+
+/// The last event that the subscriber has left out by beginning later than the log.
+pub(super) async fn begins_after<L: EventLog>(
+    log: &L,
+    subscriber: &SubscriberName,
+) -> Result<Sequence, L::Error> {
+    let stored = log.selection(subscriber).await?.unwrap_or_default();
+    Ok(Selection::parse(&stored).begins_after)
 }
 
 pub(super) async fn run<L: EventLog>(

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_events::owners::{Seat, Seats};
-use gossamer_events::subscription::Subscribed;
+use gossamer_events::subscription::{EventsFrom, Subscribed};
 use gossamer_events::{Event, Head, Holding, Owner, SubscriberName, Summary};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_server_routing::directory::{Instance, Snapshot};
@@ -22,6 +22,12 @@ pub trait Destinations: Send + Sync + 'static {
 
     /// Returns how the plugin wants its events.
     fn wanted(&self, plugin: &PluginName) -> EventsWanted;
+
+    /// Returns where the plugin's events begin if the log does not know it.
+    #[doc(hidden)]
+    fn events_from(&self, _plugin: &PluginName) -> EventsFrom {
+        EventsFrom::Log
+    }
 
     /// Returns what the plugin claims.
     #[doc(hidden)]
@@ -112,6 +118,14 @@ impl Destinations for Snapshot {
     fn wanted(&self, plugin: &PluginName) -> EventsWanted {
         let active = Snapshot::plugins(self).get(plugin).and_then(|plugin| plugin.active.as_ref());
         active.map(|active| active.announcement.events.clone()).unwrap_or_default()
+    }
+
+    fn events_from(&self, plugin: &PluginName) -> EventsFrom {
+        let active = Snapshot::plugins(self).get(plugin).and_then(|plugin| plugin.active.as_ref());
+        // An announcement with an invalid value was refused when it was pulled.
+        active
+            .and_then(|active| EventsFrom::of_data(&active.announcement.policy.data).ok())
+            .unwrap_or_default()
     }
 
     fn media_types(&self, plugin: &PluginName) -> BTreeSet<MediaType> {

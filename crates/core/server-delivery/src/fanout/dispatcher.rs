@@ -58,6 +58,8 @@ pub struct Dispatcher<L, D, T> {
     delivery: delivery::Config,
     context: JobContext<L, T>,
     head: watch::Receiver<Sequence>,
+    /// The events up to here are older than any destinations that are not followed yet.
+    earlier_head: Sequence,
     destinations: watch::Receiver<Arc<D>>,
     /// The destinations that both cores currently use.
     current: Arc<D>,
@@ -109,6 +111,8 @@ struct Known {
     is_started: bool,
     /// It has no instance and the log does not know it. It is started as a new one when an instance appears.
     is_awaited: bool,
+    /// The end of the log before its first instance appeared. Its turn can come much later.
+    appeared_after: Option<Sequence>,
     /// Whether the delivery core releases events.
     is_attached: bool,
     /// Empty for a sink, which is always available.
@@ -176,6 +180,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             delivery,
             owners: Owners::new(HOLDINGS_KEPT),
             head,
+            earlier_head: Sequence::ZERO,
             destinations,
             current,
             subscribers: BTreeMap::new(),
@@ -252,6 +257,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     fn begin(&mut self) {
+        self.earlier_head = *self.head.borrow();
         self.head.mark_changed();
         self.destinations.mark_changed();
         let sinks: Vec<_> = self.sinks.values().map(|sink| (sink.name(), sink.policy())).collect();
@@ -274,6 +280,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             Trigger::Appended => {
                 let head = *self.head.borrow_and_update();
                 self.enqueue(Input::Appended { head });
+                if self.destinations.has_changed().unwrap_or(false) {
+                    self.follow();
+                }
+                self.earlier_head = head;
             }
             Trigger::Destinations => self.follow(),
             Trigger::Ordered(Order::Redriven(subscriber)) => self.enqueue(Input::Redriven { subscriber }),

@@ -15,6 +15,7 @@ use gossamer_wire::batch::{HOLDINGS_MAX, OwnershipChange};
 use gossamer_wire::handshake::{Answer, OFFERED_MAX, Step};
 use metrics::counter;
 
+use super::backfill;
 use super::destinations::{Destinations, seat};
 use super::job::{JobContext, JobResult, warn_log};
 use super::transport::Transport;
@@ -158,8 +159,10 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
         let low = cursors.low.max(self.context.receipts.newest_delivered(&self.subscriber));
         let lanes: BTreeMap<_, _> = cursors.lanes.into_iter().collect();
         let through = lanes.values().copied().fold(low, Sequence::max);
+        let begins_after = backfill::begins_after(&**log, &self.subscriber).await.map_err(failed)?;
         let was_delivered = |head: &Head| {
             (head.sequence <= low || lanes.get(&head.repository) >= Some(&head.sequence))
+                && head.sequence > begins_after
                 && owned.contains_key(owner_key(&head.repository))
                 && self.destinations.is_for(&self.instance.plugin, head)
         };

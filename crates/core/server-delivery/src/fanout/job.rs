@@ -130,6 +130,8 @@ pub(super) struct Wanted<B, D> {
     /// Selects the existing events that a new subscriber receives first.
     pub(super) backfill: Option<B>,
     pub(super) begins_after: Sequence,
+    /// Like `begins_after`, but only for a subscriber that the log does not know.
+    pub(super) new_after: Sequence,
     pub(super) selection: Option<Selection>,
     pub(super) destinations: Arc<D>,
 }
@@ -226,7 +228,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         is_there: bool,
         wanted: &Wanted<impl Fn(&Head) -> bool + Send + Sync, impl Destinations>,
     ) -> Result<Option<Cursors>, L::Error> {
-        let Wanted { backfill, begins_after, selection, destinations } = wanted;
+        let Wanted { backfill, begins_after, new_after, selection, destinations } = wanted;
         if !is_there && self.log.cursors(subscriber).await?.is_none() {
             return Ok(None);
         }
@@ -236,10 +238,13 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         if *begins_after > Sequence::ZERO {
             self.log.commit_low(subscriber, *begins_after).await?;
         }
-        let cursors = match self.log.cursors(subscriber).await? {
-            Some(cursors) => cursors,
+        let Some(cursors) = self.log.cursors(subscriber).await? else {
             // From now on the log keeps events for it, although it never received any.
-            None => self.log.commit_low(subscriber, Sequence::ZERO).await.map(|()| Cursors::default())?,
+            self.log.commit_low(subscriber, *new_after).await?;
+            if let Some(selection) = selection {
+                self.log.keep_selection(subscriber, selection.after(*new_after).to_string()).await?;
+            }
+            return Ok(Some(Cursors { low: *new_after, lanes: Vec::new() }));
         };
         if let Some(selection) = selection {
             backfill::extend(

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gossamer_cluster::Cluster;
-use gossamer_events::subscription::Subscription;
+use gossamer_events::subscription::{EventsFrom, Subscription};
 use gossamer_identity::{Grant, GrantPattern};
 use gossamer_node::Chain;
 use gossamer_oci::{Digest, MediaType, PluginName};
@@ -60,6 +60,7 @@ pub(super) fn read(hint: &Hint, content: &[u8]) -> Result<Announcement, String> 
         return Err(format!("its announcement is for the plugin {}", announcement.plugin));
     }
     Subscription::of_data(&announcement.policy.data)?;
+    EventsFrom::of_data(&announcement.policy.data)?;
     Ok(announcement)
 }
 

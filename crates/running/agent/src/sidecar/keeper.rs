@@ -201,9 +201,16 @@ impl Keeper {
         let inbox = OnceLock::new();
         let endpoint = self.endpoint.clone();
         let events = self.sidecar.mesh_config.events.clone();
+        let concurrency = self.sidecar.events_concurrency;
         let make = |context: Context| {
             inbox.get_or_init(|| context.inbox.clone());
-            std::future::ready(Ok::<_, PluginError>(plugin_proxy(gate, endpoint, events, &context)))
+            std::future::ready(Ok::<_, PluginError>(plugin_proxy(
+                gate,
+                endpoint,
+                events,
+                concurrency,
+                &context,
+            )))
         };
         run_declared(declaration.clone(), options, make, ending).await?;
         Ok(inbox.get().is_some_and(Inbox::has_crashed))
@@ -229,6 +236,7 @@ fn plugin_proxy(
     gate: Arc<Gate>,
     endpoint: Endpoint,
     events: Option<EventsAt>,
+    concurrency: Option<usize>,
     context: &Context,
 ) -> PluginProxy {
     let mesh = context.mesh.to_string();
@@ -237,5 +245,5 @@ fn plugin_proxy(
         (at, envelope)
     });
     endpoint.connect(Some(context.registry.clone()));
-    PluginProxy { endpoint, gate, inbox: context.inbox.clone(), events }
+    PluginProxy { endpoint, gate, inbox: context.inbox.clone(), events, concurrency }
 }

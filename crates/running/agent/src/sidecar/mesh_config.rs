@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossamer_events::envelope::Mode;
-use gossamer_events::subscription::Subscription;
+use gossamer_events::subscription::{EventsFrom, Subscription};
 use gossamer_oci::PluginName;
-use gossamer_sdk::{Declaration, FailurePolicy, GivenUp, Policy};
+use gossamer_sdk::{Declaration, EVENTS_CONCURRENCY_MAX, FailurePolicy, GivenUp, Policy};
 use http::uri::PathAndQuery;
 use semver::Version;
 use serde::Deserialize;
@@ -99,6 +99,9 @@ struct EventsTable {
     attempts: Option<NonZeroU32>,
     #[serde(default)]
     then: GivenUp,
+    concurrency: Option<usize>,
+    #[serde(default)]
+    from: EventsFrom,
 }
 
 /// Why the `mesh` section is invalid. Each variant names the key.
@@ -152,6 +155,11 @@ impl MeshDocument {
         }
     }
 
+    /// How many events the program takes at once, if it says so.
+    pub(crate) fn events_concurrency(&self) -> Option<usize> {
+        self.events.as_ref()?.table()?.concurrency
+    }
+
     /// The files that it names, which lead from `directory`.
     pub(crate) fn files(&self, directory: &Path) -> Vec<PathBuf> {
         let media_types = match &self.media_types {
@@ -196,6 +204,10 @@ impl MeshConfig {
         let mut policy = read_policy(policy, policy_data, directory)?;
         if let Some(subscription) = subscribe {
             policy.data = subscribed(&subscription, &policy.data, events.is_some())?;
+        }
+        if let Some(EventsTable { from, .. }) = events.as_ref().and_then(EventsDocument::table) {
+            let invalid = |reason| InvalidMeshConfig::Value { key: "events.from", reason };
+            policy.data = from.add_to(&policy.data).map_err(invalid)?;
         }
         let declaration = Declaration {
             name: parse::<PluginName>("plugin", &name)?,
@@ -318,6 +330,13 @@ impl TryFrom<serde_json::Value> for EventsDocument {
 }
 
 impl EventsDocument {
+    fn table(&self) -> Option<&EventsTable> {
+        match self {
+            Self::Path(_) => None,
+            Self::Table(table) => Some(table),
+        }
+    }
+
     fn failures(&self) -> FailurePolicy {
         match self {
             Self::Path(_) => FailurePolicy::default(),
@@ -328,6 +347,12 @@ impl EventsDocument {
     }
 
     fn read(self) -> Result<EventsAt, InvalidMeshConfig> {
+        if let Some(concurrency) = self.table().and_then(|table| table.concurrency)
+            && !(1..=EVENTS_CONCURRENCY_MAX).contains(&concurrency)
+        {
+            let reason = format!("{concurrency} is not from 1 to {EVENTS_CONCURRENCY_MAX}");
+            return Err(InvalidMeshConfig::Value { key: "events.concurrency", reason });
+        }
         let (path, mode, manifest_bytes_max, answer_seconds) = match self {
             Self::Path(path) => (path, Mode::default(), manifest_bytes_max(), answer_seconds()),
             Self::Table(EventsTable { path, mode, manifest_bytes_max, answer_seconds, .. }) => {

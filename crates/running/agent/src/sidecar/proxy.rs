@@ -10,7 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::StreamExt as _;
 use gossamer_events::envelope::Envelope;
 use gossamer_events::{Event, LogId, Position};
-use gossamer_sdk::{Chain, Effect, Finding, Handlers, Inbox, Retry, summary_of};
+use gossamer_sdk::{Chain, EVENTS_CONCURRENCY_MAX, Effect, Finding, Handlers, Inbox, Retry, summary_of};
 use http::{Request, StatusCode, header};
 use http_body_util::BodyExt as _;
 use tracing::warn;
@@ -34,11 +34,16 @@ pub(super) struct PluginProxy {
     pub(super) inbox: Inbox,
     /// `None` if the program wants no events. Each then counts as accepted.
     pub(super) events: Option<(EventsAt, Envelope)>,
+    pub(super) concurrency: Option<usize>,
 }
 
 impl Handlers for PluginProxy {
     fn router(self: Arc<Self>) -> Router {
         Router::new().fallback(forward).with_state(self)
+    }
+
+    fn events_concurrency(&self) -> usize {
+        self.concurrency.unwrap_or(EVENTS_CONCURRENCY_MAX)
     }
 
     fn is_program_silent(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossamer_events::delivery::{FailurePolicy, Input};
+use gossamer_events::subscription::EventsFrom;
 use gossamer_events::{Cursors, EventLog, Head, LeaseRequest, Ownership, Sequence, SubscriberName, owners};
 use gossamer_server_base::info;
 use gossamer_server_routing::directory::Instance;
@@ -60,6 +61,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let known = Known {
             is_started: false,
             is_awaited: false,
+            appeared_after: (!instances.is_empty()).then_some(self.earlier_head),
             is_attached: false,
             instances,
             handshakes: BTreeMap::new(),
@@ -113,6 +115,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if known.instances == instances {
             return;
         }
+        if !instances.is_empty() {
+            known.appeared_after.get_or_insert(self.earlier_head);
+        }
         let before = std::mem::replace(&mut known.instances, instances);
         let present: Vec<_> = known.instances.iter().map(|instance| seat(instance).owner).collect();
         let gone = before.into_iter().map(|instance| (seat(&instance).owner, instance));
@@ -154,6 +159,9 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     /// Drops a subscriber that the log is about to forget. If an instance appears later, the subscriber is new.
     pub(super) fn forget(&mut self, subscriber: SubscriberName) {
         self.end(subscriber.clone());
+        if let Some(known) = self.subscribers.get_mut(&subscriber) {
+            known.appeared_after = (!known.instances.is_empty()).then_some(self.earlier_head);
+        }
         self.wait_for(&subscriber);
     }
 
@@ -194,8 +202,13 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if let Some(sink) = self.sinks.get(&subscriber).cloned() {
             let begins_after = sink.begins_after();
             let backfill = sink.wants_backfill().then_some(move |head: &Head| sink.wants(head));
-            let wanted =
-                Wanted { backfill, begins_after, selection: None, destinations: self.current.clone() };
+            let wanted = Wanted {
+                backfill,
+                begins_after,
+                new_after: Sequence::ZERO,
+                selection: None,
+                destinations: self.current.clone(),
+            };
             return self.send(broken_off, context.start(subscriber, is_there, wanted));
         }
         let Some(plugin) = subscriber.plugin() else { return };
@@ -205,9 +218,18 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         if let Some(known) = self.subscribers.get_mut(&subscriber) {
             known.selected = selection.clone().zip(Some(wants_backfill));
         }
+        let new_after = match current.events_from(&plugin) {
+            EventsFrom::Log => None,
+            EventsFrom::Now => self.subscribers.get(&subscriber).and_then(|known| known.appeared_after),
+        };
         let backfill = wants_backfill.then_some(move |head: &Head| current.is_for(&plugin, head));
-        let wanted =
-            Wanted { backfill, begins_after: Sequence::ZERO, selection, destinations: self.current.clone() };
+        let wanted = Wanted {
+            backfill,
+            begins_after: Sequence::ZERO,
+            new_after: new_after.unwrap_or(Sequence::ZERO),
+            selection,
+            destinations: self.current.clone(),
+        };
         self.send(broken_off, context.start(subscriber, is_there, wanted));
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gossamer_cluster::rank;
-use gossamer_events::subscription::Subscribed;
+use gossamer_events::subscription::{EventsFrom, Subscribed};
 use gossamer_events::{Event, Head, Origin, Summary};
 use gossamer_oci::PluginName;
 use gossamer_server_routing::directory::Instance;
@@ -18,6 +18,7 @@ pub(super) struct Directory {
     pub(super) instances: Vec<Instance>,
     /// Whether the plugins ask for backfills.
     pub(super) backfill: bool,
+    pub(super) events_from: EventsFrom,
 }
 
 impl Destinations for Directory {
@@ -31,6 +32,10 @@ impl Destinations for Directory {
 
     fn wanted(&self, _: &PluginName) -> EventsWanted {
         EventsWanted { backfill: self.backfill, ..EventsWanted::default() }
+    }
+
+    fn events_from(&self, _: &PluginName) -> EventsFrom {
+        self.events_from
     }
 
     fn protocol(&self, _: &Instance) -> EventProtocol {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossamer_events::subscription::EventsFrom;
 use gossamer_events::{Occasion, Origin};
 use gossamer_wire::NodeId;
 use tokio::time::sleep;
@@ -169,4 +170,29 @@ async fn a_widened_subscription_is_backfilled_once_with_what_it_adds() {
 #[tokio::test(start_paused = true)]
 async fn a_widened_subscription_without_backfill_gets_only_new_events() {
     assert_eq!(received_after_widening(false).await, [(5, Occasion::Live)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_from_now_misses_nothing_after_it_has_joined_and_can_still_have_a_backfill() {
+    let world = World::new();
+    world.directory.send_modify(|directory| Arc::make_mut(directory).events_from = EventsFrom::Now);
+    let core = world.start_core();
+    world.push(&["a", "a"]);
+    settle().await;
+    // The dispatcher learns of the plugin and of the push at once.
+    let node = subscribe_and_join(&world, SCAN, "**");
+    world.push(&["a"]);
+    settle().await;
+    assert_eq!(world.received(node), [3]);
+
+    core.stop().await;
+    world.push(&["a"]);
+    let core = world.start_core();
+    settle().await;
+    assert_eq!(world.received(node), [3, 4]);
+
+    world.directory.send_modify(|directory| Arc::make_mut(directory).backfill = true);
+    settle().await;
+    assert_eq!(world.received(node), [3, 4, 1, 2]);
+    core.stop().await;
 }

@@ -14,6 +14,9 @@ use crate::{dev, print};
 const POLICY: &str = include_str!("../../../../templates/policy.rego");
 const SUBSCRIBER_POLICY: &str = include_str!("../../../../templates/subscriber/policy.rego");
 
+/// Few, since the time for an event also runs while it waits inside the program.
+const EVENTS_CONCURRENCY: usize = 2;
+
 /// Where the driver `exec` looks for programs.
 const SYSTEM: [&str; 3] = ["/usr/local/bin", "/usr/bin", "/bin"];
 
@@ -101,7 +104,8 @@ impl Template {
         let mesh = match self.kind {
             Kind::General => {
                 fs::write(directory.join("policy.rego"), POLICY)?;
-                json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": "/events", "backfill": true })
+                let events = json!({ "path": "/events", "concurrency": EVENTS_CONCURRENCY });
+                json!({ "version": "0.1.0", "media_types": media_types, "policy": "policy.rego", "events": events, "backfill": true })
             }
             Kind::Format => {
                 format::write_samples(directory)?;
@@ -110,7 +114,8 @@ impl Template {
             Kind::Subscriber => {
                 fs::write(directory.join("policy.rego"), SUBSCRIBER_POLICY)?;
                 let subscribe = json!({ "repositories": ["**"], "derived": false });
-                json!({ "version": "0.1.0", "subscribe": subscribe, "policy": "policy.rego", "events": "/events" })
+                let events = json!({ "path": "/events", "concurrency": EVENTS_CONCURRENCY, "from": "now" });
+                json!({ "version": "0.1.0", "subscribe": subscribe, "policy": "policy.rego", "events": events })
             }
         };
         fs::write(

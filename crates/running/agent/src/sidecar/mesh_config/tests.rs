@@ -43,6 +43,12 @@ fn what_is_wrong_is_said_with_its_key() {
             json!({"version": "1.0.0", "events": "events"}),
             "mesh.events: \"events\": a path must begin with a slash",
         ),
+        (
+            json!({"version": "1.0.0", "events": {"path": "/", "concurrency": 0}}),
+            "mesh.events.concurrency: 0 is not",
+        ),
+        (json!({"version": "1.0.0", "events": {"path": "/", "concurrency": 65}}), "from 1 to 64"),
+        (json!({"version": "1.0.0", "events": {"path": "/", "from": "today"}}), "expected `log` or `now`"),
         (json!({"version": "1.0.0", "address": "10.0.0.1:80"}), "not on the loopback interface"),
         (json!({"version": "1.0.0", "medai_types": []}), "unknown field `medai_types`"),
     ] {
