@@ -162,6 +162,21 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(()) }
     }
 
+    /// [`EventLog::commit_low`] and [`EventLog::keep_selection`] for a new subscriber, in one transaction if the store
+    /// keeps selections.
+    #[doc(hidden)]
+    fn add_subscriber(
+        &self,
+        subscriber: &SubscriberName,
+        low: Sequence,
+        selection: String,
+    ) -> impl Future<Output = Result<(), Self::Error>> + Send {
+        async move {
+            self.commit_low(subscriber, low).await?;
+            self.keep_selection(subscriber, selection).await
+        }
+    }
+
     /// Starts the backfill of a subscriber that is not known yet. Sets its low-water mark to the end of the log and
     /// records the backfill, in one transaction. Returns the backfill in progress; `None` if the subscriber was already
     /// known and has none.

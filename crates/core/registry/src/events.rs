@@ -159,7 +159,18 @@ impl EventLog for Registry {
     }
 
     async fn keep_selection(&self, subscriber: &SubscriberName, selection: String) -> Result<(), Error> {
-        self.change(EventChange::KeepSelection { subscriber: subscriber.clone(), selection }).await.map(drop)
+        let subscriber = subscriber.clone();
+        self.change(EventChange::KeepSelection { subscriber, selection, low: None }).await.map(drop)
+    }
+
+    async fn add_subscriber(
+        &self,
+        subscriber: &SubscriberName,
+        low: Sequence,
+        selection: String,
+    ) -> Result<(), Error> {
+        let subscriber = subscriber.clone();
+        self.change(EventChange::KeepSelection { subscriber, selection, low: Some(low) }).await.map(drop)
     }
 
     async fn backfill_heads(&self, after: &Backfill, limit: usize) -> Result<Vec<Head>, Error> {

@@ -38,6 +38,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+#[doc(hidden)]
+pub use self::backfill::begins_after;
 pub use self::destinations::Destinations;
 pub use self::dispatcher::Dispatcher;
 pub use self::subscriber::Subscriber;

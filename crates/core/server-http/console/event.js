@@ -16,6 +16,7 @@ export function what({ repository, repository_name: name, tag, kind, package: pa
   const author = user ?? (origin?.plugin && `plugin/${origin.plugin}`);
   const words = [
     tag && !hasHashedTag ? `${place}:${tag}` : place,
+    ...(packageName && kind === "attached" ? [file, "for"] : []),
     ...(packageName ? [packageName, version] : [file]),
     author && `by ${author}`,
     kind && kind !== "published" && `(${kind})`,

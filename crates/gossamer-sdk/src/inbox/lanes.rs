@@ -218,6 +218,10 @@ impl Work {
         let mut outcome = Ok(group.last().is_some_and(|pending| !pending.is_last));
         let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
         for pending in group {
+            if !handled.is_empty() && now() > deadline {
+                outcome = Ok(true);
+                break;
+            }
             let position = pending.position;
             let mut handling = pin!(self.attempt(repository, pending, recoveries));
             let answer = match timeout_at(deadline.into(), &mut handling).await {

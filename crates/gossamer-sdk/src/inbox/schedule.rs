@@ -28,6 +28,10 @@ pub(super) enum Turn {
 pub(super) struct Schedule {
     lanes: HashMap<RepositoryName, Lane>,
     ready: VecDeque<RepositoryName>,
+    /// The lanes that have slept long enough. They get every other turn, so that a retry does not wait behind a whole
+    /// backlog, and failing lanes do not keep the others waiting.
+    due: VecDeque<RepositoryName>,
+    was_due: bool,
     sleeping: BinaryHeap<Reverse<(Instant, RepositoryName)>>,
     running: usize,
 }
@@ -77,7 +81,10 @@ impl Schedule {
         if self.running >= limit {
             return None;
         }
-        let repository = self.ready.pop_front()?;
+        let is_due = !self.due.is_empty() && (self.ready.is_empty() || !self.was_due);
+        let queue = if is_due { &mut self.due } else { &mut self.ready };
+        let repository = queue.pop_front()?;
+        self.was_due = is_due;
         let lane = self.lanes.entry(repository.clone()).or_default();
         lane.state = State::Running { woken: false };
         self.running += 1;
@@ -116,7 +123,7 @@ impl Schedule {
             let Some(Reverse((_, repository))) = self.sleeping.pop() else { return };
             if let Some(lane) = self.lanes.get_mut(&repository) {
                 lane.state = State::Ready;
-                self.ready.push_back(repository);
+                self.due.push_back(repository);
             }
         }
     }

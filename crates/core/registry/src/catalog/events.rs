@@ -148,6 +148,8 @@ pub(crate) enum EventChange {
     KeepSelection {
         subscriber: SubscriberName,
         selection: String,
+        /// The low-water mark of a new subscriber.
+        low: Option<Sequence>,
     },
     AdvanceBackfill {
         letters: Vec<DeadLetter>,

@@ -90,10 +90,7 @@ impl fmt::Display for Selection {
 }
 
 /// The last event that the subscriber has left out by beginning later than the log.
-pub(super) async fn begins_after<L: EventLog>(
-    log: &L,
-    subscriber: &SubscriberName,
-) -> Result<Sequence, L::Error> {
+pub async fn begins_after<L: EventLog>(log: &L, subscriber: &SubscriberName) -> Result<Sequence, L::Error> {
     let stored = log.selection(subscriber).await?.unwrap_or_default();
     Ok(Selection::parse(&stored).begins_after)
 }

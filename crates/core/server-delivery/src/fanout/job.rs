@@ -240,9 +240,11 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         }
         let Some(cursors) = self.log.cursors(subscriber).await? else {
             // From now on the log keeps events for it, although it never received any.
-            self.log.commit_low(subscriber, *new_after).await?;
-            if let Some(selection) = selection {
-                self.log.keep_selection(subscriber, selection.after(*new_after).to_string()).await?;
+            match selection.as_ref().map(|selection| selection.after(*new_after)) {
+                Some(selection) => {
+                    self.log.add_subscriber(subscriber, *new_after, selection.to_string()).await?
+                }
+                None => self.log.commit_low(subscriber, *new_after).await?,
             }
             return Ok(Some(Cursors { low: *new_after, lanes: Vec::new() }));
         };

@@ -69,3 +69,22 @@ fn waits_double_up_to_a_bound() {
     assert_eq!(backoff(u32::MAX), RETRY_MAX);
     assert!(RETRY_FIRST < Duration::from_secs(1));
 }
+
+#[tokio::test]
+async fn a_failing_lane_and_a_backlog_take_turns() {
+    let now = tokio::time::Instant::now().into_std();
+    let mut schedule = Schedule::default();
+    for name in ["failing", "a", "b"] {
+        schedule.wake(name.parse().unwrap());
+    }
+    let mut order = Vec::new();
+    for _ in 0..5 {
+        let (repository, _) = schedule.start_next(1).unwrap();
+        order.push(repository.to_string());
+        let retry = Turn::Retry { after: Some(Duration::ZERO), progress: false };
+        let turn = if repository.as_str() == "failing" { retry } else { Turn::Done };
+        schedule.finished(repository, turn, now);
+        schedule.expire(now);
+    }
+    assert_eq!(order, ["failing", "failing", "a", "failing", "b"]);
+}

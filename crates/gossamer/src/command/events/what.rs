@@ -14,6 +14,10 @@ pub(super) fn describe(event: &Event) -> String {
     }];
     match &event.package {
         Some(package) => {
+            if event.kind.as_deref() == Some("attached") {
+                words.extend(event.file.clone());
+                words.push("for".to_owned());
+            }
             words.push(package.clone());
             words.extend(event.version.clone());
         }
@@ -52,7 +56,10 @@ mod tests {
             "origin": { "plugin": "yum" } });
         let image =
             json!({ "repository_name": "team/app", "tag": "v1", "kind": "published", "user": "robot/ci" });
+        let report = json!({ "repository_name": "npm/shop", "kind": "attached", "package": "left", "version": "1.2.0",
+            "file": "sbom.json" });
 
+        assert_eq!(describe(&event(&report)), "npm/shop sbom.json for left 1.2.0 (attached)");
         assert_eq!(describe(&event(&version)), "npm/shop left 1.2.0 by user/dev");
         assert_eq!(describe(&event(&index)), "yum/epel repomd.xml by plugin/yum (derived)");
         assert_eq!(describe(&event(&image)), "team/app:v1 by robot/ci");

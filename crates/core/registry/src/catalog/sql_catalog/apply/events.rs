@@ -28,7 +28,10 @@ pub(super) fn apply(connection: &Connection, change: &EventChange) -> Result<App
         EventChange::Drop { filter } => return Ok(counted(letters::discard(connection, filter)?)),
         EventChange::MakeDue { letters } => return Ok(counted(letters::make_due(connection, letters)?)),
         EventChange::BeginBackfill { subscriber } => letters::begin_backfill(connection, subscriber)?,
-        EventChange::KeepSelection { subscriber, selection } => {
+        EventChange::KeepSelection { subscriber, selection, low } => {
+            if let Some(low) = low {
+                commit_low(connection, subscriber, *low)?;
+            }
             let sql = "UPDATE low_water_marks SET selection = ?2 WHERE plugin = ?1";
             connection.prepare_cached(sql)?.execute([subscriber.as_str(), selection.as_str()])?;
         }

@@ -6,6 +6,7 @@ use gossamer_events::{
 };
 use gossamer_registry::{Error, LettersFilter, Registry};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_delivery::fanout::begins_after;
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::{InboxReport, StuckEvent};
 
@@ -96,7 +97,10 @@ async fn stages(
         let letter = letters.iter().find(|letter| letter.lane.subscriber == name).cloned();
         if let Some(letter) = letter {
             stages.push((name, Stage::Letter(letter)));
-        } else if interests.is_for(&name, &event.head()) && interests.takes(&name, described) {
+        } else if interests.is_for(&name, &event.head())
+            && interests.takes(&name, described)
+            && event.sequence > begins_after(registry, &name).await?
+        {
             let stage = by_cursors(registry, &name, event).await?;
             stages.push((name, stage));
         }
