@@ -70,6 +70,7 @@ async fn a_named_file_is_served_like_any_other_and_only_to_those_who_may_have_it
         (rest().header("if-range", "Mon, 01 Jan 2001 00:00:00 GMT"), "200 good"),
         (good().header("if-none-match", &headers["etag"]), "304 "),
         (good().header("if-modified-since", &headers["last-modified"]), "304 "),
+        (good().header("if-modified-since", "Fri, 01 Jan 2021 00:00:00 GMT"), "200 good"),
         (naming(&mesh, OPEN, None, "good"), "200 good"),
         (naming(&mesh, OPEN, Some("bad"), "bad"), "403 policy"),
         (naming(&mesh, OPEN, None, "bad"), "403 policy"),
@@ -83,7 +84,7 @@ async fn a_named_file_is_served_like_any_other_and_only_to_those_who_may_have_it
         assert_eq!(outcome(request).await, expected, "{asked}");
     }
     let path = format!("/api/v1/content/artifact?stored={OPEN}&tag=good");
-    mesh.until("the whole downloads are counted", async || mesh.api(&path).await["downloads"] == 4).await;
+    mesh.until("the whole downloads are counted", async || mesh.api(&path).await["downloads"] == 5).await;
 
     let upload = mesh.request(Method::POST, "/artifacts/guest/open/a").header("gossamer-serve", "1");
     let echo: Value = upload.send().await.unwrap().json().await.unwrap();

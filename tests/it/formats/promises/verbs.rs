@@ -128,6 +128,13 @@ impl Kind<'_> {
         assert_eq!(std::fs::read(self.home().join(file["path"].as_str().unwrap())).unwrap(), expected);
         let by_path = self.attempt(&format!("get ~/own {} --to -", file["name"].as_str().unwrap()));
         assert_eq!(by_path.stdout, expected, "{by_path:?}");
+        if self.name == "static" {
+            std::fs::write(self.home().join("real"), "earlier").unwrap();
+            std::os::unix::fs::symlink("real", self.home().join("link")).unwrap();
+            self.json(&format!("get ~/own {name} --to link"));
+            assert!(self.home().join("link").is_symlink());
+            assert_eq!(std::fs::read(self.home().join("real")).unwrap(), expected);
+        }
     }
 
     fn promote_and_snapshot(&self) {
