@@ -152,7 +152,7 @@ async fn a_subscriber_from_now_gets_no_earlier_event_even_after_it_has_lost_its_
     mesh.push("team/app", "after", &sample("after")).await;
     mesh.until("it has an event", async || !handled(&mesh, "scan").is_empty()).await;
     until_idle(&mesh, "scan").await;
-    assert_eq!(mesh.api("/api/v1/events/1").await["deliveries"], json!([]));
+    assert_eq!(mesh.api("/api/v1/events/1").await["subscribers"], json!([]));
 
     assert!(mesh.process("scan-1").stop().success());
     std::fs::remove_file(mesh.path("scan-1/plugin.db")).unwrap();
