@@ -144,7 +144,8 @@ fn warnings(kind: MirrorKind, repository: &str, old: &Settings, new: &Settings) 
     let name = repository.trim_start_matches("artifacts/");
     if old.upstream.is_some() && new.upstream.is_none() {
         warnings.push(format!(
-            "{name} keeps its files, and is no mirror now; `gossamer activity` shows its earlier settings"
+            "{name} keeps its files, and is no mirror now; `gossamer activity` shows its earlier settings. To mirror \
+             again over these files, see `gossamer {} --help`", kind.plugin()
         ));
     }
     if new.upstream.is_none() || new.upstream == old.upstream {

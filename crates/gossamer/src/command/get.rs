@@ -44,7 +44,8 @@ pub(super) async fn run(Get { repository, name, to }: Get, api: &Api, output: Ou
     let entries = content.files(&name).await?;
     if entries.is_empty() {
         let advice = format!(
-            "Name a file's whole path, or NAME@VERSION, as `gossamer ls {repository}` shows them. For a group, name its member."
+            "Name a file's whole path, or NAME@VERSION, as `gossamer ls {repository}` shows them. For a group, name its \
+             member. A cache has only what clients have fetched."
         );
         bail!(content.lacks(&name).advise(advice));
     }
@@ -140,7 +141,14 @@ impl Download {
         let mut builder = tempfile::Builder::new();
         // The umask decides, as for any new file.
         builder.permissions(Permissions::from_mode(0o666));
-        let mut partial = builder.tempfile_in(target.parent().unwrap_or(target)).with_context(unwritable)?;
+        let directory = target.parent().unwrap_or(target);
+        std::fs::create_dir_all(directory).with_context(unwritable)?;
+        let mut partial = builder.tempfile_in(directory).with_context(unwritable)?;
+        if let Ok(replaced) = target.metadata() {
+            // Without set-user-ID and its like, which were meant for other content.
+            let permissions = Permissions::from_mode(replaced.permissions().mode() & 0o777);
+            partial.as_file().set_permissions(permissions).with_context(unwritable)?;
+        }
         self.copy(api, progress, &mut partial).await?;
         partial.persist(target).with_context(unwritable)?;
         Ok(())

@@ -47,7 +47,9 @@ pub(super) async fn run(Ls { repository, name }: Ls, api: &Api, output: Output) 
         )?,
         Output::Text => print_entries(&entries),
     }
-    if entries.is_empty() {
+    if entries.is_empty() && repository.plugin().is_none() {
+        eprintln!("{repository} has no tags.");
+    } else if entries.is_empty() {
         eprintln!(
             "{repository} stores nothing. `gossamer repo show {repository}` shows its upstream or members, if it has any."
         );

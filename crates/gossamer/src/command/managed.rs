@@ -82,7 +82,8 @@ impl<'a> Managed<'a> {
     pub(super) async fn read_of_format(&self, what: &str, query: &[(&str, &str)]) -> anyhow::Result<Value> {
         let message = format!("cannot read the {what} of {self}");
         let advice = format!(
-            "Check the name with `gossamer ls`. If it is right, the plugin {} lacks this call: see `gossamer mesh plugins`.",
+            "Check the name with `gossamer repo list`. If it is right, the plugin {} is not there, too old, or lacks this \
+             call: see `gossamer mesh plugins`.",
             self.plugin
         );
         let unknown = Failure::new(Class::NotFound, &message).advise(advice);

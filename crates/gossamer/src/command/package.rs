@@ -66,7 +66,11 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
     // To a plugin that is no format, the DELETE could mean something else.
     repository.settings().await?;
     let answer = repository.call(Method::DELETE, call, fields).await;
-    let answer = if matches!(command, Package::Delete { .. }) { answer.map_err(only_own) } else { answer };
+    let answer = if matches!(command, Package::Delete { .. }) {
+        answer.map_err(|error| only_own(&resolved, error))
+    } else {
+        answer
+    };
     let answer = answer.with_context(|| format!("cannot delete the {what} from {repository}"))?;
     match output {
         Output::Json => print::json(&answer)?,

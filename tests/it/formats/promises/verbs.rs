@@ -130,10 +130,15 @@ impl Kind<'_> {
         assert_eq!(by_path.stdout, expected, "{by_path:?}");
         if self.name == "static" {
             std::fs::write(self.home().join("real"), "earlier").unwrap();
+            let private: std::fs::Permissions = std::os::unix::fs::PermissionsExt::from_mode(0o100_600);
+            std::fs::set_permissions(self.home().join("real"), private.clone()).unwrap();
             std::os::unix::fs::symlink("real", self.home().join("link")).unwrap();
             self.json(&format!("get ~/own {name} --to link"));
             assert!(self.home().join("link").is_symlink());
             assert_eq!(std::fs::read(self.home().join("real")).unwrap(), expected);
+            assert_eq!(self.home().join("real").metadata().unwrap().permissions(), private);
+            self.json(&format!("get ~/own {name} --to new/"));
+            assert!(self.home().join("new").join(&name).is_file());
         }
     }
 

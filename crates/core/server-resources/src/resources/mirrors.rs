@@ -85,7 +85,7 @@ impl Present<'_> {
         if is_mirror && is_only_url(upstream) {
             return Err(Error::invalid(
                 "for an existing mirror, a URL without a path only says where a login, an authority or a network holds: \
-                 add the path. To mirror a server's root, first remove the upstream",
+                 add the path. To mirror a server's root, use `gossamer yum mirror`, `ostree mirror` or `mirror set`",
             ));
         }
         let is_meant_as_mirror =

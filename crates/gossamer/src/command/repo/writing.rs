@@ -87,7 +87,10 @@ async fn change_in_format(repository: &Managed<'_>, edit: Edit<'_>) -> anyhow::R
     for attempt in 0..ATTEMPTS_MAX {
         let settings = edited(&stored, edit)?;
         if moves_mirror_to_root(&repository.name, &stored, &settings) {
-            bail!("{repository} is a mirror already: add the path to the URL, or first remove the upstream");
+            bail!(
+                "{repository} is a mirror already: add the path to the URL, or see `gossamer {} --help`",
+                repository.plugin
+            );
         }
         let fields = json!({ "settings": settings, "revision": text(&stored, "revision") });
         let conflict = match repository.call(Method::PUT, "/settings", fields).await {
