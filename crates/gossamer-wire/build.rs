@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "proto/mesh.proto",
     "proto/join.proto",
     "proto/event.proto",
@@ -10,6 +10,7 @@ const FILES: [&str; 7] = [
     "proto/backlog.proto",
     "proto/rollout.proto",
     "proto/summary.proto",
+    "proto/assignment.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

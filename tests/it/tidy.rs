@@ -36,8 +36,8 @@ const EDGES: &[(&str, &[&str])] = &[
     (
         "gossamer-agent",
         &[
-            "disk", "cluster", "drivers", "events", "format", "goplugin", "identity", "node", "oci", "sdk",
-            "wire",
+            "disk", "cluster", "drivers", "events", "format", "goplugin", "identity", "install", "node",
+            "oci", "sdk", "wire",
         ],
     ),
     (
@@ -87,6 +87,7 @@ const EDGES: &[(&str, &[&str])] = &[
             "server-cache",
             "sinks",
             "settings",
+            "wire",
         ],
     ),
     (
@@ -252,6 +253,7 @@ const WALLS: &[(&str, &[&str])] = &[
 
 /// Files and folders with pure decisions: they use no task, no socket and no clock.
 const PURE: &[&str] = &[
+    "crates/running/agent/src/catalog/progress.rs",
     "crates/running/agent/src/supervision",
     "crates/running/agent/src/supervision.rs",
     "crates/running/agent/src/sidecar/crashes.rs",

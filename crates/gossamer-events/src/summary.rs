@@ -122,8 +122,10 @@ fn kind_by_author(event: &Event) -> ContentKind {
     // A file is gone with its tag. The collector removes its manifest later, when the name may be in use again.
     let is_remainder =
         is_collector && event.action == Action::ManifestDelete && event.repository.plugin().is_some();
-    // No user can push to the marks of a snapshot.
-    if is_note_of_cache || is_remainder || crate::is_marks_of_images(&event.repository) {
+    // Users can push neither to the marks of a snapshot nor to the archives of plugins.
+    let is_reserved = crate::is_marks_of_images(&event.repository)
+        || event.repository.as_str() == gossamer_oci::PLUGIN_ARCHIVES;
+    if is_note_of_cache || is_remainder || is_reserved {
         ContentKind::Derived
     } else if is_cache {
         ContentKind::Fetched

@@ -23,3 +23,7 @@ pub use manifest::{InvalidManifest, Manifest, ManifestKind};
 pub use media_type::{InvalidMediaType, MediaType};
 pub use name::{InvalidPluginName, InvalidRepositoryName, PluginName, RepositoryName};
 pub use reference::{InvalidReference, InvalidTag, Reference, Tag};
+
+/// The repository with the archives of the catalog's plugins. Only cores remove anything from it.
+#[doc(hidden)]
+pub const PLUGIN_ARCHIVES: &str = "gossamer.plugins";

@@ -14,6 +14,7 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use gossamer_events::Owner;
 use gossamer_events::delivery::FailurePolicy;
+use gossamer_events::subscription::Subscription;
 use gossamer_node::log::last_words;
 use gossamer_node::member::{Member, MemberError};
 use gossamer_node::readiness::Check;
@@ -94,6 +95,7 @@ struct Program {
     name: String,
     version: String,
     media_types: Vec<String>,
+    subscription: Option<Subscription>,
     run: Box<Run>,
 }
 
@@ -124,8 +126,8 @@ struct Running {
 
 /// Runs `P` as this process, configured by its environment: the whole `main` of a plugin's binary.
 ///
-/// With the single argument `--describe`, the program prints its name, version and media types as JSON instead.
-/// `gossamer dev` and `gossamer plugin test` use this to identify the plugin.
+/// With the single argument `--describe`, the program prints its name, version, media types and subscription as JSON
+/// instead. `gossamer dev`, `gossamer plugin test` and `gossamer plugin add` use this to identify the plugin.
 pub fn main<P: Plugin>() -> ExitCode {
     Program::of::<P>().main()
 }
@@ -146,6 +148,7 @@ pub fn main_declared<H: Handlers>(
         name: declaration.name.to_string(),
         version: declaration.version.to_string(),
         media_types: declaration.media_types.iter().map(ToString::to_string).collect(),
+        subscription: subscription_of(&declaration),
         run: Box::new(|options| {
             Box::pin(async {
                 let stop = stop_signal().map(|()| Ending::Drained);
@@ -422,14 +425,16 @@ impl Program {
             name: P::NAME.to_owned(),
             version: P::VERSION.to_owned(),
             media_types: P::MEDIA_TYPES.iter().map(ToString::to_string).collect(),
+            subscription: Declaration::of::<P>().ok().as_ref().and_then(subscription_of),
             run: Box::new(|options| Box::pin(run::<P>(options))),
         }
     }
 
     fn main(self) -> ExitCode {
-        let Self { name, version, media_types, run: _ } = &self;
+        let Self { name, version, media_types, subscription, run: _ } = &self;
         if std::env::args_os().nth(1).is_some_and(|argument| argument == DESCRIBE) {
-            println!("{}", json!({ "name": name, "version": version, "media_types": media_types }));
+            let description = json!({ "name": name, "version": version, "media_types": media_types, "subscribe": subscription });
+            println!("{description}");
             return ExitCode::SUCCESS;
         }
         match Options::from_environment() {
@@ -462,6 +467,11 @@ impl Program {
             }
         }
     }
+}
+
+/// One that is invalid is reported when the plugin starts.
+fn subscription_of(declaration: &Declaration) -> Option<Subscription> {
+    Subscription::of_data(&declaration.policy.data).ok().flatten()
 }
 
 // === impl Running ===

@@ -401,6 +401,52 @@ fn rollouts_keep_their_bytes() {
 }
 
 #[test]
+fn assignments_keep_their_bytes() {
+    use assignment::{Archive, ArchiveRequest, AssignedSecret, Assignment, Assignments, AssignmentsRequest};
+    GOLDEN.bytes("methods.assignments", [method::ASSIGNMENTS, method::ARCHIVE].join(" "));
+    check!(AssignmentsRequest { agent: "depot".into() });
+    check!(ArchiveRequest { plugin: parse("notes"), digest: digest(1), offset: 300 });
+    let archive = Archive {
+        digest: digest(1),
+        version: parse("1.2.3"),
+        platform: Some("linux/amd64".into()),
+        media_types: vec!["application/x".into()],
+    };
+    let notes = Assignment {
+        plugin: parse("notes"),
+        revision: 7,
+        instances: parse("2"),
+        archive: Some(archive),
+        variables: [("A".into(), "b".into())].into(),
+        secrets: [("C".into(), AssignedSecret { id: "d".into(), value: Some("hunter2".into()) })].into(),
+    };
+    assert!(!format!("{notes:?}").contains("hunter2"));
+    check!(Assignments { catalog: log().to_string(), plugins: vec![notes] });
+}
+
+#[test]
+fn what_agents_tell_of_assignments_keeps_its_bytes() {
+    use agent_status::{AgentStatus, AssignmentState, AssignmentStatus, LogPiece, LogPieces, LogRequest};
+    GOLDEN.bytes("methods.agent-status", [method::AGENT_STATUS, method::LOG].join(" "));
+    let notes = AssignmentStatus {
+        plugin: parse("notes"),
+        revision: 7,
+        state: AssignmentState::Failed,
+        reason: Some("exited with 1".into()),
+    };
+    check!(AgentStatus {
+        name: "depot".into(),
+        platform: "linux/amd64".into(),
+        runs_catalog_plugins: true,
+        grant: vec!["plugin/*".into()],
+        file_plugins: vec!["static".into()],
+        plugins: vec![notes],
+    });
+    check!(LogRequest { plugin: parse("notes"), offsets: [(1001, 300)].into(), tail_bytes: 4096 });
+    check!(LogPieces { pieces: vec![LogPiece { instance: 1001, text: "ready\n".into(), next: 306 }] });
+}
+
+#[test]
 fn the_feed_keeps_its_json() {
     GOLDEN.bytes("paths.feed", feed::FEED_PATH);
     let push = feed::Push {

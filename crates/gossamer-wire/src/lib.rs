@@ -2,8 +2,12 @@
 
 mod admission_status;
 mod agent_announcement;
+#[doc(hidden)]
+pub mod agent_status;
 pub mod alpn;
 mod announcement;
+#[doc(hidden)]
+pub mod assignment;
 #[doc(hidden)]
 pub mod backlog;
 pub mod batch;

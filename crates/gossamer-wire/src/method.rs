@@ -73,3 +73,20 @@ pub const UNREACHABLE: &str = "unreachable";
 /// An empty request to the keys that seal the catalog's secrets, between cores. The answer has 32 bytes for each.
 #[doc(hidden)]
 pub const SECRET_KEYS: &str = "secret-keys";
+
+/// [`crate::assignment::AssignmentsRequest`] to [`crate::assignment::Assignments`], from agents to cores.
+#[doc(hidden)]
+pub const ASSIGNMENTS: &str = "assignments";
+
+/// [`crate::assignment::ArchiveRequest`] to the next bytes of the archive, from agents to cores. The answer is empty at
+/// the end.
+#[doc(hidden)]
+pub const ARCHIVE: &str = "archive";
+
+/// An empty request to [`crate::agent_status::AgentStatus`], from cores to agents.
+#[doc(hidden)]
+pub const AGENT_STATUS: &str = "agent-status";
+
+/// [`crate::agent_status::LogRequest`] to [`crate::agent_status::LogPieces`], from cores to agents.
+#[doc(hidden)]
+pub const LOG: &str = "log";

@@ -16,6 +16,7 @@ mod manifest;
 mod mirror;
 mod ostree;
 mod package;
+mod plugin_add;
 mod policy;
 mod pypi;
 mod repo;
@@ -50,6 +51,7 @@ pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
 pub(crate) use mirror::{Mirror, MirrorSet, SyncOptions, SyncSafeguards};
 pub(crate) use ostree::{Ostree, OstreeMirror};
 pub(crate) use package::Package;
+pub(crate) use plugin_add::PluginAdd;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
 pub(crate) use repo::{Repo, RepoKeep, RepoPromote, RepoSet};
@@ -139,7 +141,7 @@ pub(crate) enum Command {
         #[arg(default_value = ".")]
         directory: PathBuf,
     },
-    /// Add a bundled format to a directory that `init` has written, or remove one.
+    /// Add a bundled format, or remove one.
     #[command(subcommand)]
     Format(Format),
     /// Write the settings and the login with which a client such as npm, pip or Maven uses a repository.
@@ -174,7 +176,7 @@ pub(crate) enum Command {
     /// Show or rotate the mesh's certificate authority.
     #[command(subcommand)]
     Ca(Ca),
-    /// Install, create, test, run and call plugins.
+    /// Add, upgrade, remove, create, test and install plugins.
     #[command(subcommand)]
     Plugin(Plugin),
     /// Show members, plugins, routes and processes as a core sees them.
@@ -268,9 +270,9 @@ pub(crate) enum Command {
     },
     /// Show who has published, deleted or changed what.
     Activity(Activity),
-    /// Print the users, teams, rules, repository settings, webhooks and guards, without secrets, as a file for `apply`.
+    /// Print the users, teams, rules, repository settings, webhooks, guards and plugins, without secrets, as a file for `apply`.
     Export,
-    /// Make users, teams, rules, repositories, webhooks and guards match a file. If a part is invalid, nothing changes.
+    /// Make users, teams, rules, repositories, webhooks, guards and plugins match a file. If a part is invalid, nothing changes.
     Apply(Apply),
     /// Print a completion script for your shell: `source <(gossamer completions bash)`.
     Completions {
@@ -376,6 +378,26 @@ pub(crate) enum Ca {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Plugin {
+    /// Have the agents run a plugin, or a new version or new settings of one. Returns when it serves.
+    Add(PluginAdd),
+    /// Use the canary of an added plugin for all repositories.
+    Promote {
+        /// Name of the plugin.
+        name: String,
+    },
+    /// End the canary of an added plugin or, without one, go back to the version before.
+    Rollback {
+        /// Name of the plugin.
+        name: String,
+    },
+    /// Show the latest that a plugin's instances have printed, on all agents.
+    Logs {
+        /// Name of the plugin.
+        name: String,
+        /// Keep showing new lines.
+        #[arg(short, long)]
+        follow: bool,
+    },
     /// Run a bundled plugin. It joins by the token in `GOSSAMER_JOIN` or in `--join-file`.
     Run(PluginRun),
     /// Create a new plugin in Rust, Python, Go or JavaScript, ready to run.
@@ -407,7 +429,8 @@ pub(crate) enum Plugin {
     Publish(PluginShare),
     /// Install exactly what was published in the core's registry.
     Sync(PluginShare),
-    /// Remove a stopped plugin from the mesh: its routes, pins, claims, waiting events and dead letters. Its artifacts stay.
+    /// Remove a plugin from the mesh: its routes, pins, claims, waiting events and dead letters. Its artifacts stay. An
+    /// added plugin is stopped; any other must be stopped first.
     Remove {
         /// Name of the plugin, as in `/artifacts/NAME/…`.
         name: String,
@@ -490,6 +513,8 @@ pub(crate) enum Mesh {
     Routes,
     /// List the processes that the agents run.
     Processes,
+    /// List the agents with what each may run, and the state of the added plugins there.
+    Agents,
 }
 
 #[derive(Debug, Args)]

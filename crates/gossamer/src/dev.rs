@@ -1,5 +1,6 @@
 //! `gossamer dev`: a core in this process, and plugins in processes of their own.
 
+mod agent;
 mod plugins;
 
 use std::path::{Path, PathBuf};
@@ -59,8 +60,10 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
     let mut running = Plugins::default();
     let ended = async {
         let api = Api::anonymous(&format!("http://{}", server.addresses().http))?;
+        let agent = agent::prepare(&api, &data.join("agent"), server.addresses().cluster).await?;
+        let has_agent = agent.map(|agent| running.start(agent)).transpose()?.is_some();
         let started = start(&mut running, &api, &data, &programs, instances).await?;
-        until_routed(&api, started.len()).await?;
+        until_routed(&api, started.len(), has_agent).await?;
         let stopped = stop_signal()?;
         deadline::enforce(STOP_MAX)?;
         announce(&server.addresses(), &data, &started, output)?;
@@ -79,7 +82,7 @@ pub(crate) async fn run(options: Dev, output: Output) -> anyhow::Result<()> {
 /// Tells the jobs plugin what to keep from jobs. The directory itself may have other files of the user.
 async fn record_paths(data: PathBuf) -> anyhow::Result<()> {
     let mut paths = gossamer_node::PrivatePaths::of_process();
-    paths.hidden.extend([data.join("core"), data.join("plugins")]);
+    paths.hidden.extend(["core", "plugins", "agent"].map(|part| data.join(part)));
     Ok(tokio::task::spawn_blocking(move || paths.record(&data.join("core"))).await?)
 }
 
@@ -124,6 +127,7 @@ async fn start(
                 data: directory,
                 log: log.clone(),
                 token: Some(token),
+                core: None,
                 defaults: if data.join(REFUSES_HIDING).exists() {
                     &[("GOSSAMER_HIDING_UPLOADS", "refuse")]
                 } else {
@@ -136,20 +140,20 @@ async fn start(
     Ok(started)
 }
 
-/// Waits until the core routes to all started instances, or prints where to look.
-async fn until_routed(api: &Api, instances: usize) -> anyhow::Result<()> {
+/// Waits until the core routes to all started instances and knows the agent, or prints where to look.
+async fn until_routed(api: &Api, instances: usize, has_agent: bool) -> anyhow::Result<()> {
     for _ in 0..ROUTED_CHECKS_MAX {
         let plugins = api.read::<gossamer_server::api::Plugins>("/api/v1/plugins").await?.typed.plugins;
         let admitted = plugins
             .iter()
             .flat_map(|plugin| &plugin.instances)
             .filter(|instance| instance.state == "admitted");
-        if admitted.count() >= instances {
+        if admitted.count() >= instances && (!has_agent || agent::has_joined(api).await?) {
             return Ok(());
         }
         tokio::time::sleep(ROUTED_CHECK_PAUSE).await;
     }
-    eprintln!("Some plugins are not ready yet: see `gossamer mesh plugins` and their logs.");
+    eprintln!("Some plugins or the agent are not ready yet: see `gossamer mesh members` and their logs.");
     Ok(())
 }
 
@@ -158,7 +162,7 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
     if output == Output::Json {
         return print::json_line(&json!({
             "http": http, "mesh": addresses.mesh, "cluster": addresses.cluster, "data": data, "plugins": started,
-            "optimised": !cfg!(debug_assertions),
+            "admin_token_file": admin_token(data), "optimised": !cfg!(debug_assertions),
         }));
     }
     let field = |plugin: &Value, key: &str| {
@@ -187,8 +191,14 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
         println!("      {} {address}explain GET /artifacts/static/docs/file/README.md", this_program());
         println!();
     }
+    println!("For `plugin add`:  export GOSSAMER_TOKEN_FILE={}", admin_token(data).display());
     println!("Ctrl-C stops everything.");
     Ok(())
+}
+
+fn admin_token(data: &Path) -> PathBuf {
+    let file = data.join("core/admin.token");
+    std::path::absolute(&file).unwrap_or(file)
 }
 
 /// The path of this program, relative to the working directory if possible.

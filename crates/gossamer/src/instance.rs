@@ -22,6 +22,8 @@ pub(crate) struct Instance {
     pub log: PathBuf,
     /// The one-time token for its first start; passed in the environment, never in argv.
     pub token: Option<String>,
+    /// Where its core is, if it has no token that says so.
+    pub core: Option<std::net::SocketAddr>,
     /// Variables that it gets unless the user has set them.
     pub defaults: &'static [(&'static str, &'static str)],
 }
@@ -30,7 +32,7 @@ pub(crate) struct Instance {
 
 impl Instance {
     pub(crate) fn spawn(&self) -> anyhow::Result<Child> {
-        let Self { program, data, log, token, defaults } = self;
+        let Self { program, data, log, token, core, defaults } = self;
         let mut command: Command = program.command();
         command.env(gossamer_sdk::FOLLOW_PARENT, std::process::id().to_string());
         command
@@ -38,6 +40,7 @@ impl Instance {
             .env("GOSSAMER_LISTEN", "127.0.0.1:0")
             .env("GOSSAMER_BIND", "127.0.0.1:0");
         command.envs(defaults.iter().copied().filter(|(name, _)| std::env::var_os(name).is_none()));
+        command.envs(core.map(|core| ("GOSSAMER_CORES", core.to_string())));
         match token {
             Some(token) => command.env("GOSSAMER_JOIN", token),
             None => command.env_remove("GOSSAMER_JOIN"),

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_agent::sidecar::Sidecar;
-use serde::Deserialize;
+use gossamer_events::subscription::Subscription;
+use serde::{Deserialize, Deserializer};
 use tokio::process::Command;
 
 use crate::bundled;
@@ -42,8 +43,20 @@ enum Origin {
 
 /// The answer of a program that uses the SDK to `--describe`.
 #[derive(Debug, Deserialize)]
-struct Description {
-    name: String,
+pub(crate) struct Description {
+    pub name: String,
+    #[serde(default)]
+    pub version: String,
+    #[serde(default)]
+    pub media_types: Vec<String>,
+    /// None from an SDK before 0.4.0.
+    #[serde(default, deserialize_with = "present")]
+    pub subscribe: Option<Option<Subscription>>,
+}
+
+/// Tells a null from a missing key.
+fn present<'de, D: Deserializer<'de>>(value: D) -> Result<Option<Option<Subscription>>, D::Error> {
+    Option::deserialize(value).map(Some)
 }
 
 /// A line of `cargo build --message-format=json`, reduced to the program that was built.
@@ -67,6 +80,13 @@ impl Program {
         })
     }
 
+    /// An agent with this configuration, which is kept running like a plugin.
+    pub(crate) fn agent(config: &Path) -> anyhow::Result<Self> {
+        let file = std::env::current_exe().context("cannot find this program's own file")?;
+        let arguments = vec!["agent".into(), "--config".into(), config.into()];
+        Ok(Self { plugin: "(the agent)".to_owned(), file, arguments, origin: Origin::Bundled })
+    }
+
     /// The crate or program at a path, optionally with the plugin's name: `name=path`.
     pub(crate) async fn at(place: &str) -> anyhow::Result<Self> {
         match place.split_once('=') {
@@ -81,11 +101,7 @@ impl Program {
         path: &Path,
         arguments: &[OsString],
     ) -> anyhow::Result<Self> {
-        let is_manifest =
-            path.extension().is_some_and(|end| ["json", "yaml", "yml"].iter().any(|known| end == *known));
-        let beside = Some(path.join(MANIFEST))
-            .filter(|manifest| manifest.is_file() && !path.join("Cargo.toml").exists());
-        if let Some(manifest) = beside.or((is_manifest && !path.is_dir()).then(|| path.to_owned())) {
+        if let Some(manifest) = manifest_at(path) {
             ensure!(
                 name.is_none() && arguments.is_empty(),
                 "a manifest has the plugin's name and arguments itself"
@@ -93,11 +109,13 @@ impl Program {
             return Self::of_manifest(std::path::absolute(manifest)?).await;
         }
         let origin = if path.is_dir() { Origin::Crate(path.to_owned()) } else { Origin::Executable };
-        let file = if path.is_dir() { build(path).await? } else { path.to_owned() };
+        let file = if path.is_dir() { build(path, &[]).await? } else { path.to_owned() };
         let file = file.canonicalize().with_context(|| format!("cannot find {}", file.display()))?;
         let plugin = match name {
             Some(name) => name.to_owned(),
-            None => describe(&file).await?,
+            None => {
+                describe(&file).await.map(|description| description.name).ok_or_else(|| nameless(&file))?
+            }
         };
         Ok(Self { plugin, file, arguments: arguments.to_vec(), origin })
     }
@@ -118,7 +136,7 @@ impl Program {
     pub(crate) async fn rebuild(&self) -> anyhow::Result<()> {
         match &self.origin {
             Origin::Bundled | Origin::Executable => {}
-            Origin::Crate(directory) => drop(build(directory).await?),
+            Origin::Crate(directory) => drop(build(directory, &[]).await?),
             Origin::Manifest(manifest) => {
                 let plugin = Self::of_manifest(manifest.clone()).await?.plugin;
                 ensure!(
@@ -147,8 +165,17 @@ impl Program {
     }
 }
 
-/// Builds a crate and returns the path of its only program. Cargo shows its progress.
-async fn build(directory: &Path) -> anyhow::Result<PathBuf> {
+/// The manifest of a sidecar, if `path` is one or is its directory.
+pub(crate) fn manifest_at(path: &Path) -> Option<PathBuf> {
+    let is_manifest =
+        path.extension().is_some_and(|end| ["json", "yaml", "yml"].iter().any(|known| end == *known));
+    let beside =
+        Some(path.join(MANIFEST)).filter(|manifest| manifest.is_file() && !path.join("Cargo.toml").exists());
+    beside.or((is_manifest && !path.is_dir()).then(|| path.to_owned()))
+}
+
+/// Builds a crate with these flags of cargo, and returns the path of its only program. Cargo shows its progress.
+pub(crate) async fn build(directory: &Path, flags: &[&str]) -> anyhow::Result<PathBuf> {
     let manifest = directory.join("Cargo.toml");
     ensure!(
         manifest.is_file(),
@@ -158,6 +185,7 @@ async fn build(directory: &Path) -> anyhow::Result<PathBuf> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(&cargo);
     command.args(["build", "--message-format=json-render-diagnostics", "--manifest-path"]).arg(&manifest);
+    command.args(flags);
     let built = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().await;
     let built = built.with_context(|| format!("cannot run {}", Path::new(&cargo).display()))?;
     ensure!(built.status.success(), "cannot build {}", directory.display());
@@ -175,16 +203,17 @@ async fn build(directory: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-async fn describe(file: &Path) -> anyhow::Result<String> {
+/// None for a program that does not use the SDK.
+pub(crate) async fn describe(file: &Path) -> Option<Description> {
     let mut command = Command::new(file);
     command.arg("--describe").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let answer = tokio::time::timeout(DESCRIPTION_MAX, command.output()).await;
     let said = answer.ok().and_then(Result::ok).map(|output| output.stdout).unwrap_or_default();
-    let description = serde_json::from_slice::<Description>(&said);
-    description.map(|Description { name }| name).map_err(|_| {
-        let name = file.file_name().unwrap_or(OsStr::new("program")).display();
-        Failure::new(Class::Failed, format!("{name} does not report the name of its plugin"))
-            .advise("Give the name of the plugin for a program that does not use the SDK: see --help.")
-            .into()
-    })
+    serde_json::from_slice(&said).ok()
+}
+
+fn nameless(file: &Path) -> Failure {
+    let name = file.file_name().unwrap_or(OsStr::new("program")).display();
+    Failure::new(Class::Failed, format!("{name} does not report the name of its plugin"))
+        .advise("Give the name of the plugin for a program that does not use the SDK: see --help.")
 }

@@ -256,7 +256,7 @@ fn names_every_route(site: &Site, document: &Value) {
     let mut routes: Vec<_> =
         routes.lines().map(|line| line.replace(".route(\"", "").replace('*', "")).collect();
     // One loop adds these.
-    for kind in ["users", "teams", "rules", "repository-settings", "webhooks", "guards"] {
+    for kind in ["users", "teams", "rules", "repository-settings", "webhooks", "guards", "plugin-settings"] {
         routes.extend([format!("/api/v1/{kind}"), format!("/api/v1/{kind}/{{name}}")]);
     }
     routes.sort();
@@ -282,6 +282,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
         gossamer rule set ops --principals user/ops --rights observe; gossamer repo keep team/app 5
         gossamer webhook set team/app --url http://127.0.0.1:8000 --unsigned --allow 127.0.0.1 --repositories team/idle",
     );
+    site.run(HOST, &format!("{CURL} -X PUT --json {{}} 127.0.0.1:5000/api/v1/plugin-settings/nuget"));
     let document: Value = serde_json::from_str(&site.read("openapi.json")).unwrap();
     let decision =
         site.json(HOST, &format!("{CURL} 127.0.0.1:5000/api/v1/decisions"))["decisions"][0]["id"].clone();
@@ -292,6 +293,8 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("users/{name}", "users/ops")
             .replace("rules/{name}", "rules/ops")
             .replace("teams/{name}", "teams/team")
+            .replace("plugin-settings/{name}", "plugin-settings/nuget")
+            .replace("plugin-logs/{name}", "plugin-logs/nuget")
             .replace("{name}", "team/app")
             .replace("{plugin}", "notes")
             .replace("{sequence}", "1")

@@ -98,7 +98,7 @@ async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() 
 #[test]
 fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
     let released = [
-        ("Resources", "guards repositories rules stamp teams users webhooks"),
+        ("Resources", "guards plugins repositories rules stamp teams users webhooks"),
         (
             "UserResource",
             "disabled groups has_password name password password_hash password_is_temporary revision source",
@@ -114,6 +114,10 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
             "GuardResource",
             "also_published blocks ecosystems name refuse report report_unsigned revision scanners signers waivers warnings",
         ),
+        // The stamp of 0.4.0 tells these.
+        ("PluginResource", "name next next_is_canary previous revision settings"),
+        ("PluginSettings", "agents archive instances secret_values secrets variables"),
+        ("PluginArchive", "digest media_types platform version"),
     ];
     let api = gossamer_server::api::openapi();
     for (name, keys) in released {

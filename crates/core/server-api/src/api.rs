@@ -42,6 +42,7 @@ mod last_sync;
 mod lost;
 mod mesh;
 mod openapi;
+mod plugins;
 mod policies;
 mod registry;
 mod repository_settings;
@@ -68,6 +69,8 @@ pub use last_sync::*;
 pub use lost::*;
 pub use mesh::*;
 pub use openapi::openapi;
+#[doc(hidden)]
+pub use plugins::*;
 pub use policies::*;
 pub use registry::*;
 #[doc(hidden)]

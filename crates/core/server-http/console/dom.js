@@ -91,7 +91,7 @@ export const day = (time) => when(time, DAY);
 /** @param {string | number} state A word, or a status of HTTP. */
 export function badge(state) {
   const text = String(state);
-  const tones = { good: /^([23]\d\d|alive|admitted|success|succeeded|delivering|delivered|handled|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
+  const tones = { good: /^([23]\d\d|alive|serving|admitted|success|succeeded|delivering|delivered|handled|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
   const tone = Object.entries(tones).find(([, pattern]) => pattern.test(text))?.[0] ?? "warn";
   return h("span", { class: `badge ${tone}` }, text.replaceAll("_", " "));
 }

@@ -11,6 +11,7 @@ import { certificates, doctor } from "./health.js";
 import { hasProjects, jobs } from "./jobs.js";
 import { login, proceed, signedIn } from "./login.js";
 import { mesh, routes } from "./mesh.js";
+import { plugins } from "./plugins.js";
 import { repositories } from "./repositories.js";
 import { mayManage, teamsOf } from "./roles.js";
 import { rollouts } from "./rollouts.js";
@@ -35,6 +36,7 @@ const PAGES = [
   ["users", "Users", users],
   ["account", "Your account", account],
   ["mesh", "Mesh", mesh, true],
+  ["plugins", "Plugins", plugins, true],
   ["routes", "Routes", routes, true],
   ["decisions", "Decisions", decisions, true],
   ["try", "Try a request", trial, true],

@@ -112,6 +112,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
             .merge(admin::resources::router(resources, &gateway, admission.guards(), caches, activity))
             .merge(admin::guards::for_users(&gateway, admission.guards()))
             .merge(admin::events::webhooks::for_users(&admin, resources))
+            .merge(admin::agents::router(&admin, resources))
             .merge(admin::try_upstream::router(&gateway, resources, caches))
             .merge(admin::usage::router(&reports));
     }

@@ -1,6 +1,8 @@
 //! Reads and changes the resources of the catalog, and keeps this core's access control and quotas up to date with them.
 
 mod applying;
+mod archives;
+mod assignments;
 mod calls;
 mod checks;
 mod defaults;
@@ -12,6 +14,7 @@ mod keep;
 mod keys;
 mod mirrors;
 mod names;
+mod plugins;
 mod reading;
 mod release;
 mod repositories;
@@ -39,7 +42,7 @@ use gossamer_node::Chain;
 use gossamer_oci::refusal::Code;
 use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryEntry, ResourceChange, TeamShares};
-use gossamer_server_access::access::{Access, Action, AuthzError, Principal, StoreError};
+use gossamer_server_access::access::{Access, Action, AuthzError, Mode, Principal, StoreError};
 use gossamer_server_api::api;
 use gossamer_server_base::tracing::info;
 use gossamer_server_base::warn;
@@ -148,8 +151,21 @@ impl Error {
     }
 
     fn unknown(kind: Kind, name: &str) -> Self {
+        if kind == Kind::Plugin {
+            return Self::Unknown(format!(
+                "the catalog has no plugin {name:.80}: see `gossamer mesh agents`"
+            ));
+        }
         let kind = kind.word();
         Self::Unknown(format!("there is no {kind} {name:.80}: see `gossamer {kind} list`"))
+    }
+
+    fn lacks_admin_token() -> Self {
+        Self::Forbidden(
+            "plugins run code, so even an open core demands its admin.token for them: name that file in \
+             GOSSAMER_TOKEN_FILE, as `gossamer dev` has printed"
+                .to_owned(),
+        )
     }
 
     fn lacks_configure(principal: &str, repository: &str) -> Self {
@@ -227,6 +243,24 @@ impl Resources {
         (self.formats)()
     }
 
+    /// Tells the catalog from those of cores that do not share it.
+    pub fn catalog(&self) -> String {
+        self.registry.log().to_string()
+    }
+
+    /// Fails unless the principal may have agents run code.
+    pub async fn require_runner_of_code(&self, principal: &Principal) -> Result<(), Error> {
+        if !self.access.may_everywhere(principal, Action::Administer).await {
+            return Err(Error::Forbidden(format!("{} lacks the right `administer`", principal.name())));
+        }
+        if self.is_proven(principal) { Ok(()) } else { Err(Error::lacks_admin_token()) }
+    }
+
+    /// At an open core everybody administers, and can make up a user. Only its token proves anything there.
+    fn is_proven(&self, principal: &Principal) -> bool {
+        self.access.settings().mode != Mode::Open || principal.owner() == Principal::Admin
+    }
+
     pub fn in_force(&self) -> InForce {
         self.in_force.borrow().clone()
     }
@@ -285,6 +319,20 @@ impl Resources {
         }
     }
 
+    /// The principal's rights in the repositories that a change names.
+    async fn rights_for(&self, principal: &Principal, wanted: &[Document]) -> BTreeMap<String, Rights> {
+        let mut rights = BTreeMap::new();
+        for repository in wanted.iter().filter(|it| it.kind().owner(it.name()).0 == Kind::Repository) {
+            let has = self.rights_in(principal, repository.name()).await;
+            // The draft will refuse it, and all other changes wait for this one.
+            if !has.may_configure {
+                break;
+            }
+            rights.insert(repository.name().to_owned(), has);
+        }
+        rights
+    }
+
     /// Makes the edits as one change. When it returns, the change is durable, and in force at this core.
     async fn change(
         &self,
@@ -296,24 +344,19 @@ impl Resources {
             let state = self.refresh().await?;
             let principal = self.as_now(principal)?;
             let is_administrator = self.access.may_everywhere(&principal, Action::Administer).await;
-            let mut rights = BTreeMap::new();
-            for repository in wanted
-                .iter()
-                .filter(|it| it.kind().owner(it.name()).0 == Kind::Repository && !is_administrator)
-            {
-                let has = self.rights_in(&principal, repository.name()).await;
-                // The draft will refuse it, and all other changes wait for this one.
-                if !has.may_configure {
-                    break;
-                }
-                rights.insert(repository.name().to_owned(), has);
-            }
+            let rights =
+                if is_administrator { BTreeMap::new() } else { self.rights_for(&principal, wanted).await };
             let log_head = self.log_head(wanted).await?;
             let now = OffsetDateTime::now_utc();
             let Outcome { state: next, writes, report, ends_this_second, released } = {
                 let role_in = |team: &str| self.access.role_in(&principal, team);
-                let caller =
-                    Caller { name: &principal.name(), is_administrator, role_in: &role_in, rights: &rights };
+                let caller = Caller {
+                    name: &principal.name(),
+                    is_administrator,
+                    may_run_code: is_administrator && self.is_proven(&principal),
+                    role_in: &role_in,
+                    rights: &rights,
+                };
                 self.draft(&state, &caller, (now, log_head), edit)?
             };
             if planned.is_some_and(|planned| planned != report.changes) {
@@ -329,7 +372,16 @@ impl Resources {
                     "{} would lose the right `administer`: another administrator must make this change",
                     principal.name()
                 )));
-            } else if is_dry_run {
+            }
+            let [held, needed] = [&*state, &next].map(State::archives);
+            for archive in needed.difference(&held) {
+                if is_dry_run {
+                    self.require_archive(archive).await?;
+                } else {
+                    self.hold_archive(archive, &principal.name()).await?;
+                }
+            }
+            if is_dry_run {
                 return Ok(report);
             }
             let shares = next.shares();
@@ -344,7 +396,8 @@ impl Resources {
                 .await?
             {
                 report.changes.iter().for_each(|change| audit(change, &principal));
-                self.refresh().await?;
+                let still_needed = self.refresh().await?.archives();
+                self.release_archives(&(&held - &still_needed), &principal.name()).await;
                 // Tokens say in whole seconds when they were issued, and a new one must not count as ended.
                 if ends_this_second {
                     sleep(Duration::from_secs(1)).await;
@@ -383,6 +436,7 @@ impl Resources {
         let mut draft = Draft::new(state, &files, &formats, now);
         draft.log_head = log_head;
         edit(&mut draft, caller)?;
+        draft.check_plugins(caller)?;
         draft.finish()
     }
 }

@@ -12,6 +12,7 @@ use gossamer_server_http::http::caches::LiveCaches;
 use gossamer_server_resources::resources::Resources;
 use gossamer_wire::{CoreDescription, Finding, Findings, PullRequest, PullResponse, Role, method};
 
+use crate::assignments;
 use crate::directory::{Directory, Hint};
 use crate::fanout::Fanout;
 use crate::health::{Configuration, Health, own_findings};
@@ -86,7 +87,15 @@ impl Calls for CoreCalls {
             method::ADMIN => other_cores::answer(told(&peer, &self.admin)?, &request).await,
             method::FINDINGS => Ok(self.findings(&peer).await?.encode()),
             method::SECRET_KEYS => require_core(&peer).map(|()| self.resources.keys().into()),
-            method::ENROL => self.issuer.enrol(&peer, &request).await,
+            method::ENROL => {
+                let peer = assignments::for_enrolment(&self.resources, peer, &request).await;
+                self.issuer.enrol(&peer, &request).await
+            }
+            method::ASSIGNMENTS => {
+                let rollouts = known(&self.directory)?.rollouts();
+                assignments::list(&self.resources, &peer, &rollouts, &request).await
+            }
+            method::ARCHIVE => assignments::archive(&self.resources, &peer, &request).await,
             _ => Err(Refusal::new(RefusalKind::UnknownMethod, format!("cores do not support {method:?}"))),
         }
     }

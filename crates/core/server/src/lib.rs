@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod assignments;
 pub mod backup;
 mod binding;
 mod calls;

@@ -60,6 +60,8 @@ struct Running {
     started: OffsetDateTime,
     progress: Arc<Progress>,
     stop: CancellationToken,
+    /// Cancelled once the registry has said that the repository has another owner.
+    fenced: CancellationToken,
     /// Whether the schedule has begun it in place of one that was interrupted.
     is_continued: bool,
     /// Closed once the sync has ended.
@@ -223,6 +225,7 @@ impl AnyScheduler {
                 started,
                 progress: Arc::default(),
                 stop: CancellationToken::new(),
+                fenced: CancellationToken::new(),
                 is_continued,
                 ended,
             };
@@ -260,6 +263,9 @@ impl AnyScheduler {
         cause: Cause,
     ) -> Result<Option<Running>, ApiError> {
         let mut all = self.all();
+        if all.get(repository.as_str()).is_some_and(|old| old.fenced.is_cancelled()) {
+            return Err(ApiError::not_owner(repository));
+        }
         let makes_way = |old: &Running| {
             cause == Cause::Request && old.is_continued && new.started - old.started < HANDOVER_MAX
         };
@@ -360,12 +366,13 @@ impl AnyScheduler {
         running: Running,
         begun: oneshot::Sender<()>,
     ) {
-        let Running { started, progress, stop, .. } = running;
+        let Running { started, progress, stop, fenced, .. } = running;
         let attempt = async {
             let name = repository.to_string();
             self.context.database.write(move |c| table::started(c, &name, started)).await?;
             let shared = self.share(repository).await;
-            if self.context.inbox.owns(repository.content()).await? {
+            let has_new_owner = shared.as_ref().is_err_and(|error| is_fenced(error));
+            if !has_new_owner && self.context.inbox.owns(repository.content()).await? {
                 begun.send(()).ok();
             }
             shared?;
@@ -379,8 +386,16 @@ impl AnyScheduler {
             }
         };
         let Some(outcome) = stop.run_until_cancelled(attempt).await else { return };
+        let outcome: Result<_, PluginError> = outcome;
+        if outcome.as_ref().is_err_and(|error| is_fenced(error.as_ref())) {
+            // That is no failure: the new owner continues the sync. Until this instance is told to stop, its schedule
+            // would begin it again and again.
+            fenced.cancel();
+            let _ = tokio::time::timeout(HANDOVER_MAX, stop.cancelled()).await;
+            return;
+        }
         let [total, synced] = progress.counts();
-        let error = outcome.err().map(|error: PluginError| match error.downcast_ref() {
+        let error = outcome.err().map(|error| match error.downcast_ref() {
             Some(refusal @ ClientError::Refused { status, .. }) => {
                 format!("the registry answered {status}: {}", refusal.reason())
             }
@@ -532,5 +547,25 @@ impl fmt::Debug for AnyScheduler {
 impl Running {
     async fn end(mut self) {
         while self.ended.changed().await.is_ok() {}
+    }
+}
+
+/// Whether the registry has refused a write because the repository has another owner.
+fn is_fenced(error: &(dyn std::error::Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |error| error.source());
+    causes.any(|cause| matches!(cause.downcast_ref(), Some(ClientError::Fenced { .. })))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_repository_is_recognised_however_its_error_was_wrapped() {
+        let fenced = || ClientError::Fenced { message: "another owner".to_owned() };
+        let wrapped: PluginError = ApiError::from(fenced()).into();
+        assert!(is_fenced(&fenced()));
+        assert!(is_fenced(wrapped.as_ref()));
+        assert!(!is_fenced(&ApiError::Aborted("another owner".to_owned())));
     }
 }

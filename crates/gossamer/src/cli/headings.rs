@@ -85,7 +85,7 @@ const HEADINGS: [(&str, &[(&str, &str)]); 8] = [
     (
         "Plugins and jobs",
         &[
-            ("plugin", "Install, write, test and run plugins"),
+            ("plugin", "Add, write, test and run plugins"),
             ("sidecar", "Run a program in any language as a plugin"),
             ("job", "Write, run and deploy jobs"),
             ("manifest", "Check or run a single program"),

@@ -80,19 +80,18 @@ pub(crate) struct Login {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Format {
-    /// Have the agent run further bundled plugins. A running agent starts them at once.
+    /// Have the agents run further bundled plugins, as `plugin add` does.
     Add(FormatChange),
-    /// Stop bundled plugins, and remove them from the agent and the mesh. Their repositories stay stored.
+    /// Stop bundled plugins, and remove them from the mesh, as `plugin remove` does. Their repositories stay stored.
     Remove(FormatChange),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct FormatChange {
-    /// The directory with `core.toml`.
-    pub directory: PathBuf,
-    /// Such as `npm` or `maven`.
-    #[arg(required = true, value_delimiter = ',')]
-    pub formats: Vec<String>,
+    /// Such as `npm` or `maven`. If a directory that `init` has written comes first, the command changes the agent's
+    /// files there, and needs no login.
+    #[arg(required = true, value_name = "FORMATS")]
+    pub words: Vec<PathBuf>,
 }
 
 #[derive(Debug, Args)]

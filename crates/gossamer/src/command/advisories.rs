@@ -94,7 +94,7 @@ async fn sources(api: &Api) -> anyhow::Result<Answer<AdvisorySources>> {
 async fn follow(api: &Api, name: &str, request: RequestBuilder) -> anyhow::Result<Vec<String>> {
     let mut answer = api.send(request).await.map_err(|error| match Failure::status_of(&error) {
         Some(reqwest::StatusCode::NOT_FOUND) => {
-            error.context("this needs the plugin: run `gossamer format add DIRECTORY advisories`")
+            error.context("this needs the plugin: run `gossamer plugin add advisories`")
         }
         Some(_) | None => error,
     })?;

@@ -59,7 +59,7 @@ pub(super) async fn apply(
     // A failed `export` leaves an empty file.
     ensure!(
         resources != Resources::default(),
-        "{} has no users, teams, rules, repositories, webhooks or guards",
+        "{} has no users, teams, rules, repositories, webhooks, guards or plugins",
         file.display()
     );
     expand(api, &mut resources).await?;

@@ -1,4 +1,4 @@
-//! `gossamer format`: changes the bundled plugins of a directory that `init` has written.
+//! `gossamer format`: changes the bundled plugins of the catalog, or of a directory that `init` has written.
 
 mod core;
 
@@ -17,8 +17,10 @@ use super::agent::client::AgentClient;
 use super::agent::upgrade;
 use super::init::layout::Layout;
 use super::init::{NAMES, plugins};
+use super::plugin;
+use crate::api::Api;
 use crate::bundled::{self, Bundled};
-use crate::cli::{Format, FormatChange, Output};
+use crate::cli::{Format, FormatChange, Output, PluginAdd};
 use crate::print;
 
 const START_MAX: Duration = Duration::from_secs(120);
@@ -34,11 +36,12 @@ struct Agent {
 }
 
 pub(super) async fn run(command: Format, address: &str, output: Output) -> anyhow::Result<()> {
-    let (Format::Add(FormatChange { directory, formats })
-    | Format::Remove(FormatChange { directory, formats })) = &command;
+    let (Format::Add(FormatChange { words }) | Format::Remove(FormatChange { words })) = &command;
+    let (directory, formats) = split(words);
     let mut named = formats.iter().map(|name| bundled::find(name)).collect::<Result<Vec<_>, _>>()?;
     named.sort_by_key(|plugin| plugin.name);
     named.dedup_by_key(|plugin| plugin.name);
+    let Some(directory) = directory else { return in_catalog(&command, &named, address, output).await };
     let core = Core::of(directory, address).await?;
     let names = formats.join(", ");
     let (agent, sentence) = match &command {
@@ -59,11 +62,42 @@ pub(super) async fn run(command: Format, address: &str, output: Output) -> anyho
     Ok(())
 }
 
+/// The directory, if the first of several words is one or is no format, and the formats.
+fn split(words: &[PathBuf]) -> (Option<&Path>, Vec<String>) {
+    let names = |word: &PathBuf| word.to_string_lossy().split(',').map(str::to_owned).collect::<Vec<_>>();
+    let is_directory = |first: &&PathBuf| {
+        first.join("core.toml").exists() || names(first).iter().all(|name| bundled::find(name).is_err())
+    };
+    let directory = words.first().filter(|_| words.len() > 1).filter(is_directory);
+    let formats = words.iter().skip(directory.iter().len()).flat_map(names);
+    (directory.map(PathBuf::as_path), formats.collect())
+}
+
+async fn in_catalog(
+    command: &Format,
+    named: &[&Bundled],
+    address: &str,
+    output: Output,
+) -> anyhow::Result<()> {
+    let api = Api::new(address)?;
+    for Bundled { name, .. } in named {
+        match command {
+            Format::Add(_) => {
+                let options = PluginAdd { plugin: (*name).to_owned(), ..PluginAdd::default() };
+                plugin::add::run(options, &api, output).await?;
+            }
+            Format::Remove(_) => plugin::remove::run(name, &api, output).await?,
+        }
+    }
+    Ok(())
+}
+
 /// Each step can be repeated, so that a second run finishes an interrupted one.
 async fn add(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Result<Agent> {
     let layout = Layout::existing(&std::path::absolute(directory)?, core.data());
     let file = directory.join("agent.toml");
-    if !file.exists() {
+    let is_new = !file.exists();
+    if is_new {
         let is_dedicated =
             directory.read_dir()?.flatten().all(|entry| NAMES.iter().any(|name| entry.file_name() == *name));
         let text = plugins::agent(&layout, &[], is_dedicated);
@@ -82,7 +116,8 @@ async fn add(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Resul
     }
     text.parse::<DocumentMut>()
         .context("write the agent's processes as [[process]], so that one can be added")?;
-    agent.grant(core, named).await?;
+    let needed = if is_new { plugins::grant_of_all() } else { plugins::grant(named).collect() };
+    agent.grant(core, &needed).await?;
     agent.change(&text).await?;
     Ok(agent)
 }
@@ -113,9 +148,7 @@ async fn remove(directory: &Path, core: &Core, named: &[&Bundled]) -> anyhow::Re
     }
     agent.change(&document.to_string()).await?;
     for plugin in named {
-        core.remove(plugin.name)
-            .await
-            .with_context(|| format!("{} is stopped here, but the mesh still has it", plugin.name))?;
+        core.remove(plugin.name).await.with_context(|| format!("{} is stopped here", plugin.name))?;
     }
     Ok(agent)
 }
@@ -152,10 +185,10 @@ impl Agent {
     }
 
     /// A new token replaces all that the agent may run, so it also names what the agent has or is about to get.
-    async fn grant(&self, core: &Core, named: &[&Bundled]) -> anyhow::Result<()> {
+    async fn grant(&self, core: &Core, needed: &[GrantPattern]) -> anyhow::Result<()> {
         let covers =
             |all: &[GrantPattern], wanted: &GrantPattern| all.iter().any(|pattern| pattern.covers(wanted));
-        let is_granted = || plugins::grant(named).all(|wanted| covers(&self.granted(), &wanted));
+        let is_granted = || needed.iter().all(|wanted| covers(&self.granted(), wanted));
         if is_granted() {
             return Ok(());
         }
@@ -167,7 +200,7 @@ impl Agent {
         let waiting = gossamer_sdk::joining::token(None, Some(file)).ok().flatten();
         let mut grant = self.granted();
         for wanted in
-            waiting.iter().flat_map(|token| token.grant().media_types.clone()).chain(plugins::grant(named))
+            waiting.iter().flat_map(|token| token.grant().media_types.clone()).chain(needed.iter().cloned())
         {
             if !grant.contains(&wanted) {
                 grant.push(wanted);

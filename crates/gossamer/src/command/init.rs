@@ -165,7 +165,7 @@ async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
         write_self_signed(&hosts, &layout.certificate(), &layout.key())?;
     }
     if !plugins.is_empty() {
-        let media_types = plugins::grant(plugins).collect();
+        let media_types = plugins::grant_of_all();
         let token = config.found(Grant { role: gossamer_wire::Role::Agent, media_types }).await?;
         gossamer_disk::replace(&directory.join("agent.token"), token.reveal().as_bytes(), Readers::Owner)?;
         fs::write(directory.join("agent.toml"), plugins::agent(layout, plugins, is_dedicated))?;

@@ -1,7 +1,7 @@
 //! `gossamer mesh`: the mesh as a core sees it.
 
 use gossamer_server::api::{
-    Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route, RoutedVersion, Routes,
+    AgentStates, Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route, RoutedVersion, Routes,
 };
 use reqwest::Method;
 
@@ -22,6 +22,7 @@ pub(super) async fn run(command: Mesh, api: &Api, output: Output) -> anyhow::Res
         Mesh::Plugins => api.read("/api/v1/plugins").await?.print(output, plugins),
         Mesh::Routes => api.read("/api/v1/routes").await?.print(output, routes),
         Mesh::Processes => api.read("/api/v1/processes").await?.print(output, processes),
+        Mesh::Agents => api.read("/api/v1/agents").await?.print(output, agents),
     }
 }
 
@@ -98,6 +99,41 @@ fn processes(answer: &Agents) {
     print::table(["AGENT", "PROCESS", "STATE", "PLUGIN", "PID", "MEMORY", "REASON"], &rows);
     println!();
     print::table(["AGENT", "DRIVER", "HEALTH", "DESCRIPTION", "ATTRIBUTES"], &drivers);
+}
+
+fn agents(answer: &AgentStates) {
+    let list = |names: &[String]| if names.is_empty() { "-".to_owned() } else { names.join(",") };
+    let mut agents = Vec::new();
+    let mut added = Vec::new();
+    for agent in &answer.agents {
+        if let Some(reason) = &agent.reason {
+            println!("cannot ask the agent {}: {reason}", agent.node);
+            continue;
+        }
+        agents.push([
+            agent.name.clone(),
+            short(&agent.node),
+            list(&agent.granted_plugins),
+            if agent.runs_catalog_plugins { "yes" } else { "no" }.to_owned(),
+            list(&agent.file_plugins),
+        ]);
+        for plugin in &agent.catalog_plugins {
+            added.push([plugin.name.clone(), agent.name.clone(), plugin.state.clone(), cell(&plugin.reason)]);
+        }
+    }
+    print::table(["AGENT", "NODE", "MAY RUN", "RUNS ADDED PLUGINS", "IN AGENT.TOML"], &agents);
+    for agent in answer.agents.iter().filter(|agent| !agent.granted_media_types.is_empty()) {
+        let sentence = format!(
+            "Plugins in the agent.toml of {} may claim {}.",
+            agent.name,
+            agent.granted_media_types.join(", ")
+        );
+        println!("{}", print::visible(&sentence));
+    }
+    if !added.is_empty() {
+        println!();
+        print::table(["ADDED PLUGIN", "AGENT", "STATE", "REASON"], &added);
+    }
 }
 
 fn routes(answer: &Routes) {

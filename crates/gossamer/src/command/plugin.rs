@@ -1,11 +1,15 @@
-//! `gossamer plugin`: runs bundled plugins, and installs, creates, tests, bridges and calls others.
+//! `gossamer plugin`: adds plugins to the mesh, runs bundled ones, and installs, creates, tests, bridges and calls others.
 
+pub(super) mod add;
+mod agents;
 mod bridge;
 mod call;
 mod install;
 mod installed;
+mod logs;
 mod new;
-mod remove;
+pub(super) mod remove;
+mod rollout;
 mod share;
 mod steps;
 
@@ -13,12 +17,23 @@ pub(super) use install::Place;
 
 use std::process::ExitCode;
 
+use self::rollout::Rollout;
 use crate::api::Api;
 use crate::cli::{Output, Plugin, PluginRun};
 use crate::{bundled, contract};
 
 pub(super) fn run(command: Plugin, address: &str, output: Output) -> anyhow::Result<ExitCode> {
     match command {
+        Plugin::Add(options) => super::block_on(add::run(options, &Api::new(address)?, output)),
+        Plugin::Promote { name } => {
+            super::block_on(Rollout { api: &Api::new(address)?, name: &name, output }.promote())
+        }
+        Plugin::Rollback { name } => {
+            super::block_on(Rollout { api: &Api::new(address)?, name: &name, output }.roll_back())
+        }
+        Plugin::Logs { name, follow } => {
+            super::block_on(logs::run(&name, follow, &Api::new(address)?, output))
+        }
         Plugin::Run(PluginRun { name, join_file, data }) => {
             let plugin = bundled::find(&name)?;
             let options = gossamer_sdk::Options::from_environment()?.with(join_file, data);

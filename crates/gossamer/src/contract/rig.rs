@@ -91,6 +91,7 @@ impl Rig {
                     data,
                     log,
                     token: Some(token),
+                    core: None,
                     defaults: &[("GOSSAMER_EGRESS_ALLOW", "127.0.0.1")],
                 };
                 let process = instance.spawn()?;

@@ -1,5 +1,6 @@
 //! The agent: a task that owns the supervision core and the runs, and a handle to it.
 
+mod assigning;
 mod replaced_files;
 mod reporting;
 mod upgrading;
@@ -19,13 +20,15 @@ use gossamer_wire::Finding;
 use gossamer_wire::rollout::Rollouts;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep_until, timeout};
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::config::{Config, InvalidConfig, Loaded};
+use crate::catalog::Catalog;
+use crate::catalog::progress::Progress;
+use crate::config::{Config, InvalidConfig, Loaded, Source};
 use crate::confinement::{Confining, Rules};
 use crate::control::Control;
 use crate::homes;
@@ -63,6 +66,7 @@ pub struct Tools {
 pub struct Agent {
     commands: mpsc::Sender<Command>,
     config: PathBuf,
+    source: watch::Sender<Arc<Source>>,
     /// The directory of the logs.
     pub(crate) logs: PathBuf,
     drivers: Drivers,
@@ -85,6 +89,14 @@ pub(crate) enum Command {
         is_meant: bool,
         changes: oneshot::Sender<Result<Changes, InvalidConfig>>,
     },
+    /// Changes one plugin of the catalog.
+    Assign {
+        process: String,
+        part: Option<Box<Loaded>>,
+        rollouts: Option<Rollouts>,
+        done: oneshot::Sender<Result<(), InvalidConfig>>,
+    },
+    Progress(Vec<String>, oneshot::Sender<BTreeMap<String, Progress>>),
     Kept(Target, oneshot::Sender<Vec<Kept>>),
     Findings(oneshot::Sender<Vec<Finding>>),
     /// Drains all processes first.
@@ -148,6 +160,9 @@ pub enum ReloadError {
 struct Owner {
     data: PathBuf,
     supervisor: Supervisor<StdRng>,
+    /// The configuration file, the catalog's plugins by their names, and both together.
+    file: Loaded,
+    assigned: BTreeMap<String, Loaded>,
     loaded: Loaded,
     upgrades: Upgrades,
     /// What the supervision was last told.
@@ -191,27 +206,16 @@ impl Agent {
     }
 
     async fn launch(path: PathBuf, tools: Tools) -> Result<Self, StartError> {
-        let (config, loaded) = Config::load(&path)?;
+        let (source, loaded) = Source::load(&path)?;
+        let config = source.config.clone();
         let data = config.data.clone();
-        let at = |path: &Path| {
-            let path = path.to_owned();
-            |source| StartError::Directory { path, source }
-        };
         let lock = gossamer_disk::Locked(take(&data)?);
-        let processes = config.processes.iter().map(|process| usize::from(process.instances.get())).sum();
-        Reserve::of(&data, processes).make_room();
-        ["runs", "notify", "logs", "mesh"]
-            .iter()
-            .try_for_each(|part| places::private(&data.join(part)))
-            .map_err(at(&data))?;
-        loaded.rules.record();
-        let (ledger, saved) = Ledger::open(data.join("runs")).map_err(at(&data))?;
+        let (ledger, saved) = open_ledger(&config, &loaded)
+            .map_err(|source| StartError::Directory { path: data.clone(), source })?;
+        let (catalog, assigned) = Catalog::open(&source, tools.program.clone());
         let (commands, asked) = mpsc::channel(WAITING_MAX);
         let (tell, news) = mpsc::channel(WAITING_MAX);
-        let mesh_data = data.join("mesh");
-        let is_workload =
-            gossamer_node::Deployment::from_environment().map_or(true, |given| given.workload.is_some());
-        let mesh = Mesh::new(config.join_file.is_some() || is_workload || mesh::node(&mesh_data).is_some());
+        let mesh = Mesh::new(will_join(&source));
         let context = RunContext {
             ledger,
             mesh: mesh.clone(),
@@ -223,6 +227,8 @@ impl Agent {
         let owner = Owner {
             data,
             supervisor: Supervisor::new(saved.last, StdRng::from_rng(&mut rand::rng())),
+            file: Loaded::default(),
+            assigned,
             loaded: Loaded::default(),
             upgrades: Upgrades::default(),
             seats: Seats::default(),
@@ -240,8 +246,9 @@ impl Agent {
             _lock: lock,
         };
         let agent = Self {
-            commands: commands.clone(),
+            commands,
             config: path,
+            source: watch::Sender::new(Arc::new(source)),
             logs: config.data.join("logs"),
             drivers: tools.drivers,
             mesh: mesh.clone(),
@@ -250,10 +257,16 @@ impl Agent {
         let control = agent.bind(&config).await?;
         if mesh.is_wanted() {
             // Ends with the process: an agent that never joins still looks after its processes.
-            let handler = RequestHandler { commands, confining: owner.confining.clone() };
+            let handler = RequestHandler {
+                agent: agent.clone(),
+                mesh: mesh.clone(),
+                confining: owner.confining.clone(),
+                statuses: catalog.statuses(),
+            };
             mesh.set_join_file(config.join_file.clone());
-            owner.tasks.spawn(mesh.join(mesh_data, handler, owner.drivers.clone()));
+            owner.tasks.spawn(mesh.clone().join(config.data.join("mesh"), handler, owner.drivers.clone()));
         }
+        owner.tasks.spawn(catalog.follow(agent.clone(), mesh));
         owner.tasks.spawn(replaced_files::follow(agent.clone(), owner.confining.clone()));
         agent.ended.spawn(owner.run(saved, loaded, control));
         agent.ended.close();
@@ -298,18 +311,46 @@ impl Agent {
     pub(crate) async fn changes(&self, is_meant: bool) -> Result<Changes, ReloadError> {
         let path = self.config.clone();
         let read = tokio::task::spawn_blocking(move || {
-            Config::load(&path).inspect(|(_, loaded)| {
+            Source::load(&path).inspect(|(_, loaded)| {
                 if is_meant {
                     loaded.rules.record()
                 }
             })
         });
-        let (config, loaded) = read.await.map_err(|_| Stopping)??;
+        let (source, loaded) = read.await.map_err(|_| Stopping)??;
         if is_meant {
-            self.mesh.set_join_file(config.join_file);
+            self.mesh.set_join_file(source.config.join_file.clone());
         }
         let rollouts = self.mesh.rollouts().await;
-        Ok(self.ask(|changes| Command::Want { loaded: loaded.into(), rollouts, is_meant, changes }).await??)
+        let changes = self
+            .ask(|changes| Command::Want { loaded: loaded.into(), rollouts, is_meant, changes })
+            .await??;
+        if is_meant {
+            self.source.send_replace(Arc::new(source));
+        }
+        Ok(changes)
+    }
+
+    /// Follows the configuration file, as it is applied.
+    pub(crate) fn sources(&self) -> watch::Receiver<Arc<Source>> {
+        self.source.subscribe()
+    }
+
+    /// Runs a plugin of the catalog as `part` says, or no longer.
+    pub(crate) async fn assign(&self, process: String, part: Option<Loaded>) -> Result<(), ReloadError> {
+        let rollouts = self.mesh.rollouts().await;
+        Ok(self.ask(|done| Command::Assign { process, part: part.map(Box::new), rollouts, done }).await??)
+    }
+
+    pub(crate) async fn progress(
+        &self,
+        processes: Vec<String>,
+    ) -> Result<BTreeMap<String, Progress>, Stopping> {
+        self.ask(|answer| Command::Progress(processes, answer)).await
+    }
+
+    pub(crate) async fn findings(&self) -> Result<Vec<Finding>, Stopping> {
+        self.ask(Command::Findings).await
     }
 
     pub(crate) async fn kept(&self, target: Target) -> Result<Vec<Kept>, Stopping> {
@@ -345,6 +386,28 @@ impl Agent {
     }
 }
 
+/// Creates what the data directory lacks, and reads what the last agent has left.
+fn open_ledger(config: &Config, loaded: &Loaded) -> io::Result<(Ledger, SavedState)> {
+    let processes = config.processes.iter().map(|process| usize::from(process.instances.get())).sum();
+    Reserve::of(&config.data, processes).make_room();
+    for part in ["runs", "notify", "logs", "mesh"] {
+        places::private(&config.data.join(part))?;
+    }
+    loaded.rules.record();
+    Ledger::open(config.data.join("runs"))
+}
+
+fn will_join(Source { config, keys, .. }: &Source) -> bool {
+    let is_workload =
+        gossamer_node::Deployment::from_environment().map_or(true, |given| given.workload.is_some());
+    let will_join =
+        config.join_file.is_some() || is_workload || mesh::node(&config.data.join("mesh")).is_some();
+    if keys.catalog_plugins && !will_join {
+        warn!("`catalog_plugins` has no effect on an agent outside the mesh: give it a `join_file`");
+    }
+    will_join
+}
+
 /// Creates the directory if necessary, and locks it for this process.
 fn take(data: &Path) -> Result<std::fs::File, StartError> {
     let at = |source| StartError::Directory { path: data.to_owned(), source };
@@ -376,7 +439,8 @@ impl Owner {
         let farewells = gone.iter().map(|home| self.context.mesh.farewell(home));
         drop(timeout(FAREWELLS_MAX, join_all(farewells)).await);
         self.upgrades.served = saved.served;
-        self.adopt(loaded);
+        self.adopt(loaded.with(&self.assigned));
+        self.file = loaded;
         let mut looks = interval(logs::LOOK_EVERY);
         let mut refills = interval(reserve::REFILL_EVERY);
         let is_detached = loop {
@@ -442,8 +506,16 @@ impl Owner {
                 drop(answer.send(seats));
             }
             Command::Want { loaded, rollouts, is_meant, changes } => {
-                drop(changes.send(self.reload(*loaded, rollouts, is_meant)))
+                let reloaded = self.reload(loaded.with(&self.assigned), rollouts, is_meant);
+                if is_meant && reloaded.is_ok() {
+                    self.file = *loaded;
+                }
+                drop(changes.send(reloaded));
             }
+            Command::Assign { process, part, rollouts, done } => {
+                drop(done.send(self.assign(process, part.map(|part| *part), rollouts)));
+            }
+            Command::Progress(processes, answer) => drop(answer.send(self.progress(processes))),
             Command::Kept(target, answer) => drop(answer.send(self.kept_of(&target))),
             Command::Findings(answer) => drop(answer.send(self.findings())),
             Command::Stop | Command::Detach => {} // handled earlier
@@ -584,8 +656,10 @@ impl Owner {
             drop(std::fs::remove_file(&notify));
             places::private(&notify).map_err(|error| error.to_string())?;
         }
+        let secrets = self.loaded.secrets.get(&record.seat.process).cloned().unwrap_or_default();
         let mut run = self.begin(record, driver, directory).map_err(|error| error.to_string())?;
         run.beside = beside;
+        run.secrets = secrets;
         run.confinement = confinement;
         run.restart = restart.unwrap_or_default();
         self.tasks.spawn(run.launch(workload, log));

@@ -22,7 +22,7 @@ mod origin;
 mod revision;
 
 use origin::Origins;
-pub(crate) use origin::{Loaded, Origin};
+pub(crate) use origin::{Loaded, Origin, Source};
 
 /// The configuration of an agent; `config/agent.toml` documents every key.
 #[derive(Clone, Debug, Deserialize)]
@@ -300,6 +300,25 @@ impl Desired {
 // === impl Process ===
 
 impl Process {
+    /// As a table with only these two keys.
+    pub(crate) fn with_defaults(name: String, manifest: PathBuf) -> Self {
+        Self {
+            name,
+            manifest,
+            installed: None,
+            instances: one(),
+            driver: None,
+            plugin: None,
+            media_types: Vec::new(),
+            replacing: Replacing::default(),
+            restart: Restart::default(),
+            ready_seconds: ready_seconds(),
+            stop_seconds: stop_seconds(),
+            watchdog_seconds: watchdog_seconds(),
+            failures_max: failures_max(),
+        }
+    }
+
     fn made_from(&self, mut origin: Origin) -> Result<(Workload, Origin), InvalidConfig> {
         let process = origin.applied_to(self);
         let program = match origin.text.clone() {

@@ -13,6 +13,7 @@ use gossamer_wire::Finding;
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 
+use crate::catalog;
 use crate::config::{Config, Desired};
 use crate::homes;
 use crate::program::Program;
@@ -28,12 +29,19 @@ const INTERPRETERS: [&str; 18] = [
 ];
 
 /// What the agent keeps in its data directory, which may also be that of the manifests.
-const PARTS: [&str; 6] = ["lock", "logs", "mesh", "notify", "processes", "runs"];
+const PARTS: [&str; 7] = [catalog::DIRECTORY, "lock", "logs", "mesh", "notify", "processes", "runs"];
 
 /// The keys of `agent.toml` that [`Config`] has no fields for. Programs construct that field by field.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Keys {
+    /// Also runs the plugins that administrators add with `gossamer plugin add`, as far as the agent's join token names
+    /// them. That lets them run any program on this machine, and read the logs of its plugins. `gossamer init` turns
+    /// this on.
+    pub(crate) catalog_plugins: bool,
+    /// The name by which `gossamer plugin add --agents` chooses this agent. Several agents may share one. Without this
+    /// key it is the machine's host name. Example: `"depot"`.
+    pub(crate) name: Option<String>,
     /// Keeps each process away from the data, keys and configuration of the agent, of its other processes, and of the
     /// other nodes on this machine. `gossamer init` turns this on.
     confine: bool,
@@ -53,7 +61,7 @@ struct ProcessKeys {
 }
 
 /// What one version of the configuration says.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Rules {
     data: PathBuf,
     private: PrivatePaths,
@@ -97,11 +105,19 @@ pub(crate) struct RunConfinement {
 // === impl Keys ===
 
 impl Keys {
-    pub(crate) const TOP: [&str; 2] = ["confine", "hide"];
+    pub(crate) const TOP: [&str; 4] = ["catalog_plugins", "name", "confine", "hide"];
     pub(crate) const OF_PROCESS: [&str; 2] = ["confine", "expose"];
+
+    /// The agent's own keys, for a process that has none.
+    pub(crate) fn for_one_process(&self) -> Self {
+        Self { process: vec![ProcessKeys::default()], ..self.clone() }
+    }
 
     /// Makes the paths lead from `directory`.
     pub(crate) fn within(mut self, directory: &Path) -> Result<Self, String> {
+        if self.name.as_deref().is_some_and(|name| !is_agent_name(name)) {
+            return Err("`name` must have 1 to 128 letters, digits, dots, hyphens and underscores".to_owned());
+        }
         for process in &self.process {
             if !process.expose.is_empty() && !process.confine.unwrap_or(self.confine) {
                 return Err("`expose` has no effect on a process without `confine = true`".to_owned());
@@ -117,6 +133,11 @@ impl Keys {
         }
         Ok(self)
     }
+}
+
+fn is_agent_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+    (1..=128).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 // === impl Rules ===
@@ -197,6 +218,11 @@ impl Rules {
             }
             grant.named = named;
             grant.directory = directory.map(Path::to_owned);
+            // A plugin that could change its own manifest could have the agent give it any file.
+            if let Some(files) = directory.filter(|it| it.starts_with(self.data.join(catalog::DIRECTORY))) {
+                self.private.hidden.insert(files.to_owned());
+                grant.readable.insert(files.to_owned());
+            }
         }
         // These start tasks themselves, with limits and perhaps in containers.
         let is_jobs = workload.claim.as_ref().is_some_and(|claim| claim.plugin.as_str() == "jobs");
@@ -211,6 +237,13 @@ impl Rules {
             grant.given.extend(self.sockets.iter().cloned());
         }
         grant
+    }
+
+    /// Adds the processes of another configuration of the same agent.
+    pub(crate) fn extend(&mut self, other: &Self) {
+        self.private.hidden.extend(other.private.hidden.iter().cloned());
+        self.private.protected.extend(other.private.protected.iter().cloned());
+        self.grants.extend(other.grants.clone());
     }
 
     /// Tells the other nodes of this machine, whether or not this agent confines anything. Blocks.

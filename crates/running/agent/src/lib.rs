@@ -4,6 +4,7 @@ mod agent;
 mod announcing;
 pub mod boxed;
 pub mod bridge;
+mod catalog;
 mod config;
 mod confinement;
 mod control;

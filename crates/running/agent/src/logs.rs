@@ -3,6 +3,7 @@
 //! Writers need not know about this, and offsets stay valid forever: the removed part is a hole, not a shift.
 
 pub(crate) mod choice;
+pub(crate) mod pieces;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};

@@ -2,6 +2,7 @@
 //! what it can run, and reports what it runs.
 
 mod joining;
+mod requests;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -14,18 +15,17 @@ use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind};
 use gossamer_drivers::Secret;
 use gossamer_identity::renewal::GRACE;
 use gossamer_identity::{GrantPattern, Identity, NodeKey, Peer};
-use gossamer_sdk::member::{Answers, Member};
+use gossamer_sdk::member::Member;
 use gossamer_sdk::{Chain, NodeId, farewell};
 use gossamer_wire::rollout::{self, Rollouts};
-use gossamer_wire::{EnrolRequest, EnrolResponse, Findings, Role, method};
+use gossamer_wire::{EnrolRequest, EnrolResponse, Role, method};
 use time::OffsetDateTime;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::{debug, warn};
 
-use crate::agent::Command;
-use crate::confinement::Confining;
 use crate::workload::PluginClaim;
+pub(crate) use requests::RequestHandler;
 
 /// Time limit for all cores together to issue one token. A process that gets none is tried again.
 const TOKEN_MAX: Duration = Duration::from_secs(5);
@@ -44,13 +44,6 @@ pub(crate) struct Mesh {
     is_wanted: bool,
     /// Why the last attempt to join, or to use a new token, has failed.
     failure: watch::Sender<Option<String>>,
-}
-
-/// Answers the requests that cores make to an agent.
-#[derive(Clone)]
-pub(crate) struct RequestHandler {
-    pub(crate) commands: mpsc::Sender<Command>,
-    pub(crate) confining: Confining,
 }
 
 // === impl Mesh ===
@@ -87,7 +80,14 @@ impl Mesh {
         })
     }
 
-    fn cluster(&self) -> Option<Cluster> {
+    /// The patterns in the agent's certificate.
+    fn grant(&self) -> Vec<String> {
+        let granted =
+            self.member.borrow().as_ref().map(|member| member.identity.peer().grant.media_types.clone());
+        granted.iter().flatten().map(ToString::to_string).collect()
+    }
+
+    pub(crate) fn cluster(&self) -> Option<Cluster> {
         self.member.borrow().as_ref().map(|member| member.cluster.clone())
     }
 
@@ -213,31 +213,6 @@ fn is_granted(peer: &Peer, PluginClaim { plugin, media_types }: &PluginClaim) ->
         wanted.is_ok_and(|wanted| granted.iter().any(|pattern| pattern.covers(&wanted)))
     };
     peer.id.role == Role::Plugin(plugin.clone()) && media_types.iter().all(is_covered)
-}
-
-// === impl RequestHandler ===
-
-impl Answers for RequestHandler {
-    async fn answer(&self, peer: Peer, method: &str, _request: Bytes) -> Result<Bytes, Refusal> {
-        if ![method::PROCESSES, method::FINDINGS].contains(&method) {
-            return Err(Refusal::new(RefusalKind::UnknownMethod, method));
-        }
-        if peer.id.role != Role::Core {
-            return Err(Refusal::new(RefusalKind::Forbidden, "only cores may ask an agent for this"));
-        }
-        let stopping = || Refusal::new(RefusalKind::Unavailable, "the agent is stopping");
-        if method == method::FINDINGS {
-            let (answer, answered) = oneshot::channel();
-            self.commands.send(Command::Findings(answer)).await.map_err(|_| stopping())?;
-            let mut findings = self.confining.findings().await;
-            findings.extend(gossamer_node::log::findings());
-            findings.extend(answered.await.unwrap_or_default());
-            return Ok(Findings::new(findings).encode());
-        }
-        let (answer, answered) = oneshot::channel();
-        self.commands.send(Command::Report(answer)).await.map_err(|_| stopping())?;
-        Ok(answered.await.map_err(|_| stopping())?.processes().encode())
-    }
 }
 
 #[cfg(test)]

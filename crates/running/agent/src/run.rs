@@ -1,12 +1,13 @@
 //! One run from its launch or recovery to its end: the shell around the supervision core.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gossamer_drivers::{Driver, Ended, Error, Exit, Secrets, Signal, Survival, TaskId, UsageStream};
+use gossamer_drivers::{Driver, Ended, Error, Exit, Secret, Secrets, Signal, Survival, TaskId, UsageStream};
 use gossamer_goplugin::process::{Process, start_time};
 use gossamer_oci::refusal::released;
 use gossamer_sdk::Chain;
@@ -87,6 +88,8 @@ pub(crate) struct Run {
     pub(crate) confinement: Option<RunConfinement>,
     /// When the seat is restarted. A sidecar keeps to this when it restarts its program itself.
     pub(crate) restart: Restart,
+    /// What the catalog has for its process, by the names that the manifest uses.
+    pub(crate) secrets: BTreeMap<String, Secret>,
     pub(crate) notify: NotifySocket,
     context: RunContext,
     stop: watch::Receiver<Option<StopMode>>,
@@ -111,6 +114,7 @@ impl Run {
             beside: None,
             confinement: None,
             restart: Restart::default(),
+            secrets: BTreeMap::new(),
             notify,
             context,
             stop: stopped,
@@ -153,7 +157,7 @@ impl Run {
         if let Some(serving) = self.beside.as_ref().filter(|_| workload.follows_links()) {
             homes::share(serving, &self.home).map_err(unwritable)?;
         }
-        let credentials = self.context.secrets.resolve(&workload.manifest.credentials).await;
+        let credentials = self.credentials(workload).await;
         let parameters = RunParameters {
             id: self.record.handle.task.clone(),
             home: &self.home,
@@ -188,6 +192,20 @@ impl Run {
         }
         info!(seat = %self.record.seat, run = %self.record.run, task = %self.record.handle.task, "Launched");
         Ok(())
+    }
+
+    /// The manifest's secrets, by the names of their variables.
+    async fn credentials(&self, workload: &Workload) -> Result<BTreeMap<String, Secret>, Error> {
+        let mut of_catalog = BTreeMap::new();
+        let mut of_machine = Vec::new();
+        for credential in &workload.manifest.credentials {
+            match self.secrets.get(&credential.secret) {
+                Some(value) => drop(of_catalog.insert(credential.name.to_string(), value.clone())),
+                None => of_machine.push(credential.clone()),
+            }
+        }
+        of_catalog.extend(self.context.secrets.resolve(&of_machine).await?);
+        Ok(of_catalog)
     }
 
     /// Recovers a run that an earlier agent launched, and looks after it until it has ended. If it is stopped meanwhile,

@@ -30,6 +30,10 @@ pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
         }
     }
     if is_member {
+        // A process has stored where the cores were, which is of no use once all of them have moved.
+        if let Ok(cores) = std::env::var("GOSSAMER_CORES") {
+            task.environment.entry("GOSSAMER_CORES".to_owned()).or_insert(cores);
+        }
         task.environment.entry("GOSSAMER_SUPERVISED".to_owned()).or_insert("1".to_owned());
     }
 }

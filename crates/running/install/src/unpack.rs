@@ -75,6 +75,12 @@ impl Default for Limits {
     }
 }
 
+/// Like [`unpack`] with the usual limits, for a file that must be an archive.
+#[doc(hidden)]
+pub fn unpack_archive(archive: &Path, root: &Path) -> Result<PathBuf, InvalidArchive> {
+    unpack(archive, "plugin.tar.gz", root, Limits::default())
+}
+
 /// Unpacks a tar.gz, tar or zip into the empty directory `root`. Any other file is copied there under its `name`.
 ///
 /// Returns the directory that has the files: a level below `root` if everything in the archive is in one directory.

@@ -39,7 +39,7 @@ fn until_versions(site: &Site, versions: &str, states: &str) {
 #[test]
 fn the_manual_takes_a_plugin_from_new_to_removed() {
     let Some((site, mut first_core)) = mesh(&["unshare", "oras"]) else { return };
-    let blocks = include_str!("../../../../docs/extending/shipping-plugins.md")
+    let blocks = include_str!("../../../../docs/reference/agent-files.md")
         .split("```")
         .filter_map(|part| part.strip_prefix("sh"));
     let [publish, add, upgrade, remove] = Vec::from_iter(blocks).try_into().unwrap();

@@ -145,7 +145,7 @@ impl CollectionPolicy {
     /// A rule with a glob does not apply, but still shields the repositories that it was meant for from later rules.
     fn rule(&self, repository: &RepositoryName) -> Option<&Rule> {
         let name = repository.as_str();
-        if records::is_notes(repository) {
+        if records::is_notes(repository) || name == gossamer_oci::PLUGIN_ARCHIVES {
             return None;
         }
         let rule = self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(name))?;

@@ -165,6 +165,22 @@ const OPERATIONS: &[Operation] = &[
         "delete plugins/{name} 200",
         "Drops the routes, plan, claims and lanes of a plugin",
     ),
+    plain::<Resources>("get plugin-settings 200", "The plugins of the catalog. Needs `administer`"),
+    plain::<PluginResource>("get plugin-settings/{name} 200", "One of them. Needs `administer`"),
+    with::<PluginResource, PluginResource>("put plugin-settings/{name} 200", "Has agents run a plugin"),
+    plain::<ResourceChanges>("delete plugin-settings/{name} 200", "Has agents stop it"),
+    with::<PluginRollout, PluginResource>(
+        "post plugin-rollouts/{name} 200",
+        "Begins, finishes or cancels a change of its settings",
+    ),
+    with::<PluginLogQuery, PluginLog>(
+        "get plugin-logs/{name} 200",
+        "Its log on all agents. Needs `administer`",
+    ),
+    plain::<AgentStates>(
+        "get agents 200",
+        "What each agent may run, and the state of the catalog's plugins there",
+    ),
     plain::<Agents>("get processes 200", "The processes and drivers of agents"),
     plain::<Routes>("get routes 200", "The route table, and the cores whose tables differ"),
     plain::<Diagnosis>("get doctor 200", "The likely causes of problems"),

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{GuardResource, RepositoryResource, WebhookResource};
+use super::{GuardResource, PluginResource, RepositoryResource, WebhookResource};
 
 requests! {
     #[serde(default)]
@@ -99,6 +99,9 @@ requests! {
         webhooks: Vec<WebhookResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         guards: Vec<GuardResource>,
+        /// An export has them only together with a stamp.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        plugins: Vec<PluginResource>,
     }
 
     #[serde(default)]
@@ -188,7 +191,7 @@ answers! {
     struct ResourceChange {
         /// `create`, `change` or `delete`, and for a user also `rebind`.
         action: String,
-        /// `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
+        /// `user`, `team`, `rule`, `repository`, `webhook`, `guard` or `plugin`.
         kind: String,
         name: String,
         before: Option<Value>,

@@ -1,6 +1,7 @@
 //! `/api/v1`: the state of this core, for operators and the command line.
 
 pub(super) mod access_tokens;
+pub(super) mod agents;
 mod artifact;
 mod browse;
 mod ca;

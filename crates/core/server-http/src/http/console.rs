@@ -43,6 +43,7 @@ const FILES: &[(&str, &str)] = &files![
     "picture.js",
     "output.js",
     "decisions.js",
+    "plugins.js",
     "rollouts.js",
     "routes.js",
     "events.js",

@@ -28,6 +28,9 @@ const WINDOW_WITHOUT_STAMP: u64 = 100_000;
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
 
+/// The first release that exports plugins.
+const EXPORTS_PLUGINS: [u64; 2] = [0, 4];
+
 /// Keeps the history, which has a change of a format's settings only a moment after it was made.
 pub trait Recorder: Sync {
     /// Returns when the history has all changes that were made before the call.
@@ -36,7 +39,8 @@ pub trait Recorder: Sync {
 
 /// A file while it is applied.
 pub(super) struct Applying<'a> {
-    pub(super) prune: bool,
+    /// The kinds of which it deletes what it does not name.
+    pub(super) pruned: Vec<Kind>,
     pub(super) is_dry_run: bool,
     pub(super) stamp: Option<Stamp>,
     /// The lines about what it undoes to which the caller agrees.
@@ -82,7 +86,8 @@ impl Resources {
             wanted.extend(unnamed.iter().map(|name| Repository::unset(name)));
         }
         let agreed = call.undo.into_iter().collect();
-        let applying = Applying { prune: call.prune, is_dry_run: call.dry_run, stamp, agreed, recorder };
+        let pruned = if call.prune { kinds_of_file(stamp.as_ref(), &wanted) } else { Vec::new() };
+        let applying = Applying { pruned, is_dry_run: call.dry_run, stamp, agreed, recorder };
         self.write(client, &wanted, Writing::Apply(&applying)).await
     }
 
@@ -163,6 +168,13 @@ impl Resources {
     }
 }
 
+/// A file of an earlier release has no plugins because it could have none, so it deletes none.
+fn kinds_of_file(stamp: Option<&Stamp>, wanted: &[Document]) -> Vec<Kind> {
+    let knows_plugins = stamp.is_some_and(|stamp| stamp.is_since(EXPORTS_PLUGINS))
+        || wanted.iter().any(|document| document.kind() == Kind::Plugin);
+    Kind::ALL.into_iter().filter(|kind| knows_plugins || *kind != Kind::Plugin).collect()
+}
+
 fn check_documents(wanted: &[Document]) -> Result<(), Error> {
     for kind in Kind::ALL {
         if wanted.iter().filter(|document| document.kind() == kind).count() > kind.count_max() {
@@ -173,6 +185,9 @@ fn check_documents(wanted: &[Document]) -> Result<(), Error> {
     let advice = match document.kind() {
         Kind::Repository => "keep secrets out of files: set it with `gossamer repo set` afterwards",
         Kind::Webhook => "keep secrets out of files: set it with `gossamer webhook set` afterwards",
+        Kind::Plugin => {
+            "keep secrets out of files: set it with `gossamer plugin add NAME --secret` afterwards"
+        }
         Kind::User | Kind::Team | Kind::Rule | Kind::Guard => {
             "keep passwords out of files: give password_hash, or use `gossamer user passwd` afterwards"
         }

@@ -78,6 +78,21 @@ impl Resources {
         self.change(Request::of(client.principal()), &|draft, caller| draft.delete(caller, kind, name)).await
     }
 
+    /// Makes one step of a plugin's rollout, and returns the plugin as it is then.
+    pub async fn roll_out(
+        &self,
+        principal: &Principal,
+        name: &str,
+        call: &api::PluginRollout,
+    ) -> Result<Document, Error> {
+        self.require_runner_of_code(principal).await?;
+        if call.next.as_ref().is_some_and(|next| !next.secret_values.is_empty()) {
+            self.store_keys().await?;
+        }
+        self.change(Request::of(principal), &|draft, caller| draft.roll_out(caller, name, call)).await?;
+        self.get(principal, Kind::Plugin, name).await
+    }
+
     /// Moves the users of the core's accounts file into the catalog, or copies those of another file.
     pub async fn import(
         &self,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gossamer_oci::PLUGIN_ARCHIVES;
 use gossamer_registry::management::ResourceWrite;
 use gossamer_server_access::access::managed::Files;
 use gossamer_server_access::access::teams::Role;
@@ -30,6 +31,8 @@ pub(super) struct Now {
 pub(super) struct Caller<'a> {
     pub(super) name: &'a str,
     pub(super) is_administrator: bool,
+    /// Whether they may change plugins.
+    pub(super) may_run_code: bool,
     pub(super) role_in: &'a dyn Fn(&str) -> Option<Role>,
     /// In the repositories that the change names.
     pub(super) rights: &'a BTreeMap<String, Rights>,
@@ -79,6 +82,7 @@ impl Caller<'_> {
             }
             (Kind::Team, _) => self.require_owner(name),
             (Kind::User | Kind::Rule, _) => self.require_administrator("change users and rules"),
+            (Kind::Plugin, _) => self.require_administrator("change plugins, which run code"),
             (Kind::Repository, _) if self.is_administrator || self.rights_in(name).may_configure => Ok(()),
             (Kind::Repository, _) => Err(Error::lacks_configure(self.name, name)),
             (Kind::Webhook, Some((team, _))) => self.require_owner(team),
@@ -141,6 +145,10 @@ impl<'a> Draft<'a> {
         !self.edited.is_empty()
     }
 
+    pub(super) fn has_edits_of(&self, kind: Kind) -> bool {
+        self.edited.iter().any(|(edited, _)| *edited == kind)
+    }
+
     /// It counts as a deletion also if the catalog has no record of the user.
     pub(super) fn mark_released(&mut self, name: &str) {
         self.edited.insert((Kind::User, name.to_owned()));
@@ -177,16 +185,22 @@ impl<'a> Draft<'a> {
             Document::User(user) => self.put_user(user, passwords),
             Document::Team(team) => self.put_team(team, caller.is_administrator),
             Document::Rule(rule) => self.put_rule(rule),
+            Document::Repository(it)
+                if name == PLUGIN_ARCHIVES && (it.keep.is_some() || it.upstream.is_some()) =>
+            {
+                Err(Error::invalid("it has the archives of plugins, so it takes no clean-up and no upstream"))
+            }
             Document::Repository(repository) => self
                 .put_repository(caller, repository)
                 .and_then(|()| self.refuse_guard_named_like_cache(name)),
             Document::Webhook(webhook) => self.put_webhook(caller, webhook),
             Document::Guard(guard) => self.put_guard(caller, guard),
+            Document::Plugin(plugin) => self.put_plugin(plugin),
         };
         put.map_err(|error| error.about(kind, name))
     }
 
-    fn check_revision(&self, kind: Kind, name: &str, expected: Option<&str>) -> Result<(), Error> {
+    pub(super) fn check_revision(&self, kind: Kind, name: &str, expected: Option<&str>) -> Result<(), Error> {
         let Some(expected) = expected else { return Ok(()) };
         match self.before().document(kind, name) {
             Some(_) if expected.is_empty() => {
@@ -204,7 +218,7 @@ impl<'a> Draft<'a> {
 
     /// A person's name is released. A team's webhooks and its guard go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
-        if kind == Kind::Webhook {
+        if matches!(kind, Kind::Webhook | Kind::Plugin) {
             caller.require_writer(kind, name)?;
         } else {
             caller.require_administrator("delete users, teams and rules")?;
@@ -234,16 +248,20 @@ impl<'a> Draft<'a> {
         }
         if kind == Kind::Team {
             self.note_disowned(name);
+        } else if kind == Kind::Plugin {
+            self.notes.push(format!(
+                "the agents stop {name}; `gossamer plugin remove {name}` also drops its routes and its waiting events"
+            ));
         }
         Ok(())
     }
 
-    /// Puts all of them, and with `prune` deletes the catalog's other resources.
+    /// Puts all of them, and deletes the catalog's other resources of the kinds in `pruned`.
     pub(super) fn apply(
         &mut self,
         caller: &Caller<'_>,
         wanted: &[Document],
-        prune: bool,
+        pruned: &[Kind],
     ) -> Result<(), Error> {
         let mut named = BTreeSet::new();
         for document in wanted {
@@ -252,11 +270,11 @@ impl<'a> Draft<'a> {
             }
             self.put(caller, document, Passwords::OnlyFirst)?;
         }
-        if !prune {
+        if pruned.is_empty() {
             return Ok(());
         }
         caller.require_administrator("delete what a file does not name")?;
-        for kind in Kind::ALL {
+        for &kind in pruned {
             for document in self.before().catalog_documents(kind) {
                 if !named.contains(&(kind, document.name())) {
                     self.remove(kind, document.name())?;
@@ -303,7 +321,7 @@ impl<'a> Draft<'a> {
     fn change(&self, kind: Kind, name: &str) -> Option<api::ResourceChange> {
         let views = [self.before(), self.view()];
         let [mut before, mut after] =
-            views.map(|view| view.document(kind, name).as_ref().map(Document::written));
+            views.map(|view| view.document(kind, name).as_ref().map(Document::recorded));
         if let (Kind::User, Some(fields)) = (kind, after.as_mut().and_then(|after| after.as_object_mut())) {
             let [old, new] = views.map(|view| view.account(name).map(|account| account.hash.clone()));
             let is_moved = self.before().is_of_file(name) && !self.view().is_of_file(name);

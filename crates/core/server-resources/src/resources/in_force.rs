@@ -34,7 +34,7 @@ impl InForce {
         KeepRules { by_name: rules.collect(), caches: caches.map(|cache| cache.name).collect() }
     }
 
-    /// One sentence for each login or signature that lacks its secret.
+    /// One sentence for each login, signature or plugin that lacks its secret.
     pub fn missing_secrets(&self) -> Vec<String> {
         let keys = &self.0.keys;
         let of_upstreams =
@@ -42,7 +42,8 @@ impl InForce {
         let of_webhooks = self.0.of_kind(Kind::Webhook).filter_map(|(name, record)| {
             if let Record::Webhook(webhook) = record { webhook.lacks(name, keys) } else { None }
         });
-        of_upstreams.chain(of_webhooks).collect()
+        let of_plugins = self.0.plugins().flat_map(|(name, plugin)| plugin.lacks(name, keys));
+        of_upstreams.chain(of_webhooks).chain(of_plugins).collect()
     }
 }
 

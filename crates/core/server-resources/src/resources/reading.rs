@@ -95,8 +95,10 @@ impl Resources {
     pub async fn export(&self, client: &dyn Client, stamp: Option<String>) -> Result<Value, Error> {
         self.require_reader(client.principal(), Kind::Team).await?;
         let all = self.read(|view| Kind::ALL.map(|kind| (kind, view.catalog_documents(kind)))).await?;
+        // The program of 0.3.0 asks for no stamp, and refuses a key that it does not know.
+        let has_plugins = stamp.is_some();
         let mut exported = Map::from_iter(stamp.map(|stamp| ("stamp".to_owned(), stamp.into())));
-        for (kind, documents) in all {
+        for (kind, documents) in all.into_iter().filter(|(kind, _)| has_plugins || *kind != Kind::Plugin) {
             let mut documents = self.visible(client.principal(), documents).await;
             if kind == Kind::Repository {
                 documents = self.with_formats(client, documents).await?;
@@ -127,6 +129,9 @@ impl Resources {
 
 impl Resources {
     async fn require_reader(&self, principal: &Principal, kind: Kind) -> Result<(), Error> {
+        if kind == Kind::Plugin && !self.access.may_everywhere(principal, Action::Administer).await {
+            return Err(Error::Forbidden(Missing::new(principal, Action::Administer, None).to_string()));
+        }
         let is_for_observers = matches!(kind, Kind::User | Kind::Rule) || principal.is_anonymous();
         if is_for_observers && !self.access.may_observe(principal).await {
             return Err(Error::Forbidden(Missing::new(principal, Action::Administer, None).to_string()));
@@ -159,7 +164,8 @@ impl Resources {
         }
     }
 
-    /// Observers see everything but webhooks, whose URLs may be all that their receivers ask for.
+    /// Observers see everything but webhooks, whose URLs may be all that their receivers ask for, and plugins, whose
+    /// variables may have a proxy's password.
     async fn may_see(&self, principal: &Principal, kind: Kind, name: &str) -> bool {
         let role_in = |team| self.access.role_in(principal, team);
         let (kind, name) = kind.owner(name);
@@ -168,6 +174,7 @@ impl Resources {
                 name.split_once('/').is_some_and(|(team, _)| role_in(team) == Some(Role::Owner))
                     || self.access.may_everywhere(principal, Action::Administer).await
             }
+            Kind::Plugin => self.access.may_everywhere(principal, Action::Administer).await,
             Kind::Team if role_in(name).is_some() => true,
             Kind::Repository if self.rights_in(principal, name).await.may_configure => true,
             Kind::User | Kind::Rule | Kind::Team | Kind::Repository | Kind::Guard => {

@@ -11,6 +11,7 @@ use gossamer_server_access::access::teams::Teams;
 use gossamer_server_api::api;
 
 use super::defaults;
+use super::plugins::Plugin;
 use super::repositories::{Repository, is_of_format};
 use super::rules::Rule;
 use super::secrets::{self, Keyring, Sealed, Wrapped};
@@ -26,6 +27,7 @@ pub enum Kind {
     Repository,
     Webhook,
     Guard,
+    Plugin,
 }
 
 pub(super) type Key = (Kind, String);
@@ -39,6 +41,7 @@ pub(super) enum Record {
     Repository(Box<Repository>),
     Webhook(Box<Webhook>),
     Guard(Box<Guard>),
+    Plugin(Box<Plugin>),
     Unreadable,
 }
 
@@ -71,13 +74,15 @@ pub struct Defined {
     pub forbids_deletes: bool,
     /// Whether `[retention]` has a limit.
     pub limits_event_log: bool,
+    /// The plugins that ship with this program.
+    pub bundled: BTreeSet<String>,
 }
 
 // === impl Kind ===
 
 impl Kind {
-    pub const ALL: [Self; 6] =
-        [Self::User, Self::Team, Self::Rule, Self::Repository, Self::Webhook, Self::Guard];
+    pub const ALL: [Self; 7] =
+        [Self::User, Self::Team, Self::Rule, Self::Repository, Self::Webhook, Self::Guard, Self::Plugin];
 
     pub fn word(self) -> &'static str {
         match self {
@@ -87,6 +92,7 @@ impl Kind {
             Self::Repository => "repository",
             Self::Webhook => "webhook",
             Self::Guard => "guard",
+            Self::Plugin => "plugin",
         }
     }
 
@@ -109,7 +115,7 @@ impl Kind {
             (Self::Team, team) => Some(team.to_owned()),
             (Self::Repository, name) => shares.owner(name).map(|share| share.team.to_string()),
             (Self::Webhook, name) => name.split_once('/').map(|(team, _)| team.to_owned()),
-            (Self::User | Self::Rule | Self::Guard, _) => None,
+            (Self::User | Self::Rule | Self::Guard | Self::Plugin, _) => None,
         }
     }
 
@@ -118,7 +124,7 @@ impl Kind {
         match self {
             Self::User => 100_000,
             Self::Team | Self::Rule | Self::Repository | Self::Guard => 10_000,
-            Self::Webhook => 1_000,
+            Self::Webhook | Self::Plugin => 1_000,
         }
     }
 }
@@ -134,6 +140,7 @@ impl Record {
             Kind::Repository => serde_json::from_str(text).map(Self::Repository),
             Kind::Webhook => serde_json::from_str(text).map(Self::Webhook),
             Kind::Guard => serde_json::from_str(text).map(Self::Guard),
+            Kind::Plugin => serde_json::from_str(text).map(Self::Plugin),
         };
         read.unwrap_or(Self::Unreadable)
     }
@@ -146,6 +153,7 @@ impl Record {
             Self::Repository(repository) => serde_json::to_string(repository),
             Self::Webhook(webhook) => serde_json::to_string(webhook),
             Self::Guard(guard) => serde_json::to_string(guard),
+            Self::Plugin(plugin) => serde_json::to_string(plugin),
             Self::Unreadable => return String::new(),
         };
         text.unwrap_or_default() // texts and numbers always serialise
@@ -155,6 +163,7 @@ impl Record {
         match self {
             Self::Repository(repository) => repository.upstream.iter().flat_map(|it| it.secrets()).collect(),
             Self::Webhook(webhook) => webhook.secrets(),
+            Self::Plugin(plugin) => plugin.secrets(),
             Self::User(_) | Self::Team(_) | Self::Rule(_) | Self::Guard(_) | Self::Unreadable => Vec::new(),
         }
     }
@@ -235,7 +244,7 @@ impl State {
                     managed.readers.extend(repository.for_access(name));
                 }
                 Record::Repository(repository) => managed.rules.extend(repository.for_access(name)),
-                Record::Team(_) | Record::Webhook(_) | Record::Guard(_) => {}
+                Record::Team(_) | Record::Webhook(_) | Record::Guard(_) | Record::Plugin(_) => {}
                 Record::Unreadable => {
                     managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
                     managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));

@@ -1,5 +1,6 @@
 //! What drafts do, without a catalog.
 
+mod plugins;
 mod release;
 mod repositories;
 mod webhooks;
@@ -76,6 +77,7 @@ impl World {
         let caller = Caller {
             name: "user/caller",
             is_administrator: owns.is_none(),
+            may_run_code: owns.is_none(),
             role_in: &role_in,
             rights: &self.rights,
         };
@@ -114,7 +116,8 @@ impl World {
 
     fn apply(&mut self, resources: Value, prune: bool) -> Result<Vec<String>, String> {
         let wanted = Document::all(serde_json::from_value(resources).unwrap());
-        self.change(None, |draft, caller| draft.apply(caller, &wanted, prune))
+        let pruned: &[Kind] = if prune { &Kind::ALL } else { &[] };
+        self.change(None, |draft, caller| draft.apply(caller, &wanted, pruned))
     }
 
     fn import(&mut self, is_required: bool) -> Vec<String> {

@@ -10,7 +10,11 @@ use super::state::{Kind, Record, State};
 use super::{Error, rules, webhooks};
 
 /// The fields that say how a resource stands, and not what it should be.
-const ONLY_READ: [&str; 5] = ["revision", "warnings", "source", "has_password", "password_is_temporary"];
+const ONLY_READ: [&str; 6] =
+    ["revision", "warnings", "source", "has_password", "password_is_temporary", "previous"];
+
+/// The fields of a plugin that only a rollout changes. They belong in the history, and not in a file.
+const OF_ROLLOUT: [&str; 2] = ["next", "next_is_canary"];
 
 /// A resource of any kind, as the API has it.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,6 +25,7 @@ pub enum Document {
     Repository(Box<api::RepositoryResource>),
     Webhook(Box<api::WebhookResource>),
     Guard(Box<api::GuardResource>),
+    Plugin(Box<api::PluginResource>),
 }
 
 #[derive(Clone, Copy)]
@@ -51,6 +56,7 @@ impl Document {
             Kind::Repository => serde_json::from_value(body).map(Self::Repository),
             Kind::Webhook => serde_json::from_value(body).map(Self::Webhook),
             Kind::Guard => serde_json::from_value(body).map(Self::Guard),
+            Kind::Plugin => serde_json::from_value(body).map(Self::Plugin),
         };
         parsed.map_err(Error::invalid)
     }
@@ -65,7 +71,15 @@ impl Document {
         // The others take their scanners from the registry's.
         resources.guards.sort_by_key(|guard| guard.name != "**");
         let guards = resources.guards.into_iter().map(Box::new).map(Self::Guard);
-        users.chain(teams).chain(rules).chain(repositories).chain(webhooks).chain(guards).collect()
+        let plugins = resources.plugins.into_iter().map(Box::new).map(Self::Plugin);
+        users
+            .chain(teams)
+            .chain(rules)
+            .chain(repositories)
+            .chain(webhooks)
+            .chain(guards)
+            .chain(plugins)
+            .collect()
     }
 
     pub(super) fn kind(&self) -> Kind {
@@ -76,6 +90,7 @@ impl Document {
             Self::Repository(_) => Kind::Repository,
             Self::Webhook(_) => Kind::Webhook,
             Self::Guard(_) => Kind::Guard,
+            Self::Plugin(_) => Kind::Plugin,
         }
     }
 
@@ -87,6 +102,7 @@ impl Document {
             Self::Repository(repository) => &repository.name,
             Self::Webhook(webhook) => &webhook.name,
             Self::Guard(guard) => &guard.name,
+            Self::Plugin(plugin) => &plugin.name,
         }
     }
 
@@ -99,6 +115,7 @@ impl Document {
             Self::Repository(repository) => repository.revision.as_deref()?.split('.').next(),
             Self::Webhook(webhook) => webhook.revision.as_deref(),
             Self::Guard(guard) => guard.revision.as_deref(),
+            Self::Plugin(plugin) => plugin.revision.as_deref(),
         }
     }
 
@@ -121,6 +138,7 @@ impl Document {
                 repository.upstream.as_ref().is_some_and(|it| it.secret.is_some() || it.client_key.is_some())
             }
             Self::Webhook(webhook) => webhooks::has_secret(webhook),
+            Self::Plugin(plugin) => !plugin.settings.secret_values.is_empty(),
             Self::Team(_) | Self::Rule(_) | Self::Guard(_) => false,
         }
     }
@@ -133,11 +151,21 @@ impl Document {
             Self::Repository(repository) => json!(repository),
             Self::Webhook(webhook) => json!(webhook),
             Self::Guard(guard) => json!(guard),
+            Self::Plugin(plugin) => json!(plugin),
         }
     }
 
     /// What it says, as a file for `apply` has it.
     pub(super) fn written(&self) -> Value {
+        let mut json = self.recorded();
+        if let Some(fields) = json.as_object_mut() {
+            fields.retain(|key, _| !OF_ROLLOUT.contains(&key.as_str()));
+        }
+        json
+    }
+
+    /// What it says, as the history has it.
+    pub(super) fn recorded(&self) -> Value {
         let mut json = self.json();
         if let Some(fields) = json.as_object_mut() {
             fields.retain(|key, _| !ONLY_READ.contains(&key.as_str()));
@@ -157,7 +185,8 @@ impl View<'_> {
         let revision = Some(entry.map_or("file".to_owned(), |entry| entry.revision.to_string()));
         match (kind, entry.map(|entry| &*entry.record)) {
             (_, Some(Record::Unreadable))
-            | (Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard, None) => None,
+            | (Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard | Kind::Plugin, None) => None,
+            (_, Some(Record::Plugin(it))) => Some(Document::Plugin(Box::new(it.document(name, revision)))),
             (_, Some(Record::Repository(it))) => {
                 Some(Document::Repository(Box::new(it.document(name, revision))))
             }
@@ -192,7 +221,7 @@ impl View<'_> {
                 names = all.into_iter().collect();
             }
             Kind::Rule => names = rules::names_in_file(&self.files.settings.rules).chain(names).collect(),
-            Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard => {
+            Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard | Kind::Plugin => {
                 names.extend(self.defined().filter(|it| it.kind() == kind).map(|it| it.name().to_owned()));
                 names.sort();
                 names.dedup();
@@ -211,7 +240,8 @@ impl View<'_> {
             | Document::Rule(_)
             | Document::Repository(_)
             | Document::Webhook(_)
-            | Document::Guard(_) => false,
+            | Document::Guard(_)
+            | Document::Plugin(_) => false,
         };
         let defined: Vec<_> = self.defined().collect();
         stored.filter(|document| !says_nothing(document) && !defined.contains(document)).collect()

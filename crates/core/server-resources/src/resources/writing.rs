@@ -32,7 +32,7 @@ impl Resources {
             Writing::Put | Writing::Create => {
                 wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))
             }
-            Writing::Apply(applying) => draft.apply(caller, wanted, applying.prune),
+            Writing::Apply(applying) => draft.apply(caller, wanted, &applying.pruned),
         };
         let applying = if let Writing::Apply(applying) = writing { Some(applying) } else { None };
         let is_dry_run = applying.is_some_and(|applying| applying.is_dry_run);

@@ -147,6 +147,7 @@ async fn open_resources(
         other_sinks: settings.other_sinks(),
         forbids_deletes: !settings.registry.deletes,
         limits_event_log: settings.retention.has_limit(),
+        bundled: settings.program.bundled.keys().map(ToString::to_string).collect(),
     };
     let wrapping_keys = Box::new(move || issuer.wrapping_keys());
     let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined };

@@ -3,24 +3,19 @@
 use std::net::Ipv4Addr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use gossamer_identity::{Grant, GrantPattern};
-use gossamer_server::api::{NewToken, RemovedPlugin};
+use gossamer_server::api::NewToken;
 use gossamer_server::{Config, ConfigFile};
-use reqwest::{Method, StatusCode};
-use tokio::time::Instant;
 
 use crate::api::Api;
+use crate::command::plugin::remove::forget_once_gone;
 use crate::command::serve::core_config;
 use crate::command::token;
-use crate::exit::Failure;
 use crate::logins::Login;
 
 const WEEK_SECONDS: u64 = 7 * 86_400;
-/// For the cores to see that a plugin has left.
-const LEAVING_MAX: Duration = Duration::from_secs(20);
 
 pub(super) struct Core {
     config: Config,
@@ -85,7 +80,6 @@ impl Core {
         Ok(token::ask(api, &wanted).await?.typed.token)
     }
 
-    /// Otherwise its routes would answer 503, and the event log would wait for it.
     pub(super) async fn remove(&self, plugin: &str) -> anyhow::Result<()> {
         let Some(api) = &self.api else {
             eprintln!(
@@ -93,19 +87,6 @@ impl Core {
             );
             return Ok(());
         };
-        let deadline = Instant::now() + LEAVING_MAX;
-        loop {
-            let removed = api
-                .call::<RemovedPlugin>(api.request(Method::DELETE, &format!("/api/v1/plugins/{plugin}")))
-                .await;
-            let error = match removed.map(|answer| answer.typed.unheard) {
-                Ok(unheard) if unheard.is_empty() => return Ok(()),
-                Ok(unheard) => anyhow::anyhow!("these cores have not confirmed it: {}", unheard.join(", ")),
-                Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => return Ok(()),
-                Err(error) => error,
-            };
-            ensure!(Instant::now() < deadline, error);
-            tokio::time::sleep(super::PAUSE).await;
-        }
+        forget_once_gone(api, plugin).await
     }
 }

@@ -18,6 +18,11 @@ pub(in crate::command) fn grant(plugins: &[&Bundled]) -> impl Iterator<Item = Gr
     plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok())
 }
 
+/// What a new agent gets, so that it can run whatever an administrator adds.
+pub(in crate::command) fn grant_of_all() -> Vec<GrantPattern> {
+    GrantPattern::of_plugin("*").into_iter().collect()
+}
+
 pub(in crate::command) fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {
     directory.join(format!("{}.json", plugin.name))
 }
@@ -49,6 +54,7 @@ pub(in crate::command) fn agent(layout: &Layout, plugins: &[&Bundled], is_dedica
     let head = format!(
         "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"{data}\"\njoin_file = \"agent.token\"\n"
     );
+    let catalog = "# Also runs what administrators add with `gossamer plugin add`.\ncatalog_plugins = true\n";
     let confine =
         "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
     let hide = if is_dedicated {
@@ -56,5 +62,9 @@ pub(in crate::command) fn agent(layout: &Layout, plugins: &[&Bundled], is_dedica
     } else {
         ""
     };
-    plugins.iter().copied().map(process).fold(head + confine + hide, |text, process| text + &process)
+    plugins
+        .iter()
+        .copied()
+        .map(process)
+        .fold(head + catalog + confine + hide, |text, process| text + &process)
 }

@@ -116,6 +116,7 @@ fn print_next_steps(directory: &Path, name: &str, media_types: &[String]) {
         None => println!("Try it:    curl http://127.0.0.1:5000/artifacts/{name}/world"),
     }
     println!("Test it:   {gossamer} plugin test {place}");
+    print_how_to_ship(directory);
 }
 
 /// `subscription` names the place at which the author chooses the events.
@@ -127,6 +128,13 @@ fn print_subscriber_steps(directory: &Path, name: &str, file: &str, subscription
     println!("Try it:    curl -T README.md http://127.0.0.1:5000/artifacts/static/docs/file/README.md");
     println!("           and read the log that `dev` names for {name}-1");
     println!("Test it:   {gossamer} plugin test {place}");
+    print_how_to_ship(directory);
+}
+
+/// A path keeps `plugin add` from taking the word for the name of a plugin.
+fn print_how_to_ship(directory: &Path) {
+    let path = if directory.starts_with(".") { directory.to_owned() } else { Path::new(".").join(directory) };
+    println!("Ship it:   {} plugin add {}", dev::this_program(), path.display());
 }
 
 fn write(directory: &Path, name: &str, source: &str, sdk: Option<&Path>) -> anyhow::Result<()> {

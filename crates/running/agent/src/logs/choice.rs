@@ -22,12 +22,7 @@ pub(crate) struct Choice {
 
 /// Chooses the first of the `current` seats that `target` names, or else the first such seat that has left a log.
 pub(crate) fn choose(directory: &Path, target: &Target, current: &[SeatName]) -> io::Result<Option<Choice>> {
-    let mut logged: Vec<SeatName> = Vec::new();
-    for entry in std::fs::read_dir(directory)? {
-        let name = entry?.file_name();
-        logged.extend(name.to_str().and_then(seat_of).filter(|seat| target.names(seat)));
-    }
-    logged.sort();
+    let mut logged = logged(directory, target)?;
     let Some(seat) = current.iter().chain(&logged).find(|seat| target.names(seat)).cloned() else {
         return Ok(None);
     };
@@ -36,6 +31,17 @@ pub(crate) fn choose(directory: &Path, target: &Target, current: &[SeatName]) ->
         *other != seat && !is_regular && is_recent(&path(directory, other))
     });
     Ok(Some(Choice { log: path(directory, &seat), seat, others: logged }))
+}
+
+/// The seats that `target` names and that have a log, in order.
+pub(super) fn logged(directory: &Path, target: &Target) -> io::Result<Vec<SeatName>> {
+    let mut logged = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        let name = entry?.file_name();
+        logged.extend(name.to_str().and_then(seat_of).filter(|seat| target.names(seat)));
+    }
+    logged.sort();
+    Ok(logged)
 }
 
 pub(crate) fn path(directory: &Path, seat: &SeatName) -> PathBuf {
@@ -47,7 +53,7 @@ fn seat_of(file_name: &str) -> Option<SeatName> {
     Some(SeatName { process, instance: instance? })
 }
 
-fn is_recent(log: &Path) -> bool {
+pub(super) fn is_recent(log: &Path) -> bool {
     let modified = std::fs::metadata(log).and_then(|about| about.modified());
     // A time in the future is recent, too.
     modified.is_ok_and(|time| time.elapsed().unwrap_or_default() < RECENT_FOR)

@@ -50,6 +50,14 @@ impl Address {
         }
     }
 
+    /// Whether two instances would both want it. A relative path leads into each one's own directory.
+    pub(crate) fn is_exclusive(&self) -> bool {
+        match self {
+            Self::Loopback(_) => true,
+            Self::Socket(path) => path.is_absolute(),
+        }
+    }
+
     /// Removes the socket that a killed program has left behind, because the next one could not bind it.
     pub(super) fn clear(&self) -> std::io::Result<()> {
         let Self::Socket(path) = self else { return Ok(()) };

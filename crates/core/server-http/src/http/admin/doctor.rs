@@ -50,6 +50,7 @@ pub(super) async fn examine(
     let mut findings: Vec<_> = warnings.extract_if(.., |warning| members::is_fault(warning)).collect();
     findings.extend(of_cores.into_iter().chain(of_resources));
     warnings.extend(resources::warnings(&admin, resources.as_deref().map(Arc::as_ref)));
+    warnings.extend(resources::idle_plugins(&admin, resources.as_deref().map(Arc::as_ref)).await);
     warnings.extend(plugins::absent_versions(&admin));
     warnings.extend(plugins::dead_routes(&admin));
     warnings.extend(subscriptions::warnings(&admin).await);

@@ -59,8 +59,9 @@ pub(in crate::http) fn router(
     let mut router = Router::new();
     for kind in Kind::ALL {
         let state = (Arc::clone(resources), formats.clone(), kind);
-        // A DELETE below `repositories` deletes the content.
-        let path = if kind == Kind::Repository { "repository-settings".to_owned() } else { kind.plural() };
+        // A DELETE below `repositories` deletes the content, and `plugins` has what is announced.
+        let is_taken = matches!(kind, Kind::Repository | Kind::Plugin);
+        let path = if is_taken { format!("{}-settings", kind.word()) } else { kind.plural() };
         let one = get(boxed(&state, show)).put(boxed(&state, put)).delete(boxed(&state, delete));
         router = router
             .route(&format!("/api/v1/{path}"), get(boxed(&state, list)))
@@ -74,6 +75,7 @@ pub(in crate::http) fn router(
         .route("/api/v1/export", get(boxed(&with_formats, export)))
         .route("/api/v1/apply", post(boxed(&with_formats, apply)).layer(large))
         .route("/api/v1/defaults/{name}", axum::routing::put(boxed(resources, adopt_default)))
+        .route("/api/v1/plugin-rollouts/{name}", post(boxed(resources, roll_out)))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
         .route("/api/v1/rebind-users", post(boxed(resources, rebind)))
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
@@ -175,6 +177,17 @@ async fn apply(
         formats.note_detours(&by, &mut report).await;
     }
     Ok(Json(report))
+}
+
+async fn roll_out(
+    State(resources): State<Arc<Resources>>,
+    Extension(by): Extension<Principal>,
+    Path(name): Path<String>,
+    call: BodyOf<api::PluginRollout>,
+) -> Result<Json<Value>, Problem> {
+    let call = body(call)?;
+    let plugin = resources.roll_out(&by, &name, &call).await.map_err(|error| problem(&by, error))?;
+    Ok(Json(plugin.json()))
 }
 
 async fn import(

@@ -103,7 +103,11 @@ impl<P: Clone> Roster<P> {
     fn best(&mut self, holders: &Holders, candidates: Vec<Candidate<P>>) -> Option<Active<P>> {
         let mut best: Option<Active<P>> = None;
         for (hint, active) in candidates {
-            let Announcement { plugin, media_types, .. } = &*active.announcement;
+            let Announcement { plugin, version, media_types, .. } = &*active.announcement;
+            // A plan also keeps the version to go back to. Without an instance, only a pin chooses it.
+            if hint.is_none() && self.preferences.pins.get(plugin) != Some(version) {
+                continue;
+            }
             match holders.obstacle(plugin, media_types) {
                 Some(obstacle) => self.barred.extend(hint.map(|hint| (hint, obstacle))),
                 None if best

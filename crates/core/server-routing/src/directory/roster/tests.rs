@@ -138,6 +138,17 @@ fn a_downgrade_takes_effect_when_the_newer_version_is_gone() {
 }
 
 #[test]
+fn a_version_that_a_plan_only_keeps_to_go_back_to_is_not_routed_by_without_an_instance() {
+    let named = [("yum".parse().unwrap(), "2.0.0".parse().unwrap())].into();
+    let clock = Clock { at: start(), since: Since::from_millis(1_000) };
+    let mut roster = Roster::new(Preferences { named, ..Preferences::default() }, Rules::default(), clock);
+    let old = announce(1, "1.0.0", "old");
+    settle(&mut roster, &[&old, &announce(2, "2.0.0", "new")], start());
+    settle(&mut roster, &[&old], start());
+    assert_eq!(best(&roster).announcement.version, old.version);
+}
+
+#[test]
 fn a_pinned_version_is_the_one_that_survives() {
     let pins = BTreeMap::from([("yum".parse().unwrap(), "1.0.0".parse().unwrap())]);
     let mut roster = roster(pins);

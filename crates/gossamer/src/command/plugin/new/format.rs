@@ -58,4 +58,5 @@ pub(super) fn print_next_steps(directory: &Path, name: &str, file: &str) {
     println!("Try it:    curl -T {place}/samples/hello-0.9.0.tgz {url}/");
     println!("           helm pull --repo {url} hello");
     println!("Test it:   {gossamer} plugin test {place}");
+    super::print_how_to_ship(directory);
 }

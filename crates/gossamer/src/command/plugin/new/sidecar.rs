@@ -93,6 +93,7 @@ impl Template {
         println!("Run it:    {gossamer} dev --plugin {place}");
         println!("Try it:    curl -T README.md {url}\n           curl {url}");
         println!("Test it:   {gossamer} plugin test {place}");
+        super::print_how_to_ship(directory);
     }
 
     fn write(&self, directory: &Path, name: &str, media_types: &[String]) -> std::io::Result<()> {

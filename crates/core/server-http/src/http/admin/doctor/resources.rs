@@ -3,8 +3,10 @@
 use gossamer_server_access::access::managed::meant_for_formats;
 use gossamer_server_api::api;
 use gossamer_server_resources::resources::Resources;
+use gossamer_wire::agent_status::AssignmentState;
 
 use super::{Admin, cores, finding_of};
+use crate::http::admin::agents;
 
 pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
     let access = &admin.gateway.access;
@@ -27,6 +29,38 @@ pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
     faults
 }
 
+/// The catalog's plugins that do not run as it says.
+pub(super) async fn idle_plugins(admin: &Admin, resources: Option<&Resources>) -> Option<api::Finding> {
+    let names = resources?.in_force().plugin_names();
+    if names.is_empty() {
+        return None;
+    }
+    let agents = agents::states(&admin.cluster).await;
+    let mut evidence = Vec::new();
+    for name in names {
+        let mut is_run = false;
+        for agent in &agents {
+            let Some(plugin) = agent.catalog_plugins.iter().find(|plugin| plugin.name == name) else {
+                continue;
+            };
+            let state = AssignmentState::named(&plugin.state);
+            is_run |= state != AssignmentState::Overridden;
+            if state == AssignmentState::Failed {
+                let reason = plugin.reason.as_deref().unwrap_or_default();
+                evidence.push(format!("{name} has failed on the agent {}: {reason}", agent.name));
+            }
+        }
+        if !is_run {
+            evidence.push(format!("no agent runs {name} as the catalog has it"));
+        }
+    }
+    let advice = "See `gossamer mesh agents` and `gossamer plugin logs NAME`.";
+    // Warning `plugin-not-running`: No agent runs a plugin that was added with `gossamer plugin add`, or its newest
+    // settings do not start on some agent.
+    (!evidence.is_empty())
+        .then(|| finding_of(&[admin.cluster.node()], "plugin-not-running", &evidence, advice))
+}
+
 pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api::Finding> {
     let access = &admin.gateway.access;
     let here = [admin.cluster.node()];
@@ -45,7 +79,8 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         } else {
             "Set the secret."
         };
-        // Warning `secret-missing`: An upstream's login or a webhook has no secret, or the core cannot open it.
+        // Warning `secret-missing`: An upstream's login, a webhook or a plugin has no secret, or the core cannot open
+        // it.
         warnings.push(finding_of(&here, "secret-missing", &missing, advice));
     }
     let overridden = resources.map(Resources::overridden_users).unwrap_or_default();

@@ -1,0 +1,384 @@
+//! Takes a plugin of the catalog from one version to the next: `plugin promote`, `plugin rollback`, and the steps of
+//! `plugin add`.
+//!
+//! New settings are only the resource's `next` until they serve. So a command that is interrupted leaves a state from
+//! which `promote`, `rollback` and another `add` all go on.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use gossamer_oci::escape;
+use gossamer_server::api::{
+    Guard, Plan, Planned, PluginResource, PluginRollout, PluginSettings, Plugins, PolicyCommand,
+    PolicyDetails, Routes,
+};
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::add::report;
+use super::agents::{self, Goal, PAUSE, Setback};
+use super::{logs, remove};
+use crate::api::Api;
+use crate::bundled;
+use crate::cli::Output;
+use crate::exit::{Class, Failure};
+
+/// How long cores may take to agree on a pin, or to see that an instance has left.
+const CORES_MAX: Duration = Duration::from_secs(15);
+
+pub(super) struct Rollout<'a> {
+    pub(super) api: &'a Api,
+    pub(super) name: &'a str,
+    pub(super) output: Output,
+}
+
+/// The plugin's resource, if the catalog has one.
+pub(super) async fn find(api: &Api, name: &str) -> anyhow::Result<Option<PluginResource>> {
+    match api.read(&resource_path(name)).await {
+        Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => Ok(None),
+        found => Ok(Some(found?.typed)),
+    }
+}
+
+pub(super) fn resource_path(name: &str) -> String {
+    format!("/api/v1/plugin-settings/{}", escape::component(name))
+}
+
+/// Such as `notes 0.1.0`, or `npm` for a bundled plugin.
+pub(super) fn title(name: &str, settings: &PluginSettings) -> String {
+    version(settings).map_or(name.to_owned(), |version| format!("{name} {version}"))
+}
+
+fn version(settings: &PluginSettings) -> Option<&String> {
+    settings.archive.as_ref().map(|archive| &archive.version)
+}
+
+fn revision(plugin: &PluginResource) -> anyhow::Result<u64> {
+    plugin.revision.as_deref().unwrap_or_default().parse().context("the core's answer has no revision")
+}
+
+// === the commands ===
+
+impl Rollout<'_> {
+    pub(super) async fn promote(&self) -> anyhow::Result<()> {
+        let Self { name, .. } = self;
+        let present = self.present().await?;
+        let Some(next) = present.next.clone() else {
+            bail!("{name} has no canary; begin one with `gossamer plugin add PATH --canary 10`");
+        };
+        if present.next_is_canary {
+            let plan = self.plan().await?;
+            if let Some(reason) = rolled_back(&plan, &next) {
+                let failure =
+                    Failure::new(Class::Failed, format!("{} was rolled back: {reason}", title(name, &next)));
+                return Err(failure
+                    .advise(format!("End it with `gossamer plugin rollback {name}`, or add it again."))
+                    .into());
+            }
+            let pin = PolicyCommand::Pin { version: version(&next).cloned().unwrap_or_default() };
+            self.ask(if plan.canary.is_some() { PolicyCommand::Promote } else { pin }).await?;
+        }
+        self.complete(&present, logs::end(self.api, name).await?).await?;
+        self.report(&next, "serves all repositories")
+    }
+
+    pub(super) async fn roll_back(&self) -> anyhow::Result<()> {
+        let Self { name, .. } = self;
+        let present = self.present().await?;
+        if present.next.is_some() {
+            self.cancel(&present).await?;
+            return self.report(&present.settings, "serves all repositories");
+        }
+        let replaces_bundled = present.settings.archive.is_some() && bundled::find(name).is_ok();
+        ensure!(
+            present.previous.is_some() || replaces_bundled,
+            "{name} has no earlier version to go back to"
+        );
+        let mut earlier = present.settings.clone();
+        earlier.archive.clone_from(&present.previous);
+        self.replace(&present, earlier.clone()).await?;
+        self.report(&earlier, "serves again")
+    }
+
+    async fn present(&self) -> anyhow::Result<PluginResource> {
+        let Self { api, name, .. } = self;
+        logs::require_right(api).await?;
+        find(api, name).await?.ok_or_else(|| {
+            let failure =
+                Failure::new(Class::NotFound, format!("{name} was not added with `gossamer plugin add`"));
+            failure.advise("For a plugin that runs by other means, see `gossamer policy --help`.").into()
+        })
+    }
+
+    fn report(&self, settings: &PluginSettings, what: &str) -> anyhow::Result<()> {
+        let json = json!({ "plugin": self.name, "version": version(settings) });
+        report(self.output, &json, &format!("{} {what}.", title(self.name, settings)))
+    }
+}
+
+// === the steps ===
+
+impl Rollout<'_> {
+    /// A plugin that does not start leaves nothing behind.
+    pub(super) async fn create(&self, settings: PluginSettings) -> anyhow::Result<()> {
+        let Self { api, name, .. } = self;
+        let was_known = self.details().await?.is_some();
+        let position = logs::end(api, name).await?;
+        let mut wanted = PluginResource::default();
+        wanted.settings = settings;
+        wanted.name = (*name).to_owned();
+        wanted.revision = Some(String::new());
+        let created: PluginResource =
+            api.call(api.request(Method::PUT, &resource_path(name)).json(&wanted)).await?.typed;
+        let goal = Goal::Serving(revision(&created)?, &created.settings);
+        let Err(setback) = agents::wait(api, name, goal).await? else { return Ok(()) };
+        let failure = self.explain(&created.settings, setback, false, position).await;
+        let undone = async {
+            remove::stop(api, name).await?;
+            if was_known { Ok(()) } else { remove::forget_once_gone(api, name).await }
+        };
+        Err(after(failure, undone.await, "Nothing was added."))
+    }
+
+    pub(super) async fn replace(&self, present: &PluginResource, next: PluginSettings) -> anyhow::Result<()> {
+        if version(&next) != version(&present.settings) {
+            self.require_no_pin().await?;
+        }
+        let position = logs::end(self.api, self.name).await?;
+        let begun = self.step("begin", present, Some((next, false))).await?;
+        self.complete(&begun, position).await
+    }
+
+    pub(super) async fn begin_canary(
+        &self,
+        present: &PluginResource,
+        next: PluginSettings,
+        percent: u8,
+    ) -> anyhow::Result<()> {
+        let Self { api, name, .. } = self;
+        let running = version(&present.settings).context("a bundled plugin has no canary")?;
+        self.require_no_pin().await?;
+        let position = logs::end(api, name).await?;
+        // Without a pin, every core would switch to the later version as soon as it has seen an instance.
+        let pinned = self.ask(PolicyCommand::Pin { version: running.clone() }).await;
+        pinned.with_context(|| format!("a canary needs {name} {running} to serve beside it"))?;
+        let begun = async {
+            self.until_cores_agree().await?;
+            self.step("begin", present, Some((next.clone(), true))).await
+        };
+        let begun = match begun.await {
+            Ok(begun) => begun,
+            Err(error) => return self.ask(PolicyCommand::Unpin).await.and(Err(error)),
+        };
+        let failure = match agents::wait(api, name, Goal::Trial(revision(&begun)?, &next)).await? {
+            Ok(()) => return self.set_share(&next, percent).await,
+            Err(setback) => self.explain(&next, setback, true, position).await,
+        };
+        Err(after(failure, self.cancel(&begun).await, &self.keeps_serving(present)))
+    }
+
+    pub(super) async fn set_share(&self, next: &PluginSettings, percent: u8) -> anyhow::Result<()> {
+        let version = version(next).cloned().unwrap_or_default();
+        let guard = self.plan().await?.canary.map_or_else(Guard::default, |canary| canary.guard);
+        self.ask(PolicyCommand::Canary { version, percent, guard }).await?;
+        self.until_cores_agree().await
+    }
+
+    pub(super) async fn has_canary(&self) -> anyhow::Result<bool> {
+        Ok(self.plan().await?.canary.is_some())
+    }
+
+    /// Clears what is left of a canary that the cores have ended, or that never began. Refuses while one runs.
+    pub(super) async fn conclude_canary(&self, present: PluginResource) -> anyhow::Result<PluginResource> {
+        let Self { api, name, .. } = self;
+        let Some(next) = present.next.as_ref().filter(|_| present.next_is_canary) else { return Ok(present) };
+        let details = self.details().await?.unwrap_or_default().policy;
+        if details.plan.canary.is_some() {
+            let failure = Failure::new(Class::Failed, format!("{} is still a canary", title(name, next)));
+            let advice =
+                format!("End it with `gossamer plugin promote {name}` or `gossamer plugin rollback {name}`.");
+            return Err(failure.advise(advice).into());
+        } else if details.active.as_ref() == version(next) {
+            self.complete(&present, logs::end(api, name).await?).await?;
+        } else {
+            self.cancel(&present).await?;
+        }
+        find(api, name).await?.context("somebody has removed the plugin meanwhile")
+    }
+
+    /// Makes `next` the settings once it serves everywhere, and otherwise drops it.
+    async fn complete(&self, begun: &PluginResource, position: String) -> anyhow::Result<()> {
+        let next = begun.next.as_ref().context("the core has not begun the rollout")?;
+        if let Err(setback) = agents::wait(self.api, self.name, Goal::Serving(revision(begun)?, next)).await?
+        {
+            let failure = self.explain(next, setback, false, position).await;
+            return Err(after(failure, self.cancel(begun).await, &self.keeps_serving(begun)));
+        }
+        if begun.next_is_canary {
+            self.ask(PolicyCommand::Unpin).await?;
+        }
+        let finished = self.step("finish", begun, None).await?;
+        if finished.settings.agents != begun.settings.agents {
+            self.until_serving(&finished).await?;
+        }
+        self.warn_unless_active(next).await
+    }
+
+    /// Goes back to the settings from before the rollout.
+    async fn cancel(&self, begun: &PluginResource) -> anyhow::Result<()> {
+        let tried = begun.next.as_ref().and_then(version).filter(|_| begun.next_is_canary);
+        if let Some(tried) = tried {
+            let plan = self.plan().await?;
+            if plan.canary.is_some() || plan.pin.as_ref() == Some(tried) {
+                self.ask(PolicyCommand::Rollback { reason: None }).await?;
+            }
+        }
+        let served = self.until_serving(&self.step("cancel", begun, None).await?).await;
+        if let Some(tried) = tried {
+            self.until_gone(tried).await?;
+            self.ask(PolicyCommand::Unpin).await?;
+        }
+        served
+    }
+
+    async fn until_serving(&self, plugin: &PluginResource) -> anyhow::Result<()> {
+        let served =
+            agents::wait(self.api, self.name, Goal::Serving(revision(plugin)?, &plugin.settings)).await?;
+        served.map_err(|Setback { reason, .. }| {
+            anyhow::anyhow!("{} does not serve: {reason}", title(self.name, &plugin.settings))
+        })
+    }
+
+    async fn step(
+        &self,
+        step: &str,
+        present: &PluginResource,
+        next: Option<(PluginSettings, bool)>,
+    ) -> anyhow::Result<PluginResource> {
+        let mut call = PluginRollout::default();
+        call.step = step.to_owned();
+        call.is_canary = next.as_ref().is_some_and(|(_, is_canary)| *is_canary);
+        call.next = next.map(|(next, _)| next);
+        call.revision.clone_from(&present.revision);
+        let path = format!("/api/v1/plugin-rollouts/{}", escape::component(self.name));
+        Ok(self.api.call(self.api.request(Method::POST, &path).json(&call)).await?.typed)
+    }
+
+    /// Shows the log, and returns the error.
+    async fn explain(
+        &self,
+        settings: &PluginSettings,
+        setback: Setback,
+        is_canary: bool,
+        position: String,
+    ) -> Failure {
+        let Setback { agent, reason } = setback;
+        if let Some(agent) = &agent {
+            logs::show_failure(self.api, self.name, (agent, is_canary), position).await;
+        }
+        let place = agent.map(|agent| format!(" on the agent {agent}")).unwrap_or_default();
+        let message = format!("{} does not start{place}: {reason}", title(self.name, settings));
+        Failure::new(Class::Failed, crate::print::visible(&message))
+    }
+
+    fn keeps_serving(&self, present: &PluginResource) -> String {
+        format!("{} serves as before.", title(self.name, &present.settings))
+    }
+}
+
+/// The failure, with what has become of the attempt to undo it.
+fn after(failure: Failure, undone: anyhow::Result<()>, outcome: &str) -> anyhow::Error {
+    match undone {
+        Ok(()) => failure.advise(outcome).into(),
+        Err(error) => failure.advise(format!("Going back has failed too: {error:#}")).into(),
+    }
+}
+
+// === the cores' plan of versions ===
+
+impl Rollout<'_> {
+    fn policy_path(&self) -> String {
+        format!("/api/v1/policies/{}", escape::component(self.name))
+    }
+
+    /// None if the cores know no such plugin.
+    async fn details(&self) -> anyhow::Result<Option<PolicyDetails>> {
+        let Some(answer) = self.api.find(self.api.request(Method::GET, &self.policy_path())).await? else {
+            return Ok(None);
+        };
+        Ok(Some(answer.json().await.context("cannot read the core's answer")?))
+    }
+
+    async fn plan(&self) -> anyhow::Result<Plan> {
+        Ok(self.details().await?.unwrap_or_default().policy.plan)
+    }
+
+    async fn ask(&self, command: PolicyCommand) -> anyhow::Result<()> {
+        self.api
+            .call::<Planned>(self.api.request(Method::POST, &self.policy_path()).json(&command))
+            .await
+            .map(drop)
+    }
+
+    /// Agents would run another version only on trial.
+    async fn require_no_pin(&self) -> anyhow::Result<()> {
+        let Some(pin) = self.plan().await?.pin else { return Ok(()) };
+        let failure = Failure::new(Class::Failed, format!("{} is pinned to {pin}", self.name));
+        Err(failure.advise(format!("Lift that with `gossamer policy pin {} --off`.", self.name)).into())
+    }
+
+    /// The digest of a core's routes covers its plans.
+    async fn until_cores_agree(&self) -> anyhow::Result<()> {
+        let deadline = Instant::now() + CORES_MAX;
+        loop {
+            // The core first takes the plan into its own routes.
+            sleep(PAUSE).await;
+            let cores = self.api.read::<Routes>("/api/v1/routes").await?.typed.cores;
+            if cores.iter().all(|core| core.agrees == Some(true)) {
+                return Ok(());
+            }
+            ensure!(
+                Instant::now() < deadline,
+                "the cores do not agree on their routes: see `gossamer mesh routes`"
+            );
+        }
+    }
+
+    /// Without the pin, the cores would follow an instance of the canary that an absent agent has left running.
+    async fn until_gone(&self, version: &str) -> anyhow::Result<()> {
+        let Self { api, name, .. } = self;
+        let deadline = Instant::now() + CORES_MAX;
+        loop {
+            let plugins = api.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+            let mut instances =
+                plugins.iter().filter(|plugin| plugin.name == *name).flat_map(|it| &it.instances);
+            if instances.all(|instance| instance.version.as_deref() != Some(version)) {
+                return self.until_cores_agree().await;
+            }
+            ensure!(
+                Instant::now() < deadline,
+                "an instance of {version} still runs, so the earlier version stays pinned; once it is gone, run \
+                 `gossamer policy pin {name} --off`"
+            );
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn warn_unless_active(&self, settings: &PluginSettings) -> anyhow::Result<()> {
+        let active = self.details().await?.and_then(|details| details.policy.active);
+        if let Some((active, _)) = active.zip(version(settings)).filter(|(active, wanted)| active != *wanted)
+        {
+            eprintln!(
+                "gossamer: the cores still route by {active}, which is pinned or runs elsewhere: see `gossamer mesh plugins`"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Why the cores have ended this canary, if they have.
+fn rolled_back<'a>(plan: &'a Plan, next: &PluginSettings) -> Option<&'a str> {
+    let ended = plan.ended.as_ref()?;
+    (ended.verdict == "rolled_back" && Some(&ended.version) == version(next)).then_some(&ended.reason)
+}
