@@ -1,6 +1,7 @@
 //! Private meshes as operators set them up: with `init`, on schedulers, with names for addresses, in any language.
 
 mod absence;
+mod adding;
 mod addresses;
 mod browser;
 mod chart;
@@ -19,6 +20,7 @@ mod programs;
 mod providers;
 mod routes;
 mod serving;
+mod shared_stores;
 mod sso;
 mod troubles;
 mod unruly;

@@ -79,6 +79,11 @@ pub(crate) fn reserves(name: &str) -> bool {
     !["advisories", "helm"].contains(&name) && find(name).is_ok()
 }
 
+/// Whether a bundled plugin is granted exactly this pattern of media types.
+pub(crate) fn has_in_grant(pattern: &str) -> bool {
+    PLUGINS.iter().any(|plugin| plugin.grant.contains(&pattern))
+}
+
 /// The bundled plugins that an agent with this grant may run.
 pub(crate) fn named_by(agent: &Grant) -> impl Iterator<Item = &'static Bundled> {
     PLUGINS.iter().filter(|plugin| plugin.name.parse().is_ok_and(|name| agent.covers(&name, &[]).is_ok()))

@@ -5,9 +5,9 @@ import rego.v1
 
 # The core checks the user's right on the repository, and forwards to the instance that owns it.
 gossamer_routes := [
-	{"path": "/{repository}/{name}", "action": "file"},
-	{"path": "/{repository}/{name}", "action": "forward", "methods": ["PUT"], "right": "push"},
-	{"path": "/{repository}/{name}", "action": "forward", "methods": ["DELETE"], "right": "delete"},
+	{"path": "/{repository+}/{name}", "action": "file"},
+	{"path": "/{repository+}/{name}", "action": "forward", "methods": ["PUT"], "right": "push"},
+	{"path": "/{repository+}/{name}", "action": "forward", "methods": ["DELETE"], "right": "delete"},
 ]
 
 # Decides what no route matches.

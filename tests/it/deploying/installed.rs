@@ -40,7 +40,10 @@ fn tour(site: &Site, prefix: &str) {
             dev.id()
         ),
     );
-    assert_eq!(said.matches("hello, mesh").count(), 3, "{said}");
+    assert_eq!(["hello, static", "hello, notes"].map(|file| said.matches(file).count()), [2, 1], "{said}");
+    let logs = format!("{prelude}{}\ngossamer plugin logs", steps.lines().nth(1).unwrap());
+    site.until(HOST, &format!("{logs} notes | grep 'has 13 bytes'"));
+    site.until(HOST, &format!("{logs} audit | grep 'manifest-put in notes/docs'"));
     assert!(
         said.contains("oci.blob_digest(") && said.contains("plugin/static") && said.contains("\"Tags\""),
         "{said}"
@@ -51,7 +54,7 @@ fn tour(site: &Site, prefix: &str) {
 
 #[test]
 fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_that_they_need() {
-    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo"]) else {
+    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo", "python3"]) else {
         return;
     };
     // An unoptimised program is large, and takes minutes to compress well.

@@ -367,23 +367,16 @@ impl Access {
         repository: Option<&RepositoryName>,
     ) -> Option<Arc<Trail>> {
         let question = self.question(&principal.into(), action, repository);
-        self.rules.load_full().authz.trail(&question).await
+        self.rules.load_full().authz.trail(&question.for_policy()).await
     }
 
     /// Like [`trail`](Self::trail), for the very question that was refused.
     #[doc(hidden)]
     pub async fn trail_of(&self, missing: &Missing) -> Option<Arc<Trail>> {
         let question = self.question(&missing.principal, missing.action, missing.repository.as_ref());
-        self.rules
-            .load_full()
-            .authz
-            .trail(&Question {
-                tag: missing.tag.as_ref(),
-                right: missing.right,
-                is_included: missing.is_included,
-                ..question
-            })
-            .await
+        let Missing { tag, right, is_included, .. } = missing;
+        let question = Question { tag: tag.as_ref(), right: *right, is_included: *is_included, ..question };
+        self.rules.load_full().authz.trail(&question.for_policy()).await
     }
 
     /// The access policy that this was created with.
@@ -447,6 +440,7 @@ impl Access {
 
     /// The policy's answer, whatever the scope of a token is.
     async fn decide(&self, question: Question<'_>) -> Option<bool> {
+        let question = question.for_policy();
         let rules = self.rules.load();
         // Jobs and plugins act for users without their credentials, so refusing those is not enough.
         if rules.managed.is_disabled(&question.principal) {

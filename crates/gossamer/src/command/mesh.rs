@@ -1,7 +1,8 @@
 //! `gossamer mesh`: the mesh as a core sees it.
 
 use gossamer_server::api::{
-    AgentStates, Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route, RoutedVersion, Routes,
+    AgentState, AgentStates, Agents, CoreRoutes, Driver, Evicted, Member, Members, Plugins, Route,
+    RoutedVersion, Routes,
 };
 use reqwest::Method;
 
@@ -9,6 +10,7 @@ use super::answer::{cell, short};
 use super::conflicts;
 use super::events::subscription;
 use crate::api::Api;
+use crate::bundled;
 use crate::cli::{Mesh, Output};
 use crate::print;
 
@@ -122,13 +124,16 @@ fn agents(answer: &AgentStates) {
         }
     }
     print::table(["AGENT", "NODE", "MAY RUN", "RUNS ADDED PLUGINS", "IN AGENT.TOML"], &agents);
-    for agent in answer.agents.iter().filter(|agent| !agent.granted_media_types.is_empty()) {
-        let sentence = format!(
-            "Plugins in the agent.toml of {} may claim {}.",
-            agent.name,
-            agent.granted_media_types.join(", ")
-        );
-        println!("{}", print::visible(&sentence));
+    for AgentState { name, granted_media_types, .. } in &answer.agents {
+        // The name of a bundled plugin implies its media types.
+        let further = granted_media_types.iter().filter(|pattern| !bundled::has_in_grant(pattern));
+        let further = further.cloned().collect::<Vec<_>>().join(", ");
+        if !further.is_empty() {
+            println!(
+                "{}",
+                print::visible(&format!("Plugins in the agent.toml of {name} may claim {further}."))
+            );
+        }
     }
     if !added.is_empty() {
         println!();

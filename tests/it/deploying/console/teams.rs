@@ -1,9 +1,7 @@
 //! From `init` to a team that works, in the browser alone.
 
-use std::process::Command;
-
 use gossamer_test_stores::packages::{npm_publish, npm_tarball};
-use gossamer_test_stores::{Postgres, S3};
+use gossamer_test_stores::Postgres;
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::json;
@@ -11,8 +9,8 @@ use serde_json::json;
 use super::HOST;
 use crate::deploying::browser::Browser;
 use crate::deploying::serving::serve;
+use crate::deploying::shared_stores::SharedStores;
 use crate::deploying::{plain_proxy, site, sso};
-use crate::stores;
 
 const URL: &str = "http://registry.example.org";
 const LOG_IN: &str = "gossamer login --token-file depot/data/core/admin.token";
@@ -147,6 +145,17 @@ fn mirrors_a_cache_of_images_and_a_webhook(browser: &Browser<'_>) {
     browser.is_accessible("webhooks", "td", "Nothing waits");
 }
 
+fn a_further_format(browser: &Browser<'_>) {
+    browser.click("nav/a", "Plugins");
+    browser.click("button", "Add a format");
+    browser.submit(&[("Format", "gems")], "Add");
+    browser.is_accessible("plugins", "span", "serving");
+    browser.site.until_instances(HOST, "gems", 1);
+    browser.confirm("Remove");
+    browser.find("tbody[not(contains(., 'gems'))]", "npm");
+    browser.site.eventually("! gossamer policy list | grep gems");
+}
+
 fn several_tags(browser: &Browser<'_>) {
     let oras = |words: &str| {
         browser.site.sh(&format!("oras {words} --plain-http -u ci --password-stdin <token | xargs"))
@@ -178,6 +187,7 @@ fn the_browser_alone_leads_from_init_to_a_team_that_publishes() {
     browser.submit(&[("Name", "bob"), ("Password", "a-first-password")], "Create");
     let page = browser.is_accessible("users", "span", "temporary password");
     assert!(page.contains("defined in a file") && !page.contains("Jobs"), "{page}");
+    a_further_format(&browser);
     mirrors_a_cache_of_images_and_a_webhook(&browser);
     a_team_with_a_proxy(&browser, "bob");
     log_in(&browser, "bob", "a-first-password");
@@ -208,24 +218,9 @@ fn the_browser_alone_leads_from_init_to_a_team_that_publishes() {
 fn it_does_so_with_single_sign_on_and_two_cores_that_take_turns() {
     let (Some(postgres), Some((_upstream, site))) = (Postgres::shared(), initialised("npm")) else { return };
     let Some((_provider, manual)) = sso::provider(&site) else { return };
-    // The bucket is outside the site's network.
-    let s3 = S3::start();
-    let endpoint = s3.endpoint();
-    let port = endpoint.rsplit(':').next().unwrap();
-    let mut outside = Command::new("socat");
-    outside
-        .args(["unix-listen:s3,fork,backlog=64", &format!("tcp:127.0.0.1:{port},nodelay")])
-        .current_dir(site.path(""));
-    let _outside = Process::start(&mut outside, &site.path("outside.log"));
-    let _inside = site.start(
-        HOST,
-        "inside.log",
-        &format!("exec socat tcp-listen:{port},fork,backlog=64,nodelay unix:s3"),
-    );
-    site.eventually(&format!("curl -sS {endpoint}"));
-
+    let stores = SharedStores::reach(&site, &postgres);
     let issuers = manual.split_once("[[").unwrap().1.replace("sso.secret", "../sso.secret");
-    let storage = stores::shared(&postgres.database(), &s3);
+    let storage = &stores.settings;
     let first = format!("public_url = '{URL}'\n{storage}{}\n[[{issuers}", site.read("depot/core.toml"));
     site.write(
         "depot/second.toml",

@@ -26,7 +26,7 @@ export REGISTRY_AUTH_FILE=$HOME/auth.json COSIGN_PASSWORD=secret
 /// Goes on in the terminal of the CI job.
 const IN_JOB: &str = ". ./caching-for-ci.terminal";
 
-const AGENT_LOGS: &str = "gossamer agent --config depot/agent.toml logs";
+const LOGS: &str = "gossamer plugin logs";
 
 #[test]
 fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
@@ -99,10 +99,9 @@ fn one_push_reaches_three_subscribers_and_one_of_them_attaches_reports() {
     let Some(world) = World::new(&["skopeo"]).and_then(npm::with_clients) else { return };
     let mut guide = Reader::open(&world, "subscribing-to-events");
     guide.paste();
-    let _core = guide.start("core.log", "");
+    let _serving = guide.start("serve.log", WITH_CHILDREN);
     world.eventually("curl -fsS http://127.0.0.1:5000/readyz");
-    guide.paste();
-    let _agent = guide.start("agent.log", WITH_CHILDREN);
+    guide.paste_one();
     world.until_instances(HOST, "npm", 1);
 
     guide.paste();
@@ -118,10 +117,10 @@ fn one_push_reaches_three_subscribers_and_one_of_them_attaches_reports() {
     guide.paste_one();
     until_logged(&world, "releases", "ui@1.1.0");
     until_logged(&world, "report", "ui-1.1.0.tgz");
-    assert!(!world.sh(&format!("{AGENT_LOGS} audit")).contains("ui-1.1.0.tgz"), "it is stopped");
+    assert!(!world.sh(&format!("{LOGS} audit")).contains("ui-1.1.0.tgz"), "it is stopped");
     guide.paste_one();
     guide.paste_one();
-    world.eventually(&format!("{AGENT_LOGS} audit | sed -n '/ui-1.1.0.tgz/,$p' | grep '(attached)'"));
+    world.eventually(&format!("{LOGS} audit | sed -n '/ui-1.1.0.tgz/,$p' | grep '(attached)'"));
     guide.finish();
 
     only_new_versions_are_told(&world);
@@ -135,9 +134,9 @@ fn only_new_versions_are_told(world: &World) {
         npm version 1.2.0 --no-git-tag-version; npm publish");
     until_logged(world, "releases", "ui@1.2.0");
     until_logged(world, "report", "ui-1.2.0.tgz");
-    let told = world.sh(&format!("{AGENT_LOGS} releases"));
+    let told = world.sh(&format!("{LOGS} releases"));
     assert_eq!(told.matches("has published").count(), 3, "{told}");
-    let handled = world.sh(&format!("{AGENT_LOGS} report"));
+    let handled = world.sh(&format!("{LOGS} report"));
     assert!(!handled.contains("(attached)") && !handled.contains("/tags/"), "{handled}");
 }
 
@@ -151,7 +150,7 @@ fn an_image_gets_a_report(world: &World) {
 }
 
 fn until_logged(world: &World, process: &str, text: &str) {
-    world.eventually(&format!("{AGENT_LOGS} {process} | grep -F '{text}'"));
+    world.eventually(&format!("{LOGS} {process} | grep -F '{text}'"));
 }
 
 fn caching_for_ci(world: &World) {

@@ -317,6 +317,23 @@ async fn a_rule_names_the_path_of_a_group_with_or_without_its_first_slash() {
 }
 
 #[tokio::test]
+async fn the_code_of_plugins_is_for_administrators_even_in_a_public_registry() {
+    let rules = vec![
+        rule(&["user/bob", "plugin/scan"], &["**"], &[RuleAction::All]),
+        rule(&["user/ada"], &[], &[RuleAction::Administer]),
+    ];
+    let access = crate::testing::access(&Config { rules, anonymous_pull: true, ..Config::default() }).await;
+    let code = repository(gossamer_oci::PLUGIN_ARCHIVES);
+    let scan = Principal::Plugin("scan".parse().unwrap());
+    for action in [Action::Pull, Action::Push] {
+        assert!(!access.allows(&Principal::Anonymous, action, &code));
+        assert!(!access.allows(&user("bob", &[]), action, &code));
+        assert!(access.allows(&user("ada", &[]), action, &code));
+        assert_eq!(access.allows(&scan, action, &code), action == Action::Pull);
+    }
+}
+
+#[tokio::test]
 async fn only_a_rule_for_all_repositories_opens_the_admin_api() {
     for (repositories, is_global) in
         [(&[][..], true), (&["**"], true), (&["a", "**"], true), (&["team/**"], false), (&["*"], false)]

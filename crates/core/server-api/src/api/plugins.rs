@@ -77,7 +77,7 @@ requests! {
         /// The `next` of an earlier answer.
         #[serde(skip_serializing_if = "Option::is_none")]
         after: Option<String>,
-        /// How much to take from the end of each log that `after` does not know. 16 KiB by default.
+        /// How much to take from the end of each log that `after` does not know. 64 KiB by default.
         #[serde(skip_serializing_if = "Option::is_none")]
         tail_bytes: Option<u64>,
     }

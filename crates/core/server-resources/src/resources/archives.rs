@@ -66,7 +66,7 @@ impl Resources {
             repository,
             reference: tag(digest)?,
             tags: Vec::new(),
-            content_type: None,
+            content_type: Some(media_type::IMAGE_MANIFEST.parse().map_err(Error::invalid)?),
             condition: Condition::default(),
             kept: Vec::new(),
             content: manifest.to_string().into(),

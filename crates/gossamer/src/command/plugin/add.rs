@@ -8,7 +8,7 @@ mod summary;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_server::api::{AgentState, PluginResource, PluginSettings};
+use gossamer_server::api::{AgentState, PluginResource, PluginSettings, Plugins};
 use serde_json::json;
 
 use self::build::Built;
@@ -34,12 +34,9 @@ pub(in crate::command) async fn run(options: PluginAdd, api: &Api, output: Outpu
     };
     let name = built.as_ref().map_or(&options.plugin, |built| &built.name).clone();
     let present = rollout::find(api, &name).await?;
-    if built.is_none()
-        && present.is_none()
-        && !options.has_settings()
-        && agents::has_in_file(&all_agents, &name)
-    {
-        let sentence = format!("{name} runs already: an agent.toml names it. Nothing was changed.");
+    let is_plain_request = built.is_none() && present.is_none() && !options.has_settings();
+    if is_plain_request && (agents::has_in_file(&all_agents, &name) || has_instances(api, &name).await?) {
+        let sentence = format!("{name} runs already, without having been added. Nothing was changed.");
         return report(output, &json!({ "plugin": name, "is_changed": false }), &sentence);
     }
     let settings = settings::wanted(&options, present.as_ref(), built.as_ref())?;
@@ -62,6 +59,7 @@ pub(in crate::command) async fn run(options: PluginAdd, api: &Api, output: Outpu
              `gossamer plugin rollback {name}`.",
             summary.title
         ),
+        (None, true) if summary.only_subscribes() => format!("{} gets its events.", summary.title),
         (None, true) => format!("{} serves at {}/artifacts/{name}/", summary.title, api.address()),
         (None, false) => format!("{} serves already. Nothing was changed.", summary.title),
     };
@@ -84,6 +82,11 @@ async fn source<'a>(word: &'a str, api: &Api) -> anyhow::Result<Option<&'a Path>
     let advice = bundled::find(word).err().and_then(|unknown| unknown.advice).unwrap_or_default();
     let failure = Failure::new(Class::NotFound, format!("{word} is neither a path nor the name of a plugin"));
     Err(failure.advise(advice).into())
+}
+
+async fn has_instances(api: &Api, name: &str) -> anyhow::Result<bool> {
+    let plugins = api.read::<Plugins>("/api/v1/plugins").await?.typed.plugins;
+    Ok(plugins.iter().any(|plugin| plugin.name == name && !plugin.instances.is_empty()))
 }
 
 async fn create(

@@ -67,7 +67,10 @@ pub(in crate::command) async fn forget_once_gone(api: &Api, name: &str) -> anyho
             Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => return Ok(()),
             Err(error) => error,
         };
-        ensure!(Instant::now() < deadline, error.context(format!("the mesh still has {name}")));
+        ensure!(
+            Instant::now() < deadline,
+            error.context(format!("{name} is stopped, but an instance elsewhere keeps it in the mesh"))
+        );
         tokio::time::sleep(PAUSE).await;
     }
 }

@@ -275,7 +275,8 @@ impl Rollout<'_> {
     ) -> Failure {
         let Setback { agent, reason } = setback;
         if let Some(agent) = &agent {
-            logs::show_failure(self.api, self.name, (agent, is_canary), position).await;
+            let failed = logs::Failed { agent, reason: &reason, is_canary };
+            logs::show_failure(self.api, self.name, failed, position).await;
         }
         let place = agent.map(|agent| format!(" on the agent {agent}")).unwrap_or_default();
         let message = format!("{} does not start{place}: {reason}", title(self.name, settings));

@@ -27,8 +27,8 @@ use crate::http::problem::Problem;
 /// How long an agent may take to respond. It has its status in memory, and reads little of a log.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// Some hundred lines.
-const TAIL_BYTES: u64 = 16 << 10;
+/// Some hundred lines, beside one for each member of a large mesh.
+const TAIL_BYTES: u64 = 64 << 10;
 
 /// How a grant names a plugin among its media types.
 const GRANTED_PLUGIN: &str = "plugin/";

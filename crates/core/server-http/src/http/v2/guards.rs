@@ -38,21 +38,14 @@ async fn require_keeper_of_advisories(call: &Call<'_>, repository: &RepositoryNa
     Err(call.refusal(Box::new(missing)).await)
 }
 
-/// The archives of plugins stay for as long as a resource holds them. Administrators may add some, as an import does.
-async fn require_keeper_of_archives(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
-    if repository.as_str() != gossamer_oci::PLUGIN_ARCHIVES {
-        return Ok(());
-    }
-    let user = call.user().holder();
-    if call.method() == http::Method::DELETE {
+/// The archives of plugins stay for as long as a resource holds them.
+fn require_archives_kept(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
+    if repository.as_str() == gossamer_oci::PLUGIN_ARCHIVES && call.method() == http::Method::DELETE {
         return Err(Failure::ReadOnly(format!(
             "{repository} has the archives of plugins, which go with their plugin: use `gossamer plugin remove`"
         )));
-    } else if call.state.guard.allows(&user, Action::Administer, Target::Mesh).await {
-        return Ok(());
     }
-    let missing = Missing::new(&user, Action::Administer, None).needed_to("upload the archive of a plugin");
-    Err(call.refusal(Box::new(missing)).await)
+    Ok(())
 }
 
 /// Records the refusal. One request to a plugin can be about many files, so its user is told which is refused.

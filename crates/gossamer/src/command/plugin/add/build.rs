@@ -82,6 +82,7 @@ async fn for_sidecar(manifest: &Path, platform: Platform) -> anyhow::Result<Buil
 
 /// Without cgo, the program needs no library of this machine.
 async fn build_go(module: &Path, platform: &Platform) -> anyhow::Result<()> {
+    eprintln!("Building {} for {platform}", module.display());
     let mut command = Command::new("go");
     command.args(["build", "-buildvcs=false", "-trimpath"]).env("CGO_ENABLED", "0").current_dir(module);
     if let Platform::Of { os, arch } = platform {

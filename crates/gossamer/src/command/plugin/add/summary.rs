@@ -66,6 +66,10 @@ impl Summary {
         })
     }
 
+    pub(super) fn only_subscribes(&self) -> bool {
+        self.claims.is_empty() && matches!(self.subscription, Some(Some(_)))
+    }
+
     /// With JSON it goes to standard error, where it still comes before the change.
     pub(super) fn print(&self, canary: Option<u8>, output: Output) {
         for line in self.sentences(canary) {

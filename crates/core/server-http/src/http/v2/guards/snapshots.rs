@@ -27,7 +27,7 @@ pub(in crate::http::v2) async fn require_mutable(
     repository: &RepositoryName,
 ) -> Result<(), Failure> {
     super::require_keeper_of_advisories(call, repository).await?;
-    super::require_keeper_of_archives(call, repository).await?;
+    super::require_archives_kept(call, repository)?;
     let is_plugin = matches!(call.principal, Principal::Plugin(_)) && repository.plugin().is_some();
     if is_plugin && call.delegated.is_none() {
         return Ok(());
