@@ -15,12 +15,15 @@ use crate::proto::mesh::v1 as proto;
 /// As much as one call carries. Cores keep all plugins together below it.
 const BYTES_MAX: usize = 4 << 20;
 
-const REQUEST_BYTES_MAX: usize = 1 << 10;
+/// For the thousand plugins that a catalog may have.
+const REQUEST_BYTES_MAX: usize = 256 << 10;
 
 /// The request of [`crate::method::ASSIGNMENTS`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignmentsRequest {
     pub agent: String,
+    /// The archive of each plugin that has last served on this agent.
+    pub served: BTreeMap<PluginName, Digest>,
 }
 
 /// All that one catalog wants one agent to run. Agents store it in this encoding.
@@ -71,12 +74,16 @@ pub struct ArchiveRequest {
 
 impl AssignmentsRequest {
     pub fn encode(&self) -> Bytes {
-        codec::encode(&proto::AssignmentsRequest { agent: self.agent.clone() })
+        let served = self.served.iter().map(|(plugin, it)| (plugin.to_string(), codec::digest_to_wire(it)));
+        codec::encode(&proto::AssignmentsRequest { agent: self.agent.clone(), served: served.collect() })
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, InvalidMessage> {
-        let proto::AssignmentsRequest { agent } = codec::decode(bytes, REQUEST_BYTES_MAX)?;
-        Ok(Self { agent })
+        let proto::AssignmentsRequest { agent, served } = codec::decode(bytes, REQUEST_BYTES_MAX)?;
+        let served = served.iter().map(|(plugin, digest)| {
+            Ok((parse("served", plugin)?, codec::digest_from_wire("served", digest)?))
+        });
+        Ok(Self { agent, served: served.collect::<Result<_, InvalidMessage>>()? })
     }
 }
 

@@ -404,7 +404,7 @@ fn rollouts_keep_their_bytes() {
 fn assignments_keep_their_bytes() {
     use assignment::{Archive, ArchiveRequest, AssignedSecret, Assignment, Assignments, AssignmentsRequest};
     GOLDEN.bytes("methods.assignments", [method::ASSIGNMENTS, method::ARCHIVE].join(" "));
-    check!(AssignmentsRequest { agent: "depot".into() });
+    check!(AssignmentsRequest { agent: "depot".into(), served: [(parse("notes"), digest(1))].into() });
     check!(ArchiveRequest { plugin: parse("notes"), digest: digest(1), offset: 300 });
     let archive = Archive {
         digest: digest(1),

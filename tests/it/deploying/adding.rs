@@ -9,8 +9,7 @@ use super::shared_stores::SharedStores;
 use super::site;
 
 const HOST: &str = "host";
-const INIT: &str =
-    "echo a-long-password >password; gossamer init depot --user ada --password-file password --plugins static";
+const INIT: &str = "echo a-long-password >password; gossamer init depot --user ada --password-file password --plugins static";
 const LOG_IN: &str = "gossamer login --user ada --password-file password";
 const CURL: &str = "curl -sS --fail-with-body -m 60 -u admin:$(cat admin.token)";
 
@@ -51,7 +50,9 @@ fn serve_and_log_in(site: &Site) -> Process {
 }
 
 fn raise(site: &Site, version: &str) {
-    site.sh(&format!("jq '.mesh.version = \"{version}\"' notes/plugin.json >next; mv next notes/plugin.json"));
+    site.sh(&format!(
+        "jq '.mesh.version = \"{version}\"' notes/plugin.json >next; mv next notes/plugin.json"
+    ));
 }
 
 /// Uploads to `notes` at these ports in turn, and ends with the first failure.
@@ -71,8 +72,11 @@ fn end_load(site: &Site, mut load: Process) {
 /// The versions of the instances, and the plan's pin and canary.
 #[track_caller]
 fn assert_runs(site: &Site, versions: &str, plan: &str) {
-    let instances = r#"[.plugins[] | select(.name == "notes").instances[].version] | sort | debug | join(" ")"#;
-    site.eventually(&format!("gossamer mesh plugins --output json | jq -r '{instances}' | grep -x '{versions}'"));
+    let instances =
+        r#"[.plugins[] | select(.name == "notes").instances[].version] | sort | debug | join(" ")"#;
+    site.eventually(&format!(
+        "gossamer mesh plugins --output json | jq -r '{instances}' | grep -x '{versions}'"
+    ));
     let shown = "gossamer policy show notes --output json | jq -c '.plan | [.pin, .canary.percent]'";
     assert_eq!(site.sh(shown), plan);
 }
@@ -95,13 +99,20 @@ fn the_manual_takes_a_plugin_from_new_to_removed_without_a_failed_request() {
     let (manual, _serving) = (manual(), serve_and_log_in(&site));
     let files = site.sh("cat depot/*.toml depot/agent.token");
     let said = site.sh(manual.add);
-    assert!(said.contains("claims application/vnd.notes.v1") && said.contains("write artifacts/notes/**"), "{said}");
+    assert!(
+        said.contains("claims application/vnd.notes.v1") && said.contains("write artifacts/notes/**"),
+        "{said}"
+    );
     site.sh(&format!("{CURL} 127.0.0.1:5000/artifacts/nuget/api/v1/doc/format"));
     let load = start_load(&site, "5000");
 
-    site.sh(manual.settings);
-    site.sh(TELLING);
+    // The command then names no file, and the next upgrade changes nothing but the code.
+    site.sh(
+        r#"jq '.command = ["python3", "-m", "plugin"]' notes/plugin.json >next; mv next notes/plugin.json"#,
+    );
     raise(&site, "0.2.0");
+    site.sh(&format!("{}{}", manual.upgrade, manual.settings));
+    site.sh(TELLING);
     site.sh(manual.upgrade);
     assert_runs(&site, "0.2.0 0.2.0", NO_PLAN);
     assert_eq!(site.sh(manual.logs).matches("started with debug terces-a").count(), 2);
@@ -134,6 +145,12 @@ fn only_administrators_add_plugins_and_a_restored_registry_runs_them_again() {
     site.sh(&format!("gossamer plugin new notes --language python; {TELLING}"));
     site.sh("gossamer user create bob --password-file password
         gossamer rule set all --principals user/bob --repositories '**' --rights observe,pull,push,delete,configure");
+    site.refuses(
+        "cp key.txt notes; gossamer plugin add ./notes --secret API_KEY=notes/key.txt",
+        "be uploaded",
+    );
+    let with_key = "gossamer plugin add ./notes --variable GOSSAMER_NETRC=$PWD/depot/data/core/admin.token";
+    site.refuses(&format!("rm notes/key.txt; {with_key}"), "an added plugin cannot have");
     site.sh("gossamer plugin add ./notes --secret API_KEY=key.txt");
     for words in ["add ./notes", "add npm", "rollback notes", "logs notes", "remove notes"] {
         site.refuses(&format!("GOSSAMER_TOKEN=bob:a-long-password gossamer plugin {words}"), "403");
@@ -154,7 +171,8 @@ fn only_administrators_add_plugins_and_a_restored_registry_runs_them_again() {
 }
 
 fn start_agent(site: &Site, name: &str) -> Process {
-    let config = format!("data = '{name}'\njoin_file = '{name}.token'\nname = '{name}'\ncatalog_plugins = true\n");
+    let config =
+        format!("data = '{name}'\njoin_file = '{name}.token'\nname = '{name}'\ncatalog_plugins = true\n");
     site.write(format!("{name}.toml"), config);
     site.start(HOST, &format!("{name}.log"), &format!("exec gossamer agent --config {name}.toml"))
 }
@@ -192,5 +210,11 @@ fn two_agents_follow_two_cores_and_go_on_without_them() {
     site.eventually("grep -c 'started with None terces-a' edge/logs/notes.1.log | grep -x 3");
     let _second = start_second();
     site.eventually(&format!("{CURL} -T password 127.0.0.1:5010/artifacts/notes/docs/file"));
+
     assert!(edge.stop().success());
+    site.sh(&format!("{at_second} plugin remove notes"));
+    let mut edge = start_agent(&site, "edge");
+    site.eventually("test ! -e edge/catalog/notes");
+    assert!(edge.stop().success());
+    assert!(!site.sh(&format!("{at_second} policy list")).contains("notes"));
 }

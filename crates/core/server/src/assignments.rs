@@ -23,9 +23,9 @@ pub(crate) async fn list(
     if peer.id.role != Role::Agent {
         return Err(Refusal::new(RefusalKind::Forbidden, "only agents may ask this"));
     }
-    let AssignmentsRequest { agent } = AssignmentsRequest::decode(request).map_err(invalid)?;
+    let request = AssignmentsRequest::decode(request).map_err(invalid)?;
     let in_force = resources.latest().await.map_err(unavailable)?;
-    let plugins = in_force.assignments(&agent, &|plugin| may_run(peer, plugin), rollouts);
+    let plugins = in_force.assignments(&request, &|plugin| may_run(peer, plugin), rollouts);
     let plugins = plugins
         .ok_or_else(|| Refusal::new(RefusalKind::Unavailable, "this core cannot read one of the plugins"))?;
     Ok(Assignments { catalog: resources.catalog(), plugins }.encode())

@@ -212,7 +212,8 @@ impl Agent {
         let lock = gossamer_disk::Locked(take(&data)?);
         let (ledger, saved) = open_ledger(&config, &loaded)
             .map_err(|source| StartError::Directory { path: data.clone(), source })?;
-        let (catalog, assigned) = Catalog::open(&source, tools.program.clone());
+        let (mut catalog, assigned) = Catalog::open(&source, tools.program.clone());
+        let name = source.name();
         let (commands, asked) = mpsc::channel(WAITING_MAX);
         let (tell, news) = mpsc::channel(WAITING_MAX);
         let mesh = Mesh::new(will_join(&source));
@@ -224,7 +225,7 @@ impl Agent {
             survival: Survival::For(Duration::from_secs(config.survive_seconds)),
             news: tell,
         };
-        let owner = Owner {
+        let mut owner = Owner {
             data,
             supervisor: Supervisor::new(saved.last, StdRng::from_rng(&mut rand::rng())),
             file: Loaded::default(),
@@ -265,6 +266,7 @@ impl Agent {
             };
             mesh.set_join_file(config.join_file.clone());
             owner.tasks.spawn(mesh.clone().join(config.data.join("mesh"), handler, owner.drivers.clone()));
+            catalog.drop_removed(&mesh, &name, &mut owner.assigned).await;
         }
         owner.tasks.spawn(catalog.follow(agent.clone(), mesh));
         owner.tasks.spawn(replaced_files::follow(agent.clone(), owner.confining.clone()));

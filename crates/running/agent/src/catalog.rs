@@ -1,7 +1,7 @@
 //! Follows the catalog's plugins: asks the cores what to run, fetches it, and hands it to the supervision.
 //!
-//! Each plugin is a configuration of its own, with one process. So a change neither waits for another plugin nor reads
-//! the agent's own files again, which somebody may be editing.
+//! Each plugin is a configuration of its own, with one process. So a change neither waits until another plugin is
+//! ready nor reads the agent's own files again, which somebody may be editing.
 
 mod cores;
 pub(crate) mod progress;
@@ -15,10 +15,10 @@ use std::time::Duration;
 use gossamer_oci::PluginName;
 use gossamer_sdk::Chain;
 use gossamer_wire::agent_status::{AssignmentState, AssignmentStatus};
-use gossamer_wire::assignment::Assignment;
+use gossamer_wire::assignment::{Assignment, AssignmentsRequest};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use crate::agent::{Agent, ReloadError, Stopping};
@@ -26,7 +26,7 @@ use crate::config::{Loaded, Source};
 use crate::mesh::Mesh;
 use crate::restarts::now;
 use progress::{Followed, Progress};
-pub(crate) use store::DIRECTORY;
+pub(crate) use store::{DIRECTORY, is_its_manifest};
 use store::{Obstacle, Store};
 
 /// How soon an agent learns of a change.
@@ -34,6 +34,9 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// How often it looks at its processes while one is changing. A command is waiting for that.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// How long an agent that starts waits for a core, before it runs what it has stored.
+const FIRST_ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// The plugins of the catalog on one agent.
 pub(crate) struct Catalog {
@@ -67,6 +70,36 @@ impl Catalog {
         self.statuses.subscribe()
     }
 
+    /// Takes those out of `parts` that were removed while no agent ran, if a core says so soon. An instance that starts
+    /// only to be stopped would bring its routes back.
+    pub(crate) async fn drop_removed(
+        &mut self,
+        mesh: &Mesh,
+        agent: &str,
+        parts: &mut BTreeMap<String, Loaded>,
+    ) {
+        let asking = async {
+            while !parts.is_empty() && !self.ask(mesh, agent.to_owned()).await {
+                sleep(LOOK_EVERY).await;
+            }
+        };
+        drop(timeout(FIRST_ANSWER_MAX, asking).await);
+        for (name, _) in self.plugins.iter().filter(|(_, followed)| followed.target().is_none()) {
+            parts.remove(name.as_str());
+        }
+    }
+
+    /// Returns whether a core has answered.
+    async fn ask(&mut self, mesh: &Mesh, agent: String) -> bool {
+        let served = self.plugins.iter().filter_map(|(name, followed)| {
+            Some((name.clone(), followed.served.as_ref()?.archive.as_ref()?.digest))
+        });
+        let answers = cores::ask(mesh, &AssignmentsRequest { agent, served: served.collect() }).await;
+        let has_cores = !answers.is_empty();
+        progress::learn(&mut self.plugins, answers);
+        has_cores
+    }
+
     /// Returns once the agent has stopped.
     pub(crate) async fn follow(mut self, agent: Agent, mesh: Mesh) -> Stopping {
         let mut sources = agent.sources();
@@ -78,9 +111,7 @@ impl Catalog {
                 self.plugins.values_mut().for_each(Followed::unassign);
                 has_cores = true; // stopping needs none
             } else if next_question <= Instant::now() {
-                let answers = cores::ask(&mesh, &source.name()).await;
-                has_cores = !answers.is_empty();
-                progress::learn(&mut self.plugins, answers);
+                has_cores = self.ask(&mesh, source.name()).await;
                 next_question = Instant::now() + ASK_EVERY;
             }
             let is_changing = match self.reconcile(&agent, &mesh, &source, has_cores).await {

@@ -66,6 +66,8 @@ pub(crate) struct Rules {
     data: PathBuf,
     private: PrivatePaths,
     sockets: Vec<PathBuf>,
+    /// What the settings of added plugins name. It is not in `private`, since that must tell what they cannot have.
+    named_by_added: BTreeSet<PathBuf>,
     /// By the names of the processes that are confined.
     grants: BTreeMap<String, Grant>,
 }
@@ -84,6 +86,8 @@ struct Grant {
     directory: Option<PathBuf>,
     /// What it may read in that directory if it is hidden.
     mentioned: BTreeSet<PathBuf>,
+    /// Whether its manifest is from the catalog, and not from the owner of this machine.
+    is_added: bool,
 }
 
 /// Confines the processes of an agent. Cheap to clone.
@@ -154,10 +158,10 @@ impl Rules {
         private.protected.extend(drivers.programs());
         private.installed.extend(config.plugins.clone());
         let sockets = drivers.daemon_sockets();
-        let mut rules = Self { data: config.data.clone(), private, sockets, grants: BTreeMap::new() };
+        let mut rules = Self { data: config.data.clone(), private, sockets, ..Self::default() };
         for (process, own) in config.processes.iter().zip(&keys.process) {
             let Some(workload) = desired.workloads.get(&process.name) else { continue };
-            let mut grant = rules.grant(workload);
+            let mut grant = rules.grant(workload, catalog::is_its_manifest(&process.manifest));
             if process.installed.is_none() {
                 rules.private.hidden.insert(process.manifest.clone());
             }
@@ -179,7 +183,7 @@ impl Rules {
     }
 
     /// Also notes what `workload` names, to keep it from the others.
-    fn grant(&mut self, workload: &Workload) -> Grant {
+    fn grant(&mut self, workload: &Workload, is_added: bool) -> Grant {
         let manifest = &workload.manifest;
         let directory =
             manifest.config.get("working_directory").and_then(|value| value.as_str()).map(Path::new);
@@ -188,7 +192,7 @@ impl Rules {
             let found = manifest.environment.iter().find(|variable| variable.name.to_string() == name);
             found.map(|variable| variable.value.clone().into())
         };
-        let mut grant = Grant { driver: workload.driver.clone(), ..Grant::default() };
+        let mut grant = Grant { driver: workload.driver.clone(), is_added, ..Grant::default() };
         // The paths of a container mean nothing on this machine.
         if manifest.image_and_tag.is_none() {
             let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
@@ -208,7 +212,8 @@ impl Rules {
             grant.mentioned =
                 parts.filter(|part| !part.is_empty()).map(|part| whole(Path::new(part))).collect();
             self.private.protected.extend(grant.own_files.iter().cloned());
-            self.private.hidden.extend(named.iter().cloned());
+            let hidden = if is_added { &mut self.named_by_added } else { &mut self.private.hidden };
+            hidden.extend(named.iter().cloned());
             grant.given.extend(named.iter().cloned());
             // What only serves to join may be renewed every few minutes.
             let tokens =
@@ -219,7 +224,7 @@ impl Rules {
             grant.named = named;
             grant.directory = directory.map(Path::to_owned);
             // A plugin that could change its own manifest could have the agent give it any file.
-            if let Some(files) = directory.filter(|it| it.starts_with(self.data.join(catalog::DIRECTORY))) {
+            if let Some(files) = directory.filter(|_| is_added) {
                 self.private.hidden.insert(files.to_owned());
                 grant.readable.insert(files.to_owned());
             }
@@ -243,6 +248,7 @@ impl Rules {
     pub(crate) fn extend(&mut self, other: &Self) {
         self.private.hidden.extend(other.private.hidden.iter().cloned());
         self.private.protected.extend(other.private.protected.iter().cloned());
+        self.named_by_added.extend(other.named_by_added.iter().cloned());
         self.grants.extend(other.grants.clone());
     }
 
@@ -255,6 +261,19 @@ impl Rules {
 // === impl Grant ===
 
 impl Grant {
+    /// An added plugin gets nothing that is hidden by naming it. Its own files it reads anyway. Blocks.
+    fn keep_to_open_paths(&mut self, hidden: &BTreeSet<PathBuf>) -> Result<(), Error> {
+        let own = self.directory.as_deref().and_then(|directory| directory.canonicalize().ok());
+        let is_own = |real: &Path| own.as_ref().is_some_and(|own| real.starts_with(own));
+        self.given.retain(|path| path.canonicalize().is_ok_and(|real| !is_own(&real)));
+        let Some(path) = self.given.iter().find(|path| !is_open(path, hidden)) else { return Ok(()) };
+        let reason = format!(
+            "an added plugin cannot have {}, which is hidden or contains what is: put the file elsewhere",
+            path.display()
+        );
+        Err(Error::refused("environment", reason))
+    }
+
     /// Gives the working directory. A hidden one, such as /etc/gossamer, is that of other nodes too, so there the process
     /// only reads what its manifest mentions. Blocks.
     fn add_directory(&self, hidden: &BTreeSet<PathBuf>, confinement: &mut Confinement) {
@@ -264,11 +283,17 @@ impl Grant {
             return confinement.add(Access::Given, [directory]);
         };
         // A word may be the name of a private file by chance.
-        let is_open =
+        let is_plain =
             |real: &PathBuf| real.ancestors().find(|above| hidden.contains(*above)) == Some(&directory);
         let mentioned = self.mentioned.iter().filter_map(|path| path.canonicalize().ok());
-        confinement.add(Access::Readable, mentioned.filter(is_open));
+        confinement.add(Access::Readable, mentioned.filter(is_plain));
     }
+}
+
+/// Whether the path exists, and neither lies in a hidden one nor contains one. Blocks.
+fn is_open(path: &Path, hidden: &BTreeSet<PathBuf>) -> bool {
+    let mut hidden = hidden.iter().filter_map(|path| path.canonicalize().ok());
+    path.canonicalize().is_ok_and(|real| hidden.all(|it| !real.starts_with(&it) && !it.starts_with(&real)))
 }
 
 /// The program of a command, and its script. Other files that it names may be data, which others write too.
@@ -376,10 +401,16 @@ impl RunConfinement {
         let mut confinement = Confinement::default();
         confinement.add(Access::Hidden, &self.rules.sockets);
         confinement.add(Access::Readable, notify);
-        let grant = self.grant.clone();
+        let mut grant = self.grant.clone();
+        let mut named_by_added = self.rules.named_by_added.clone();
         let home = home.to_owned();
         let confined = tokio::task::spawn_blocking(move || {
             paths.add_machine().map_err(Error::failed("learn what to hide from it"))?;
+            if grant.is_added {
+                grant.keep_to_open_paths(&paths.hidden)?;
+            }
+            named_by_added.retain(|path| is_open(path, &paths.hidden));
+            confinement.add(Access::Hidden, named_by_added);
             grant.add_directory(&paths.hidden, &mut confinement);
             confinement.add(Access::Hidden, &paths.hidden);
             confinement.add(Access::Protected, paths.protected.difference(&grant.own_files));

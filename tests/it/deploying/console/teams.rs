@@ -1,7 +1,7 @@
 //! From `init` to a team that works, in the browser alone.
 
-use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_test_stores::Postgres;
+use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::json;

@@ -92,6 +92,10 @@ impl Resources {
         let repository = repository()?;
         let manifest = self.registry.manifest(&repository, &tag(digest)?).await?;
         self.registry.delete_manifest(&repository, &manifest.digest, author(principal)).await?;
+        // Another core may have added it again meanwhile, and found it held.
+        if self.refresh().await?.archives().contains(digest) {
+            self.hold_archive(digest, principal).await?;
+        }
         Ok(())
     }
 }

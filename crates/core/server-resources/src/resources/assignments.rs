@@ -4,7 +4,7 @@ use std::num::NonZeroU16;
 
 use gossamer_oci::{Digest, PluginName};
 use gossamer_server_api::api;
-use gossamer_wire::assignment::{Archive, AssignedSecret, Assignment};
+use gossamer_wire::assignment::{Archive, AssignedSecret, Assignment, AssignmentsRequest};
 use gossamer_wire::rollout::Rollouts;
 
 use super::InForce;
@@ -12,20 +12,25 @@ use super::plugins::{Plugin, Settings};
 use super::state::Kind;
 
 impl InForce {
-    /// The plugins for an agent of this name, as far as it `may_run` them. None if one of them cannot be read, since
+    /// The plugins for an agent, as far as it `may_run` them. None if one of them cannot be read, since
     /// the agent would stop what the list leaves out.
     pub fn assignments(
         &self,
-        agent: &str,
+        AssignmentsRequest { agent, served }: &AssignmentsRequest,
         may_run: &dyn Fn(&PluginName) -> bool,
         rollouts: &Rollouts,
     ) -> Option<Vec<Assignment>> {
         let mut assignments = Vec::new();
         for (name, _) in self.0.of_kind(Kind::Plugin) {
             let plugin = name.parse().ok()?;
-            if may_run(&plugin)
-                && let Some(settings) = settings_for(agent, self.0.plugin(name)?, rollouts.get(&plugin))
-            {
+            if !may_run(&plugin) {
+                continue;
+            }
+            let stored = self.0.plugin(name)?;
+            if lacks_pinned_version(agent, stored, served.get(&plugin)) {
+                // No command may take this step on the way for its end.
+                assignments.push(Assignment { revision: 0, ..self.assignment(plugin, &stored.current)? });
+            } else if let Some(settings) = settings_for(agent, stored, rollouts.get(&plugin)) {
                 assignments.push(self.assignment(plugin, settings)?);
             }
         }
@@ -70,6 +75,16 @@ impl InForce {
             plugin,
         })
     }
+}
+
+/// An agent starts a canary beside what it runs. So a new one, or one that was away, first gets the present version.
+fn lacks_pinned_version(agent: &str, plugin: &Plugin, served: Option<&Digest>) -> bool {
+    let has_served = |settings: &Settings| {
+        settings.shown.archive.as_ref().is_some_and(|archive| archive.digest.parse().ok().as_ref() == served)
+    };
+    plugin.next_is_canary
+        && plugin.current.shown.runs_on(agent)
+        && !plugin.next.iter().chain([&plugin.current]).any(has_served)
 }
 
 /// An agent from which a rollout moves the plugin away keeps it until that is finished, so that some instance serves.

@@ -350,6 +350,8 @@ impl<'a> Draft<'a> {
         };
         if kind == Kind::Webhook {
             super::webhooks::hide_paths(&mut before, &mut after);
+        } else if kind == Kind::Plugin {
+            before.iter_mut().chain(&mut after).for_each(super::plugins::hide_logins);
         } else if let (Kind::Guard, Some(before), Some(after)) = (kind, &mut before, &mut after) {
             super::guards::hide_unchanged(before, after);
         }

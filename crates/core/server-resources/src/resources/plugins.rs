@@ -6,6 +6,7 @@ use gossamer_oci::{Digest, MediaType, PluginName};
 use gossamer_server_api::api;
 use semver::Version;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::Error;
 use super::draft::{Caller, Draft};
@@ -45,6 +46,20 @@ pub(super) struct Settings {
 
 pub(super) fn purpose(plugin: &str, variable: &str) -> String {
     format!("plugin {plugin} {variable}")
+}
+
+/// A change goes to the audit log, and the URL of a proxy often has its password.
+pub(super) fn hide_logins(plugin: &mut Value) {
+    for pointer in ["/settings/variables", "/next/variables"] {
+        let variables = plugin.pointer_mut(pointer).and_then(Value::as_object_mut);
+        for value in variables.into_iter().flat_map(|variables| variables.values_mut()) {
+            let parts = value.as_str().and_then(|text| text.split_once("://"));
+            if let Some((scheme, (_, host))) = parts.and_then(|(it, rest)| Some((it, rest.rsplit_once('@')?)))
+            {
+                *value = format!("{scheme}://(hidden)@{host}").into();
+            }
+        }
+    }
 }
 
 // === impl Plugin ===

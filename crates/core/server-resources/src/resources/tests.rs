@@ -231,7 +231,10 @@ fn an_owner_changes_only_the_members_and_robots_of_their_own_team() {
     }
     assert_refused(as_owner(Kind::Team, "shop", with("robot/web/ci")), "another team");
     assert_refused(as_owner(Kind::Team, "shop", with("user/typo")), "no user typo");
-    assert_refused(world.change(Some("shop"), |draft, caller| draft.apply(caller, &[], true)), "administer");
+    assert_refused(
+        world.change(Some("shop"), |draft, caller| draft.apply(caller, &[], &Kind::ALL)),
+        "administer",
+    );
     assert_refused(
         world.change(Some("shop"), |draft, caller| draft.delete(caller, Kind::Team, "shop")),
         "administer",

@@ -18,7 +18,7 @@ const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
 const FAILURE_LINES: usize = 30;
 
 /// A program that floods its log must not keep the command from ending.
-const FAILURE_PAGES_MAX: usize = 64;
+const PAGES_MAX: usize = 64;
 
 /// The libraries with which every plugin takes part in the mesh.
 const MESH_CRATES: [&str; 3] = ["gossamer_cluster", "gossamer_node", "gossamer_sdk"];
@@ -46,6 +46,7 @@ pub(super) async fn run(name: &str, follows: bool, api: &Api, output: Output) ->
             .into());
     }
     let mut unheard = Vec::new();
+    let mut pages = 1;
     loop {
         for line in &log.lines {
             match output {
@@ -55,13 +56,14 @@ pub(super) async fn run(name: &str, follows: bool, api: &Api, output: Output) ->
             }
         }
         let silent = format!("these agents have not answered: {}", log.unheard.join(", "));
-        if !follows {
+        if !follows && (log.lines.is_empty() || pages == PAGES_MAX) {
             anyhow::ensure!(log.unheard.is_empty(), Failure::new(Class::Unavailable, silent));
             return Ok(());
-        } else if log.unheard != unheard && !log.unheard.is_empty() {
+        } else if follows && log.unheard != unheard && !log.unheard.is_empty() {
             eprintln!("gossamer: {silent}");
         }
         unheard = log.unheard;
+        pages += 1;
         if log.lines.is_empty() {
             tokio::time::sleep(FOLLOW_PAUSE).await;
         }
@@ -90,7 +92,7 @@ pub(super) async fn show_failure(
     mut position: String,
 ) {
     let mut lines = Vec::new();
-    for _ in 0..FAILURE_PAGES_MAX {
+    for _ in 0..PAGES_MAX {
         let Ok(log) = after(api, name, position).await else { break };
         if log.lines.is_empty() {
             break;
@@ -159,7 +161,8 @@ mod tests {
     fn only_the_usual_lines_of_the_mesh_are_routine() {
         let record = |level: &str, target: &str| json!({ "level": level, "target": target }).to_string();
         assert!(is_routine(&line(&record("INFO", "gossamer_cluster::shell"))));
-        for text in [record("WARN", "gossamer_sdk"), record("INFO", "notes"), "INFO gossamer_sdk".to_owned()] {
+        for text in [record("WARN", "gossamer_sdk"), record("INFO", "notes"), "INFO gossamer_sdk".to_owned()]
+        {
             assert!(!is_routine(&line(&text)), "{text}");
         }
     }

@@ -58,6 +58,11 @@ fn revision(plugin: &PluginResource) -> anyhow::Result<u64> {
     plugin.revision.as_deref().unwrap_or_default().parse().context("the core's answer has no revision")
 }
 
+/// Whether the rollout under way is itself a rollback, which was interrupted.
+fn is_rollback(present: &PluginResource, next: &PluginSettings) -> bool {
+    !present.next_is_canary && next.archive == present.previous && next.archive != present.settings.archive
+}
+
 // === the commands ===
 
 impl Rollout<'_> {
@@ -86,7 +91,10 @@ impl Rollout<'_> {
     pub(super) async fn roll_back(&self) -> anyhow::Result<()> {
         let Self { name, .. } = self;
         let present = self.present().await?;
-        if present.next.is_some() {
+        if let Some(next) = present.next.as_ref().filter(|next| is_rollback(&present, next)) {
+            self.complete(&present, logs::end(self.api, name).await?).await?;
+            return self.report(next, "serves again");
+        } else if present.next.is_some() {
             self.cancel(&present).await?;
             return self.report(&present.settings, "serves all repositories");
         }
@@ -132,7 +140,10 @@ impl Rollout<'_> {
         let created: PluginResource =
             api.call(api.request(Method::PUT, &resource_path(name)).json(&wanted)).await?.typed;
         let goal = Goal::Serving(revision(&created)?, &created.settings);
-        let Err(setback) = agents::wait(api, name, goal).await? else { return Ok(()) };
+        let served = agents::wait(api, name, goal).await?;
+        let is_own = find(api, name).await?.is_some_and(|now| now.revision == created.revision);
+        ensure!(is_own, "somebody has changed {name} meanwhile: see `gossamer mesh agents`");
+        let Err(setback) = served else { return Ok(()) };
         let failure = self.explain(&created.settings, setback, false, position).await;
         let undone = async {
             remove::stop(api, name).await?;
@@ -169,6 +180,8 @@ impl Rollout<'_> {
         };
         let begun = match begun.await {
             Ok(begun) => begun,
+            // The pin holds back the canary of another command, or this one if only the answer was lost.
+            Err(error) if find(api, name).await?.is_some_and(|now| now.next_is_canary) => return Err(error),
             Err(error) => return self.ask(PolicyCommand::Unpin).await.and(Err(error)),
         };
         let failure = match agents::wait(api, name, Goal::Trial(revision(&begun)?, &next)).await? {

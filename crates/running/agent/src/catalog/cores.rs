@@ -20,9 +20,9 @@ use crate::mesh::Mesh;
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// The answers of the cores that gave one. Older cores give none.
-pub(super) async fn ask(mesh: &Mesh, agent: &str) -> Vec<Assignments> {
+pub(super) async fn ask(mesh: &Mesh, request: &AssignmentsRequest) -> Vec<Assignments> {
     let Some(cluster) = mesh.cluster() else { return Vec::new() };
-    let request = AssignmentsRequest { agent: agent.to_owned() }.encode();
+    let request = request.encode();
     let calls = cores(&cluster).into_iter().map(|core| {
         timeout(ANSWER_MAX, cluster.call_having(core, Role::Core, method::ASSIGNMENTS, request.clone()))
     });

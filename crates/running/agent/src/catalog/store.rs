@@ -61,6 +61,8 @@ pub(super) enum Obstacle {
     Secret(String),
     #[error("its archive has {0}, which is not what the catalog says")]
     Mismatch(String),
+    #[error("its manifest names {0}, which is not in its archive")]
+    Elsewhere(PathBuf),
     #[error(transparent)]
     Manifest(#[from] InvalidProgram),
     #[error(transparent)]
@@ -135,7 +137,7 @@ impl Store {
         let manifest = self.write_manifest(adopted).map_err(io::Error::other)?;
         for entry in fs::read_dir(files)? {
             let entry = entry?;
-            if entry.file_name().to_string_lossy().starts_with(GENERATED) && entry.path() != manifest {
+            if is_its_manifest(&entry.path()) && entry.path() != manifest {
                 remove(&entry.path())?;
             }
         }
@@ -203,6 +205,7 @@ impl Store {
             let manifest = json!({ "name": plugin, "command": [self.program, "plugin", "run", plugin] });
             Program::parse(&files.join(MANIFEST), manifest.to_string())?
         };
+        require_own_files(&own, &files)?;
         let text = with_variables(&own, assignment).map_err(io::Error::other)?;
         let path = files.join(format!("{GENERATED}{}.json", Digest::sha256(text.as_bytes()).hex()));
         if !path.exists() {
@@ -217,6 +220,24 @@ impl Store {
 
     fn files(&self, plugin: &PluginName, archive: Option<&Archive>) -> PathBuf {
         self.of(plugin).join(archive.map_or("bundled".to_owned(), |it| it.digest.hex().to_string()))
+    }
+}
+
+/// Whether the path is that of a manifest that was written for an added plugin.
+pub(crate) fn is_its_manifest(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(GENERATED))
+}
+
+/// A confined process gets its working directory and the files of its section `mesh`, so they must be its own.
+fn require_own_files(program: &Program, files: &Path) -> Result<(), Obstacle> {
+    let own = files.canonicalize()?;
+    let directory = program.manifest.config.get("working_directory").and_then(Value::as_str);
+    let directory = directory.filter(|_| program.manifest.image_and_tag.is_none()).map(PathBuf::from);
+    let is_own =
+        |path: &&PathBuf| path.is_absolute() && path.canonicalize().is_ok_and(|it| it.starts_with(&own));
+    match program.mesh_files().iter().chain(&directory).find(|path| !is_own(path)) {
+        Some(path) => Err(Obstacle::Elsewhere(path.clone())),
+        None => Ok(()),
     }
 }
 

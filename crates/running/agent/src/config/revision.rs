@@ -7,6 +7,7 @@ use gossamer_drivers::manifest::Argument;
 use gossamer_oci::{Algorithm, Hasher};
 
 use super::Process;
+use crate::catalog;
 use crate::program::Program;
 use crate::sidecar::MeshConfig;
 
@@ -25,7 +26,7 @@ pub(super) fn of(process: &Process, program: &Program) -> String {
     };
     add(text);
     add(&format!("{driver:?} {plugin:?} {media_types:?}"));
-    if installed.is_some() {
+    if installed.is_some() || catalog::is_its_manifest(&process.manifest) {
         // The path names the release, of which any file may have changed.
         add(&process.manifest.display().to_string());
     }

@@ -1,6 +1,7 @@
 //! Plugins as resources, their rollouts, and what agents are told of them.
 
 use gossamer_oci::Digest;
+use gossamer_wire::assignment::AssignmentsRequest;
 use gossamer_wire::rollout::{Rollout, Rollouts};
 
 use super::*;
@@ -9,6 +10,12 @@ use super::*;
 fn settings(version: &str, mut more: Value) -> Value {
     more["archive"] = json!({ "digest": Digest::sha256(version.as_bytes()), "version": version });
     more
+}
+
+/// Of an agent on which this version of `notes` has served.
+fn request(agent: &str, served: &str) -> AssignmentsRequest {
+    let served = [("notes".parse().unwrap(), Digest::sha256(served.as_bytes()))].into();
+    AssignmentsRequest { agent: agent.to_owned(), served }
 }
 
 impl World {
@@ -29,7 +36,12 @@ impl World {
 
     /// The version and the secrets of each plugin that this agent gets.
     fn assigned(&self, agent: &str, rollouts: &Rollouts) -> String {
-        let assignments = InForce(Arc::new(self.state())).assignments(agent, &|_| true, rollouts).unwrap();
+        self.assigned_after(agent, "1.0.0", rollouts)
+    }
+
+    fn assigned_after(&self, agent: &str, served: &str, rollouts: &Rollouts) -> String {
+        let request = request(agent, served);
+        let assignments = InForce(Arc::new(self.state())).assignments(&request, &|_| true, rollouts).unwrap();
         let words = assignments.into_iter().flat_map(|it| {
             let secrets = it.secrets.into_values().map(|secret| secret.value.unwrap_or("?".to_owned()));
             it.archive.map(|archive| archive.version.to_string()).into_iter().chain(secrets)
@@ -104,7 +116,7 @@ fn an_agent_keeps_the_earlier_settings_while_a_plugin_moves_away_and_gets_them_b
 fn an_agent_is_told_nothing_beyond_its_grant_and_nothing_at_all_if_a_plugin_is_unreadable() {
     let mut world = World::with_notes();
     let told = |world: &World, may_run| {
-        InForce(Arc::new(world.state())).assignments("a", &|_| may_run, &Rollouts::new())
+        InForce(Arc::new(world.state())).assignments(&request("a", "1.0.0"), &|_| may_run, &Rollouts::new())
     };
     assert_eq!(told(&world, false), Some(Vec::new()));
     world.rows[0].record = r#"{"of a later release": true}"#.to_owned();
@@ -131,4 +143,24 @@ fn mistakes_are_refused_with_their_cause() {
     let same = json!({ "step": "begin", "next": settings("1.0.0", json!({})), "is_canary": true });
     assert_refused(world.step(same), "a version after 1.0.0");
     assert_refused(world.put_as(Some("shop"), Kind::Plugin, "npm", json!({})), "administer");
+}
+
+#[test]
+fn an_agent_gets_a_canary_only_once_the_present_version_has_served_there() {
+    let mut world = World::with_notes();
+    world.step(json!({ "step": "begin", "next": settings("2.0.0", json!({})), "is_canary": true })).unwrap();
+    let assigned =
+        ["0.9.0", "1.0.0", "2.0.0"].map(|served| world.assigned_after("a", served, &Rollouts::new()));
+    assert_eq!(assigned, ["1.0.0 first", "2.0.0", "2.0.0"]);
+}
+
+#[test]
+fn the_record_of_a_change_has_no_login_of_a_url() {
+    let variables =
+        json!({ "variables": { "HTTPS_PROXY": "http://ada:p@ss@proxy:3128", "MAIL": "ada@example.org" } });
+    let mut plugin = json!({ "settings": variables, "next": variables });
+    crate::resources::plugins::hide_logins(&mut plugin);
+    let hidden =
+        json!({ "variables": { "HTTPS_PROXY": "http://(hidden)@proxy:3128", "MAIL": "ada@example.org" } });
+    assert_eq!(plugin, json!({ "settings": hidden, "next": hidden }));
 }

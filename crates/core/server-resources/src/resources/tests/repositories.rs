@@ -117,7 +117,7 @@ fn one_team_cannot_use_up_the_settings_of_all() {
     let document =
         |number| Document::parse(Kind::Repository, &format!("shop/{number}"), public.clone()).unwrap();
     let many: Vec<_> = (0..1_000).map(document).collect();
-    world.change(None, |draft, caller| draft.apply(caller, &many, false)).unwrap();
+    world.change(None, |draft, caller| draft.apply(caller, &many, &[])).unwrap();
     assert!(
         world
             .put_as(Some("shop"), Kind::Repository, SHOP, public.clone())

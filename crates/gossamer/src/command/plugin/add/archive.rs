@@ -31,6 +31,8 @@ pub(super) struct Packed {
     pub(super) digest: Digest,
     pub(super) bytes: u64,
     pub(super) files: usize,
+    /// Where its files are on this machine.
+    places: Vec<PathBuf>,
 }
 
 /// Files by their paths in the archive, each with its place on this machine.
@@ -87,7 +89,15 @@ impl Packed {
         let mut hashing = archive.into_inner()?.finish()?;
         hashing.flush()?;
         let bytes = file.as_file().metadata()?.len();
-        Ok(Self { file, digest: hashing.hasher.finish(), bytes, files: files.len() + 1 })
+        let places = files.iter().map(|(_, place)| place.clone()).collect();
+        Ok(Self { file, digest: hashing.hasher.finish(), bytes, files: files.len() + 1, places })
+    }
+
+    /// Whether the content of this file is in the archive.
+    pub(super) fn has(&self, file: &Path) -> bool {
+        let Ok(real) = file.canonicalize() else { return false };
+        let mut alike = self.places.iter().filter(|place| place.file_name() == real.file_name());
+        alike.any(|place| place.canonicalize().is_ok_and(|it| it == real))
     }
 
     pub(super) fn path(&self) -> &Path {

@@ -1,5 +1,7 @@
 //! The settings that a plugin has after the flags of `plugin add`. What they do not name stays.
 
+use std::path::Path;
+
 use anyhow::{Context as _, ensure};
 use gossamer_server::api::{PluginResource, PluginSettings, Secret};
 
@@ -31,6 +33,10 @@ pub(super) fn wanted(
         let (name, file) = pair.split_once('=').context("write --secret NAME=FILE")?;
         // The path is not repeated: it may be the secret itself.
         let value = read(file).with_context(|| format!("cannot read the file of the secret {name}"))?;
+        ensure!(
+            built.is_none_or(|built| !built.packed.has(Path::new(file))),
+            "the file of the secret {name} would be uploaded with the plugin: move it out of the plugin's directory"
+        );
         ensure!(!value.is_empty(), "the file of the secret {name} is empty");
         remove(&mut settings, name);
         settings.secrets.push(name.to_owned());
