@@ -372,6 +372,7 @@ const IMPURE: &[&str] = &["tokio", "Instant::now", "SystemTime::now", "now_utc",
 /// The files that may rename, and what: things that are not written in one piece.
 const RENAMERS: &[(&str, &str)] = &[
     ("gossamer-node/src/private_paths.rs", "moves aside a directory that another user has made"),
+    ("running/agent/src/catalog/store.rs", "the directory of an archive"),
     ("running/agent/src/control.rs", "a socket"),
     ("running/agent/src/homes.rs", "directories"),
     ("running/install/src/go.rs", "a program that was built"),

@@ -429,7 +429,7 @@ pub(crate) enum Plugin {
     Publish(PluginShare),
     /// Install exactly what was published in the core's registry.
     Sync(PluginShare),
-    /// Remove a plugin from the mesh: its routes, pins, claims, waiting events and dead letters. Its artifacts stay. An
+    /// Remove a plugin from the mesh: its routes, its pinned version and its undelivered events. Its artifacts stay. An
     /// added plugin is stopped; any other must be stopped first.
     Remove {
         /// Name of the plugin, as in `/artifacts/NAME/…`.

@@ -22,6 +22,9 @@ const DESCRIPTION_MAX: Duration = Duration::from_secs(10);
 /// The manifest in the directory of a plugin.
 pub(crate) const MANIFEST: &str = "plugin.json";
 
+/// All names under which it is found there.
+pub(crate) const MANIFESTS: [&str; 3] = [MANIFEST, "plugin.yaml", "plugin.yml"];
+
 /// How the process of a plugin is started.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
@@ -169,8 +172,8 @@ impl Program {
 pub(crate) fn manifest_at(path: &Path) -> Option<PathBuf> {
     let is_manifest =
         path.extension().is_some_and(|end| ["json", "yaml", "yml"].iter().any(|known| end == *known));
-    let beside =
-        Some(path.join(MANIFEST)).filter(|manifest| manifest.is_file() && !path.join("Cargo.toml").exists());
+    let mut usual = MANIFESTS.iter().map(|name| path.join(name));
+    let beside = usual.find(|manifest| manifest.is_file()).filter(|_| !path.join("Cargo.toml").exists());
     beside.or((is_manifest && !path.is_dir()).then(|| path.to_owned()))
 }
 

@@ -88,9 +88,9 @@ fn what_does_not_start_changes_nothing(site: &Site) {
     site.refuses_with_all("gossamer plugin add ./broken", &["out of ink", "notes 0.2.0 serves as before"]);
     site.refuses_with_all("gossamer plugin add ./broken --canary 10", &["out of ink", "serves as before"]);
     assert_runs(site, "0.2.0 0.2.0", NO_PLAN);
-    site.sh("gossamer plugin new other --language python; cp broken/plugin.py other");
-    site.refuses_with_all("gossamer plugin add ./other", &["out of ink", "Nothing was added"]);
-    assert!(!site.sh("gossamer export; gossamer mesh agents; gossamer policy list").contains("other"));
+    site.sh("gossamer plugin new stray --language python; cp broken/plugin.py stray");
+    site.refuses_with_all("gossamer plugin add ./stray", &["out of ink", "Nothing was added"]);
+    assert!(!site.sh("gossamer export; gossamer mesh agents; gossamer policy list").contains("stray"));
 }
 
 #[test]
@@ -158,6 +158,14 @@ fn only_administrators_add_plugins_and_a_restored_registry_runs_them_again() {
     let as_bob = "curl -sS --fail-with-body -u bob:a-long-password 127.0.0.1:5000/v2/gossamer.plugins";
     site.refuses(&format!("{as_bob}/blobs/uploads/ -X POST"), "403");
     site.refuses(&format!("{as_bob}/tags/list"), "403");
+    site.sh("gossamer access-token create ci --repositories '**' --rights pull,push >ci.token
+        gossamer access-token create ship --repositories '**' --rights administer,push >ship.token
+        cp -r notes second; echo >>second/plugin.py; GOSSAMER_TOKEN_FILE=ship.token gossamer plugin add ./second");
+    site.refuses(
+        &format!("{}/tags/list", as_bob.replace("bob:a-long-password", "ci:$(cat ci.token)")),
+        "403",
+    );
+    site.refuses("cp notes/* depot; gossamer plugin add ./depot", "private");
     site.refuses("gossamer repo delete gossamer.plugins --yes", "gossamer plugin");
 
     site.sh("gossamer export | grep -v ^stamp | sed '/^\\[\\[plugins/,$d' >old.toml; gossamer apply -f old.toml --prune --yes");

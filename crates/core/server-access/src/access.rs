@@ -367,7 +367,7 @@ impl Access {
         repository: Option<&RepositoryName>,
     ) -> Option<Arc<Trail>> {
         let question = self.question(&principal.into(), action, repository);
-        self.rules.load_full().authz.trail(&question.for_policy()).await
+        self.rules.load_full().authz.trail(&question.about_code().unwrap_or(question)).await
     }
 
     /// Like [`trail`](Self::trail), for the very question that was refused.
@@ -376,7 +376,7 @@ impl Access {
         let question = self.question(&missing.principal, missing.action, missing.repository.as_ref());
         let Missing { tag, right, is_included, .. } = missing;
         let question = Question { tag: tag.as_ref(), right: *right, is_included: *is_included, ..question };
-        self.rules.load_full().authz.trail(&question.for_policy()).await
+        self.rules.load_full().authz.trail(&question.about_code().unwrap_or(question)).await
     }
 
     /// The access policy that this was created with.
@@ -423,6 +423,10 @@ impl Access {
     }
 
     async fn try_answer(&self, principal: &Principal, question: Question<'_>) -> Option<bool> {
+        if let Some(administering) = question.about_code() {
+            let is_covered = principal.covers(&question) && principal.holder().covers(&administering);
+            return if is_covered { Box::pin(self.decide(administering)).await } else { Some(false) };
+        }
         // A client has one login for a host, so a token's scope does not keep it from what visitors may pull.
         let is_covered = principal.covers(&question) && self.rules.load().managed.teams.confine(&question);
         if !is_covered && !Box::pin(self.is_public_pull(&question)).await? {
@@ -440,7 +444,6 @@ impl Access {
 
     /// The policy's answer, whatever the scope of a token is.
     async fn decide(&self, question: Question<'_>) -> Option<bool> {
-        let question = question.for_policy();
         let rules = self.rules.load();
         // Jobs and plugins act for users without their credentials, so refusing those is not enough.
         if rules.managed.is_disabled(&question.principal) {

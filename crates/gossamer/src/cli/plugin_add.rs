@@ -4,7 +4,7 @@ use clap::Args;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct PluginAdd {
-    /// The path of a plugin, such as `./notes`: its directory, its manifest, or a program built with the SDK. Or the
+    /// The path of a plugin, such as `./notes`: its directory, or a program built with the SDK. Or the
     /// name of a bundled plugin, or of one that was added before, whose settings then change.
     pub plugin: String,
     /// How many instances each agent runs. Default: as before, or 1.

@@ -140,8 +140,8 @@ pub(crate) struct Apply {
     /// A file as `gossamer export` writes it, in TOML or JSON; `-` reads standard input.
     #[arg(long, short)]
     pub file: PathBuf,
-    /// Also delete the users, teams, rules and webhooks that the file does not have, and reset the settings of other
-    /// repositories and caches. Only for administrators.
+    /// Also delete the users, teams, rules, webhooks and plugins that the file does not have, and reset the settings of
+    /// other repositories and caches. Only for administrators.
     #[arg(long)]
     pub prune: bool,
     /// Only show what would change.

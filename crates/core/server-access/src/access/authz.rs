@@ -232,13 +232,13 @@ impl<'a> Question<'a> {
         }
     }
 
-    /// What the policy is asked. The code of added plugins is for administrators, so that a rule for `**`, as of a
-    /// public registry, does not open it. Plugins read it like every repository, since they may get its events.
-    pub(super) fn for_policy(self) -> Self {
-        let is_code = self.repository.is_some_and(|name| name.as_str() == gossamer_oci::PLUGIN_ARCHIVES);
+    /// What is asked in its place. The code of added plugins is for administrators, so that a rule or a token for `**`
+    /// does not open it. Plugins read it like every repository, since they may get its events.
+    pub(super) fn about_code(&self) -> Option<Self> {
+        self.repository.filter(|name| name.as_str() == gossamer_oci::PLUGIN_ARCHIVES)?;
         let is_node = matches!(self.principal, Principal::Core)
             || (matches!(self.principal, Principal::Plugin(_)) && self.action == Action::Pull);
-        if is_code && !is_node { Self::of(&self.principal, Action::Administer, None) } else { self }
+        (!is_node).then(|| Self::of(&self.principal, Action::Administer, None))
     }
 
     /// The repository that is asked about, or that the part which is asked about belongs to.

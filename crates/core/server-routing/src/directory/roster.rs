@@ -187,7 +187,11 @@ impl<P: Clone> Roster<P> {
         for ((name, version), active) in &self.planned {
             let plugin = plugins.entry(name.clone()).or_insert_with(unknown);
             let is_known = |known: &Active<P>| known.announcement.version == *version;
-            if !plugin.candidates.iter().any(is_known) && self.is_free(active) {
+            // Without a pin the highest candidate is routed by, which must not be one that only a plan keeps.
+            let would_win = !self.preferences.pins.contains_key(name)
+                && plugin.candidates.iter().map(|known| &known.announcement.version).max() < Some(version)
+                && !plugin.candidates.is_empty();
+            if !plugin.candidates.iter().any(is_known) && !would_win && self.is_free(active) {
                 plugin.candidates.push(active.clone());
             }
         }

@@ -33,7 +33,13 @@ pub(in crate::command) async fn run(options: PluginAdd, api: &Api, output: Outpu
         None => None,
     };
     let name = built.as_ref().map_or(&options.plugin, |built| &built.name).clone();
-    let present = rollout::find(api, &name).await?;
+    let rollout = Rollout { api, name: &name, output };
+    let mut present = rollout::find(api, &name).await?;
+    if let Some(interrupted) =
+        present.take_if(|it| !options.dry_run && agents::all_serve_next(&all_agents, it))
+    {
+        present = Some(rollout.finish(&interrupted).await?);
+    }
     let is_plain_request = built.is_none() && present.is_none() && !options.has_settings();
     if is_plain_request && (agents::has_in_file(&all_agents, &name) || has_instances(api, &name).await?) {
         let sentence = format!("{name} runs already, without having been added. Nothing was changed.");
@@ -46,7 +52,6 @@ pub(in crate::command) async fn run(options: PluginAdd, api: &Api, output: Outpu
     if options.dry_run {
         return report(output, &summary.json(false), "Nothing was changed.");
     }
-    let rollout = Rollout { api, name: &name, output };
     let is_changed = match present {
         Some(present) => {
             change(&rollout, present, settings, (built.as_ref(), options.canary), &all_agents).await?

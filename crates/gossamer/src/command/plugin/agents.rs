@@ -10,13 +10,14 @@ use gossamer_server::api::{AgentState, AgentStates, AssignedPlugin, PluginResour
 use gossamer_wire::agent_status::AssignmentState;
 use tokio::time::{Instant, sleep};
 
+use super::rollout::{find, revision};
 use crate::api::Api;
 use crate::exit::{Class, Failure};
 use crate::print::visible;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a command waits while nothing changes. An agent gives a program that hangs two attempts of 75 s.
+/// How long a command waits while nothing changes. An agent gives a program that hangs 75 s, unless its manifest asks for more.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 /// How long it goes on while the core or all agents are away, as during a restart.
@@ -85,6 +86,13 @@ pub(super) fn platform(agents: &[AgentState], named: Option<&[String]>) -> Optio
 
 pub(super) fn all_serve(agents: &[AgentState], plugin: &PluginResource) -> bool {
     matches!(judge(agents, &plugin.name, Goal::Serving(0, &plugin.settings)), Verdict::Reached)
+}
+
+/// Whether a rollout that is no canary lacks only its last step, as after Ctrl-C.
+pub(super) fn all_serve_next(agents: &[AgentState], plugin: &PluginResource) -> bool {
+    let next = plugin.next.as_ref().filter(|_| !plugin.next_is_canary);
+    let goal = next.zip(revision(plugin).ok()).map(|(next, revision)| Goal::Serving(revision, next));
+    goal.is_some_and(|goal| matches!(judge(agents, &plugin.name, goal), Verdict::Reached))
 }
 
 /// Why an agent would not run a plugin of the catalog, if it would not.
@@ -183,6 +191,9 @@ pub(super) async fn wait(api: &Api, plugin: &str, goal: Goal<'_>) -> anyhow::Res
         };
         if open != last {
             (last, changed) = (open, Instant::now());
+        }
+        if !matches!(goal, Goal::Gone) && matches!(find(api, plugin).await, Ok(None)) {
+            bail!("somebody has removed {plugin} meanwhile");
         }
         if changed.elapsed() >= PATIENCE {
             return Ok(Err(Setback {

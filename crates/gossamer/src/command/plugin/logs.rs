@@ -40,7 +40,7 @@ pub(super) struct Failed<'a> {
 pub(super) async fn run(name: &str, follows: bool, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut log = read(api, name, PluginLogQuery::default()).await?;
     if log.next.is_empty() && log.unheard.is_empty() && !follows {
-        let failure = Failure::new(Class::NotFound, format!("no agent has a log of {name}"));
+        let failure = Failure::new(Class::NotFound, format!("no agent in the mesh has a log of {name}"));
         return Err(failure
             .advise("Only agents with `catalog_plugins = true` show theirs: see `gossamer mesh agents`.")
             .into());
@@ -108,10 +108,14 @@ pub(super) async fn show_failure(
     }
 }
 
-/// The version that still serves writes to the same log, and would push the failure out of its end. The agent's reason
-/// is `INSTANCE: ` and the last words of the failed process.
+/// An agent's reason is `INSTANCE: ` and the last words of the failed process.
+pub(super) fn last_words(reason: &str) -> &str {
+    reason.split_once(": ").map_or(reason, |(_, words)| words)
+}
+
+/// The version that still serves writes to the same log, and would push the failure out of its end.
 fn up_to_failure<'a>(lines: &'a [PluginLogLine], reason: &str) -> &'a [PluginLogLine] {
-    let last_words = reason.split_once(": ").map_or(reason, |(_, words)| words);
+    let last_words = last_words(reason);
     let end = lines.iter().rposition(|line| line.line.ends_with(last_words)).map_or(lines.len(), |at| at + 1);
     lines.get(end.saturating_sub(FAILURE_LINES)..end).unwrap_or_default()
 }

@@ -21,7 +21,7 @@ const LEAVING_MAX: Duration = Duration::from_secs(20);
 
 pub(in crate::command) async fn run(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     let removed = format!(
-        "Removed the routes, pins, claims and lanes of {name}. Its artifacts stay: see `gossamer ls`."
+        "Removed {name}, with its routes and its undelivered events. Its artifacts stay: see `gossamer ls`."
     );
     if stop(api, name).await? {
         let json = json!({ "removed": name, "unheard": [] });
@@ -33,7 +33,7 @@ pub(in crate::command) async fn run(name: &str, api: &Api, output: Output) -> an
             );
         }
         forget_once_gone(api, name).await?;
-        return report(output, &json, &format!("Stopped {name}. {removed}"));
+        return report(output, &json, &removed);
     }
     let answer = forget(api, name).await.map_err(|mut error| {
         if let Some(failure) = error.downcast_mut::<Failure>().filter(|it| it.status == Some(StatusCode::CONFLICT)) {
@@ -69,7 +69,8 @@ pub(in crate::command) async fn forget_once_gone(api: &Api, name: &str) -> anyho
         };
         ensure!(
             Instant::now() < deadline,
-            error.context(format!("{name} is stopped, but an instance elsewhere keeps it in the mesh"))
+            error.context(format!("{name} is out of the catalog, but still runs, perhaps under an agent that is away; once it has stopped, \
+                 run this again"))
         );
         tokio::time::sleep(PAUSE).await;
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_oci::escape;
+use gossamer_oci::refusal::released;
 use gossamer_server::api::{
     Guard, Plan, Planned, PluginResource, PluginRollout, PluginSettings, Plugins, PolicyCommand,
     PolicyDetails, Routes,
@@ -17,7 +18,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::add::report;
-use super::agents::{self, Goal, PAUSE, Setback};
+use super::agents::{self, Goal, PAUSE, Placement, Setback};
 use super::{logs, remove};
 use crate::api::Api;
 use crate::bundled;
@@ -54,7 +55,7 @@ fn version(settings: &PluginSettings) -> Option<&String> {
     settings.archive.as_ref().map(|archive| &archive.version)
 }
 
-fn revision(plugin: &PluginResource) -> anyhow::Result<u64> {
+pub(super) fn revision(plugin: &PluginResource) -> anyhow::Result<u64> {
     plugin.revision.as_deref().unwrap_or_default().parse().context("the core's answer has no revision")
 }
 
@@ -105,6 +106,7 @@ impl Rollout<'_> {
         );
         let mut earlier = present.settings.clone();
         earlier.archive.clone_from(&present.previous);
+        Placement::of(name, &earlier, &agents::states(self.api).await?, None)?;
         self.replace(&present, earlier.clone()).await?;
         self.report(&earlier, "serves again")
     }
@@ -142,7 +144,7 @@ impl Rollout<'_> {
         let goal = Goal::Serving(revision(&created)?, &created.settings);
         let served = agents::wait(api, name, goal).await?;
         let is_own = find(api, name).await?.is_some_and(|now| now.revision == created.revision);
-        ensure!(is_own, "somebody has changed {name} meanwhile: see `gossamer mesh agents`");
+        ensure!(is_own, overtaken(name));
         let Err(setback) = served else { return Ok(()) };
         let failure = self.explain(&created.settings, setback, false, position).await;
         let undone = async {
@@ -223,19 +225,27 @@ impl Rollout<'_> {
     /// Makes `next` the settings once it serves everywhere, and otherwise drops it.
     async fn complete(&self, begun: &PluginResource, position: String) -> anyhow::Result<()> {
         let next = begun.next.as_ref().context("the core has not begun the rollout")?;
-        if let Err(setback) = agents::wait(self.api, self.name, Goal::Serving(revision(begun)?, next)).await?
-        {
+        let served = agents::wait(self.api, self.name, Goal::Serving(revision(begun)?, next)).await;
+        let is_unknown =
+            || format!("it is unknown whether {} serves; run the command again", title(self.name, next));
+        if let Err(setback) = served.with_context(is_unknown)? {
             let failure = self.explain(next, setback, false, position).await;
             return Err(after(failure, self.cancel(begun).await, &self.keeps_serving(begun)));
         }
         if begun.next_is_canary {
             self.ask(PolicyCommand::Unpin).await?;
         }
+        self.finish(begun).await?;
+        self.warn_unless_active(next).await
+    }
+
+    /// Makes `next`, which serves, the settings.
+    pub(super) async fn finish(&self, begun: &PluginResource) -> anyhow::Result<PluginResource> {
         let finished = self.step("finish", begun, None).await?;
         if finished.settings.agents != begun.settings.agents {
             self.until_serving(&finished).await?;
         }
-        self.warn_unless_active(next).await
+        Ok(finished)
     }
 
     /// Goes back to the settings from before the rollout.
@@ -275,7 +285,12 @@ impl Rollout<'_> {
         call.next = next.map(|(next, _)| next);
         call.revision.clone_from(&present.revision);
         let path = format!("/api/v1/plugin-rollouts/{}", escape::component(self.name));
-        Ok(self.api.call(self.api.request(Method::POST, &path).json(&call)).await?.typed)
+        match self.api.call(self.api.request(Method::POST, &path).json(&call)).await {
+            Err(error) if Failure::status_of(&error) == Some(StatusCode::PRECONDITION_FAILED) => {
+                Err(overtaken(self.name))
+            }
+            answer => Ok(answer?.typed),
+        }
     }
 
     /// Shows the log, and returns the error.
@@ -287,7 +302,10 @@ impl Rollout<'_> {
         position: String,
     ) -> Failure {
         let Setback { agent, reason } = setback;
-        if let Some(agent) = &agent {
+        // A refusal of the cores says it all.
+        if let Some(agent) =
+            agent.as_ref().filter(|_| !released::is_refused_status(logs::last_words(&reason)))
+        {
             let failed = logs::Failed { agent, reason: &reason, is_canary };
             logs::show_failure(self.api, self.name, failed, position).await;
         }
@@ -299,6 +317,11 @@ impl Rollout<'_> {
     fn keeps_serving(&self, present: &PluginResource) -> String {
         format!("{} serves as before.", title(self.name, &present.settings))
     }
+}
+
+fn overtaken(name: &str) -> anyhow::Error {
+    let failure = Failure::new(Class::Failed, format!("another command has changed {name} meanwhile"));
+    failure.advise("`gossamer mesh plugins` shows which version serves.").into()
 }
 
 /// The failure, with what has become of the attempt to undo it.

@@ -19,6 +19,9 @@ use crate::supervision::State;
 /// One failure may be bad luck, such as a port that another process has taken first.
 const FAILURES_MAX: u32 = 2;
 
+/// A failure that takes this long is no bad luck, and an instance with state would be away as long again.
+const SLOW_FAILURE: Duration = Duration::from_secs(45);
+
 /// For how long a plugin may wait for what a core withholds. A core that has just started can refuse it for a moment.
 const BLOCKED_MAX: Duration = Duration::from_secs(6);
 
@@ -32,6 +35,8 @@ pub(crate) enum Progress {
     Absent,
     Overridden,
     Changing(Option<String>),
+    /// An instance has failed once.
+    Retrying(String),
     /// It waits for something that others must give it.
     Blocked(String),
     Failed(String),
@@ -62,6 +67,7 @@ struct Attempt {
     /// Why it could not be adopted, and when that is tried again.
     obstacle: Option<(String, Instant)>,
     blocked_since: Option<Instant>,
+    changing_since: Option<Instant>,
     /// Why it was given up for what has served.
     failure: Option<String>,
     /// What becomes of a canary is for the cores to decide.
@@ -104,6 +110,10 @@ impl Progress {
             Self::Failed(reason(entry))
         } else if let Some(entry) = open.iter().find(|entry| is_blocked(entry)) {
             Self::Blocked(reason(entry))
+        } else if let Some(entry) =
+            open.iter().find(|entry| entry.failures > 0 && entry.state != State::Stopping)
+        {
+            Self::Retrying(reason(entry))
         } else if !open.is_empty() || has_other_runs {
             Self::Changing(open.iter().find(|entry| entry.reason.is_some()).map(|entry| reason(entry)))
         } else if entries.is_empty() {
@@ -239,14 +249,20 @@ impl Followed {
         } else {
             self.attempt.blocked_since = None;
         }
+        let since = self.attempt.changing_since.take().unwrap_or(now);
+        let is_changing = matches!(progress, Progress::Changing(_) | Progress::Retrying(_));
+        self.attempt.changing_since = (has_cores && is_changing).then_some(since);
         match progress {
+            Progress::Retrying(reason) if now.saturating_duration_since(since) < SLOW_FAILURE => {
+                (AssignmentState::Starting, Some(reason))
+            }
             Progress::Overridden => (AssignmentState::Overridden, None),
             Progress::Absent => (AssignmentState::Starting, None),
             Progress::Changing(reason) => (AssignmentState::Starting, reason),
             Progress::Blocked(reason) if !self.is_blocked_for_long(now) => {
                 (AssignmentState::Starting, Some(reason))
             }
-            Progress::Blocked(reason) | Progress::Failed(reason) => {
+            Progress::Blocked(reason) | Progress::Retrying(reason) | Progress::Failed(reason) => {
                 if has_cores && self.can_go_back() {
                     self.attempt.failure = Some(reason.clone());
                 }

@@ -18,7 +18,7 @@ use super::endpoint::Endpoint;
 use super::format::FormatPlugin;
 use super::gate::Gate;
 use super::proxy::PluginProxy;
-use super::running::{Launch, Over, Running};
+use super::running::{Launch, Over, Running, RunningError};
 use super::{EventsAt, Sidecar, Tools};
 use crate::restarts::{RunOutcome, Stop, now};
 use crate::supervision::{End, EndKind, Restart};
@@ -104,14 +104,20 @@ impl Keeper {
         let program = started.map_err(|error| RunOutcome::Ended { end: error.into(), ready: None })?;
         let well = tokio::select! {
             biased;
-            well = program.until_well(mesh_config.ready_max) => {
-                well.map_err(|error| RunOutcome::Ended { end: error.into(), ready: None })
-            }
-            () = stop.clone() => Err(RunOutcome::Stopped),
+            well = program.until_well(mesh_config.ready_max) => Some(well),
+            () = stop.clone() => None,
         };
-        if let Err(outcome) = well {
+        let Some(well) = well else {
             program.stop().await;
-            return Err(outcome);
+            return Err(RunOutcome::Stopped);
+        };
+        if let Err(error) = well {
+            if matches!(error, RunningError::NeverWell { .. }) {
+                program.stop_hung().await;
+            } else {
+                program.stop().await;
+            }
+            return Err(RunOutcome::Ended { end: error.into(), ready: None });
         }
         self.gate.open(Arc::clone(&program.monitor));
         Ok(program)

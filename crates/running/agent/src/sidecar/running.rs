@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossamer_drivers::manifest::Credential;
 use gossamer_drivers::{Driver, Error, Exit, Manifest, Secret, Secrets, Signal, Task, TaskId};
+use gossamer_node::log::Stream;
 use gossamer_sdk::Chain;
 use tokio::time::{sleep, timeout};
 
@@ -133,6 +134,18 @@ impl<'a> Running<'a> {
             return exit;
         }
         std::future::pending().await
+    }
+
+    /// Stops a program that has hung. Its output is repeated, since the version that still serves shares its log.
+    pub(super) async fn stop_hung(self) {
+        let tail = self.task.as_ref().map(|(_, output)| output.tail()).unwrap_or_default();
+        self.stop().await;
+        if !tail.is_empty() {
+            let tail = String::from_utf8_lossy(&tail);
+            let repeated =
+                format!("The program that did not get healthy has last printed:\n{}\n", tail.trim_end());
+            drop(tokio::task::spawn_blocking(move || Stream::Stderr.print(repeated.into_bytes())).await);
+        }
     }
 
     pub(super) async fn stop(self) {

@@ -146,6 +146,9 @@ fn a_version_that_a_plan_only_keeps_to_go_back_to_is_not_routed_by_without_an_in
     settle(&mut roster, &[&old, &announce(2, "2.0.0", "new")], start());
     settle(&mut roster, &[&old], start());
     assert_eq!(best(&roster).announcement.version, old.version);
+    assert_eq!(candidates(&roster), ["old"]);
+    settle(&mut roster, &[&announce(3, "3.0.0", "newest")], start());
+    assert_eq!(candidates(&roster), ["newest", "new"]);
 }
 
 #[test]

@@ -94,6 +94,18 @@ fn a_refusal_counts_only_if_it_lasts_and_nothing_counts_without_cores() {
 }
 
 #[test]
+fn a_quick_failure_gets_a_second_attempt_and_a_slow_one_does_not() {
+    let mut world = World::new();
+    world.hear("a", Some(notes(2, "new")));
+    let retrying = || Progress::Retrying("is not healthy".to_owned());
+    assert_eq!(world.see(retrying()), "starting new");
+    world.hear("a", Some(notes(3, "new")));
+    assert_eq!(world.see(Progress::Changing(None)), "starting new");
+    world.now += SLOW_FAILURE;
+    assert_eq!(world.see(retrying()), "failed old");
+}
+
+#[test]
 fn a_canary_that_has_started_is_left_to_the_cores() {
     let mut world = World::new();
     world.hear("a", Some(notes(2, "new")));
