@@ -189,8 +189,10 @@ pub(crate) async fn build(directory: &Path, flags: &[&str]) -> anyhow::Result<Pa
     let mut command = Command::new(&cargo);
     command.args(["build", "--message-format=json-render-diagnostics", "--manifest-path"]).arg(&manifest);
     command.args(flags);
-    let built = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output().await;
-    let built = built.with_context(|| format!("cannot run {}", Path::new(&cargo).display()))?;
+    // tokio's `output` would also capture standard error, which has the progress and the compiler's messages.
+    let building = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
+    let building = building.with_context(|| format!("cannot run {}", Path::new(&cargo).display()))?;
+    let built = building.wait_with_output().await?;
     ensure!(built.status.success(), "cannot build {}", directory.display());
     let messages = built.stdout.split(|byte| *byte == b'\n');
     let programs = messages.filter_map(|line| serde_json::from_slice::<BuildMessage>(line).ok()?.executable);

@@ -188,7 +188,7 @@ fn start_agent(site: &Site, name: &str) -> Process {
 #[test]
 fn two_agents_follow_two_cores_and_go_on_without_them() {
     let (Some(postgres), Some(site)) = (Postgres::shared(), initialised(&["socat"])) else { return };
-    let stores = SharedStores::reach(&site, &postgres);
+    let stores = SharedStores::reach(&site, postgres);
     let first = format!("{}{}", stores.settings, site.read("depot/core.toml"));
     let second = first.replace("\"127.0.0.1:500", "\"127.0.0.1:501").replace("data/core", "data/second");
     site.write("depot/core.toml", first);

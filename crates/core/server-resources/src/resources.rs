@@ -396,12 +396,7 @@ impl Resources {
                 .await?
             {
                 report.changes.iter().for_each(|change| audit(change, &principal));
-                let still_needed = self.refresh().await?.archives();
-                // Another core may have released one between the hold and the change.
-                for archive in (&needed - &held).intersection(&still_needed) {
-                    self.hold_archive(archive, &principal.name()).await?;
-                }
-                self.release_archives(&(&held - &still_needed), &principal.name()).await;
+                self.settle_archives(&held, &needed, &principal.name()).await?;
                 // Tokens say in whole seconds when they were issued, and a new one must not count as ended.
                 if ends_this_second {
                     sleep(Duration::from_secs(1)).await;

@@ -152,7 +152,7 @@ fn a_further_format(browser: &Browser<'_>) {
     browser.is_accessible("plugins", "span", "serving");
     browser.site.until_instances(HOST, "gems", 1);
     browser.confirm("Remove");
-    browser.find("tbody[not(contains(., 'gems'))]", "npm");
+    browser.find("tbody[not(contains(., 'gems'))]", "mirror");
     browser.site.eventually("! gossamer policy list | grep gems");
 }
 
@@ -218,7 +218,7 @@ fn the_browser_alone_leads_from_init_to_a_team_that_publishes() {
 fn it_does_so_with_single_sign_on_and_two_cores_that_take_turns() {
     let (Some(postgres), Some((_upstream, site))) = (Postgres::shared(), initialised("npm")) else { return };
     let Some((_provider, manual)) = sso::provider(&site) else { return };
-    let stores = SharedStores::reach(&site, &postgres);
+    let stores = SharedStores::reach(&site, postgres);
     let issuers = manual.split_once("[[").unwrap().1.replace("sso.secret", "../sso.secret");
     let storage = &stores.settings;
     let first = format!("public_url = '{URL}'\n{storage}{}\n[[{issuers}", site.read("depot/core.toml"));

@@ -76,8 +76,24 @@ impl Resources {
         Ok(())
     }
 
+    /// Follows a stored change, before which `held` were needed. It also puts the change in force at this core.
+    pub(super) async fn settle_archives(
+        &self,
+        held: &BTreeSet<Digest>,
+        needed: &BTreeSet<Digest>,
+        principal: &str,
+    ) -> Result<(), Error> {
+        let still_needed = self.refresh().await?.archives();
+        // Another core may have released one between the hold and the change.
+        for archive in (needed - held).intersection(&still_needed) {
+            self.hold_archive(archive, principal).await?;
+        }
+        self.release_archives(&(held - &still_needed), principal).await;
+        Ok(())
+    }
+
     /// The change that has freed them is made already, and a failure here only wastes space.
-    pub(super) async fn release_archives(&self, digests: &BTreeSet<Digest>, principal: &str) {
+    async fn release_archives(&self, digests: &BTreeSet<Digest>, principal: &str) {
         if self.in_force().0.defined.forbids_deletes {
             return;
         }

@@ -208,7 +208,7 @@ pub(super) async fn wait(api: &Api, plugin: &str, goal: Goal<'_>) -> anyhow::Res
     }
 }
 
-fn is_outage(error: &anyhow::Error) -> bool {
+pub(super) fn is_outage(error: &anyhow::Error) -> bool {
     error.downcast_ref::<Failure>().is_some_and(|failure| failure.class == Class::Unavailable)
 }
 

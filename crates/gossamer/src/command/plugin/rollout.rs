@@ -226,9 +226,11 @@ impl Rollout<'_> {
     async fn complete(&self, begun: &PluginResource, position: String) -> anyhow::Result<()> {
         let next = begun.next.as_ref().context("the core has not begun the rollout")?;
         let served = agents::wait(self.api, self.name, Goal::Serving(revision(begun)?, next)).await;
-        let is_unknown =
-            || format!("it is unknown whether {} serves; run the command again", title(self.name, next));
-        if let Err(setback) = served.with_context(is_unknown)? {
+        let served = served.map_err(|error| match agents::is_outage(&error) {
+            true => error.context("the rollout is still open: run the command again once a core answers"),
+            false => error,
+        });
+        if let Err(setback) = served? {
             let failure = self.explain(next, setback, false, position).await;
             return Err(after(failure, self.cancel(begun).await, &self.keeps_serving(begun)));
         }

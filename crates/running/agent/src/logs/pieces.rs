@@ -21,7 +21,11 @@ pub(crate) fn read(
 ) -> io::Result<LogPieces> {
     let mut pieces = Vec::new();
     let mut bytes = 0;
-    for seat in choice::logged(directory, &Target { process: process.to_owned(), instance: None })? {
+    let mut seats =
+        Vec::from_iter(choice::logged(directory, &Target { process: process.to_owned(), instance: None })?);
+    // The last lines on a screen should not be those of a canary that has long ended.
+    seats.sort_by_key(|seat| current.contains(seat));
+    for seat in seats {
         let path = choice::path(directory, &seat);
         let from = match request.offsets.get(&seat.instance) {
             Some(offset) => From::Offset(*offset),
