@@ -9,7 +9,7 @@ use gossamer_tests::site::Site;
 use crate::stores;
 
 pub(super) struct SharedStores {
-    /// For the top of `core.toml`.
+    /// The keys that name both stores, for the top of `core.toml`.
     pub(super) settings: String,
     _relays: [Process; 2],
     _bucket: S3,

@@ -12,7 +12,7 @@ use crate::api::Api;
 use crate::instance::Instance;
 use crate::program::Program;
 
-/// Its processes end soon after it was killed: the core of the next `dev` has other ports.
+/// The agent's `agent.toml`. Its processes end soon after it was killed: the core of the next `dev` has other ports.
 const CONFIG: &str = "# Written anew by each `gossamer dev`.\n\
     data = \"data\"\njoin_file = \"agent.token\"\nname = \"dev\"\n\
     catalog_plugins = true\nconfine = true\nsurvive_seconds = 5\n";

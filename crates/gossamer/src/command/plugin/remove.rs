@@ -16,7 +16,7 @@ use crate::api::{Answer, Api};
 use crate::cli::Output;
 use crate::exit::{Class, Failure};
 
-/// For the cores to see that a plugin has left.
+/// How long the cores may take to see that a plugin has left.
 const LEAVING_MAX: Duration = Duration::from_secs(20);
 
 pub(in crate::command) async fn run(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {
@@ -58,7 +58,8 @@ pub(super) async fn stop(api: &Api, name: &str) -> anyhow::Result<bool> {
     }
 }
 
-/// For a plugin that has just been stopped. Otherwise its routes would answer 503, and the event log would wait for it.
+/// Has the cores forget a plugin that was just stopped. Otherwise its routes would answer 503, and the event log would
+/// wait for it.
 pub(in crate::command) async fn forget_once_gone(api: &Api, name: &str) -> anyhow::Result<()> {
     let deadline = Instant::now() + LEAVING_MAX;
     loop {

@@ -12,14 +12,14 @@ fn settings(version: &str, mut more: Value) -> Value {
     more
 }
 
-/// Of an agent on which this version of `notes` has served.
+/// The request of an agent on which this version of `notes` has served.
 fn request(agent: &str, served: &str) -> AssignmentsRequest {
     let served = [("notes".parse().unwrap(), Digest::sha256(served.as_bytes()))].into();
     AssignmentsRequest { agent: agent.to_owned(), served }
 }
 
 impl World {
-    /// With `notes` 1.0.0, whose secret TOKEN is `first`.
+    /// A world with `notes` 1.0.0, whose secret TOKEN is `first`.
     fn with_notes() -> Self {
         let mut world = Self::new();
         world.defined = Arc::new(Defined { bundled: ["npm".to_owned()].into(), ..Defined::default() });

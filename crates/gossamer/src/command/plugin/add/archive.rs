@@ -30,7 +30,6 @@ pub(super) struct Packed {
     file: NamedTempFile,
     pub(super) digest: Digest,
     pub(super) bytes: u64,
-    pub(super) files: usize,
     /// Where its files are on this machine.
     places: Vec<PathBuf>,
 }
@@ -90,7 +89,12 @@ impl Packed {
         hashing.flush()?;
         let bytes = file.as_file().metadata()?.len();
         let places = files.iter().map(|(_, place)| place.clone()).collect();
-        Ok(Self { file, digest: hashing.hasher.finish(), bytes, files: files.len() + 1, places })
+        Ok(Self { file, digest: hashing.hasher.finish(), bytes, places })
+    }
+
+    /// How many files it has, with the manifest.
+    pub(super) fn files(&self) -> usize {
+        self.places.len() + 1
     }
 
     /// Whether the content of this file is in the archive.
@@ -173,7 +177,7 @@ mod tests {
         let plain = pack(&["plugin.py", "lib/.keep", "lib/a.py"]);
         let cluttered =
             pack(&["lib/a.py", ".env", ".git/HEAD", "lib/__pycache__/a.pyc", "lib/.keep", "plugin.py"]);
-        assert_eq!((plain.digest, plain.files), (cluttered.digest, 4));
+        assert_eq!((plain.digest, plain.files()), (cluttered.digest, 4));
         assert_eq!(plain.digest, Digest::sha256(&fs::read(plain.path()).unwrap()));
     }
 }

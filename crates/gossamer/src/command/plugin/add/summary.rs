@@ -51,7 +51,7 @@ impl Summary {
             None => announced_subscription(api, name).await?,
         };
         let upload = built.map(|Built { runs, packed, .. }| {
-            format!("`{runs}`, from {} files in {}", packed.files, HumanBytes(packed.bytes))
+            format!("`{runs}`, from {} files in {}", packed.files(), HumanBytes(packed.bytes))
         });
         Ok(Self {
             name: name.to_owned(),
@@ -70,7 +70,7 @@ impl Summary {
         self.claims.is_empty() && matches!(self.subscription, Some(Some(_)))
     }
 
-    /// With JSON it goes to standard error, where it still comes before the change.
+    /// With JSON the summary goes to standard error, where it still comes before the change.
     pub(super) fn print(&self, canary: Option<u8>, output: Output) {
         for line in self.sentences(canary) {
             match output {
@@ -125,7 +125,7 @@ async fn announced_subscription(api: &Api, name: &str) -> anyhow::Result<Option<
     Ok(plugin.and_then(|plugin| plugin.active).map(|active| active.subscription))
 }
 
-/// Its own repositories, and those that rules and teams give it.
+/// The patterns of what the plugin may write: its own repositories, and those that rules and teams give it.
 async fn writable(api: &Api, name: &str) -> anyhow::Result<Vec<String>> {
     let principal = format!("plugin/{name}");
     let mut patterns = vec![format!("artifacts/{name}/**")];
