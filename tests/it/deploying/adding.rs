@@ -112,8 +112,12 @@ fn the_manual_takes_a_plugin_from_new_to_removed_without_a_failed_request() {
     );
     raise(&site, "0.2.0");
     site.sh(&format!("{}{}", manual.upgrade, manual.settings));
+    let following = site.start(HOST, "followed.log", "exec gossamer plugin logs notes --follow");
+    site.eventually("grep -F 'notes.1 |' followed.log");
     site.sh(TELLING);
     site.sh(manual.upgrade);
+    site.eventually("grep -c 'started with' followed.log | grep -x 2");
+    drop(following);
     assert_runs(&site, "0.2.0 0.2.0", NO_PLAN);
     assert_eq!(site.sh(manual.logs).matches("started with debug terces-a").count(), 2);
     assert!(site.sh(manual.upgrade).contains("Nothing was changed"));

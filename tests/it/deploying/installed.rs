@@ -41,6 +41,11 @@ fn tour(site: &Site, prefix: &str) {
         ),
     );
     assert_eq!(["hello, static", "hello, notes"].map(|file| said.matches(file).count()), [2, 1], "{said}");
+    site.refuses(&format!("{prelude}gossamer plugin add npm"), "demands its admin.token");
+    site.refuses(
+        "curl -sS --fail-with-body -X PUT --json {} 127.0.0.1:5000/api/v1/plugin-settings/npm",
+        "401",
+    );
     let logs = format!("{prelude}{}\ngossamer plugin logs", steps.lines().nth(1).unwrap());
     site.until(HOST, &format!("{logs} notes | grep 'has 13 bytes'"));
     site.until(HOST, &format!("{logs} audit | grep 'manifest-put in notes/docs'"));
