@@ -13,7 +13,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-disk", &[]),
     ("gossamer-failure", &[]),
     ("gossamer-wildcard", &[]),
-    ("gossamer-keep", &["disk"]),
+    ("gossamer-keep", &["disk", "guards"]),
     ("gossamer-settings", &["oci"]),
     ("gossamer-guards", &["oci"]),
     ("gossamer-tls", &[]),
@@ -31,7 +31,7 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-node", &["cluster", "disk", "identity", "oci", "wire"]),
     ("gossamer-access", &["disk", "egress", "oci"]),
     ("gossamer-policy", &["disk", "gotime", "oci"]),
-    ("gossamer-registry", &["disk", "keep", "oci", "events", "tls"]),
+    ("gossamer-registry", &["disk", "guards", "keep", "oci", "events", "tls"]),
     ("gossamer-sinks", &["disk", "egress", "events", "oci", "wire"]),
     (
         "gossamer-agent",

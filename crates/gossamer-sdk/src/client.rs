@@ -529,6 +529,7 @@ impl RegistryClient {
     async fn send(&self, core: NodeId, mut request: Request<Body>) -> Result<Response<Body>, TransportError> {
         let delegation = if self.is_for_user { Delegation::current() } else { Delegation::default() };
         delegation.attach(request.headers_mut());
+        clean_up::mark_without_quota(request.headers_mut());
         gossamer_node::traces::propagate(request.headers_mut());
         self.transport.send(core, request).await.inspect(|answer| delegation.observe(answer.headers()))
     }

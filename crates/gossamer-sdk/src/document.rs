@@ -132,7 +132,9 @@ impl Document {
             annotations.extend(self.requirement(place).map(|required| (REQUIRES.to_owned(), required)));
             let config_media_type = self.config_type.parse().map_err(ApiError::internal)?;
             let image = Image { config_media_type, layers: Vec::new(), annotations };
-            let written = registry.put_image_if(place, &self.tag()?, &image, precondition).await?;
+            let written =
+                crate::without_quota(registry.put_image_if(place, &self.tag()?, &image, precondition))
+                    .await?;
             written.ok_or_else(|| ApiError::Aborted("the repository was changed at the same time".to_owned()))
         })
     }

@@ -52,6 +52,8 @@ pub use body_reader::BodyReader;
 pub use checksum::{Checksum, InvalidChecksum, Verifier};
 /// The former name of [`Precondition`].
 pub use client::Precondition as Present;
+#[doc(hidden)]
+pub use client::clean_up::without_quota;
 pub use client::{
     Artifact, ClientError, Deleted, Image, Precondition, Pushed, RegistryClient, TagEntry, Tagged,
     TransportError,

@@ -18,7 +18,7 @@ use axum::routing::{get, post};
 use futures::future::BoxFuture;
 use gossamer_events::owner_key;
 #[doc(hidden)]
-pub use gossamer_keep::{Ages, Entry, KeepRule, names_pre_release};
+pub use gossamer_keep::{Ages, Entry, KeepRule, Origin, names_pre_release, numeric_order};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -175,7 +175,7 @@ pub trait Hosted: Send + Sync + 'static {
     /// The keys of a [`KeepRule`] that it cannot honour. [`Newest::add`] tells too little for these.
     #[doc(hidden)]
     fn refused_keys(&self) -> &'static [&'static str] {
-        &["pre_releases", "unused_for", "protect"]
+        &["pre_releases", "unused_for", "protect", "only"]
     }
 
     /// Deletes old versions, if it takes more than to delete their manifests.
@@ -401,8 +401,11 @@ async fn retention(
     State(this): Shared,
     Parameters(fields, _): Parameters<Fields>,
 ) -> Result<Answer, ApiError> {
-    let rule = this.rule(&this.repository(&fields)?).await?;
-    Ok(Answer(rule_fields(&rule).into_iter().collect()))
+    let repository = this.repository(&fields)?;
+    let rule = this.own_rule(&repository).await?;
+    let mut answer = rule_fields(&rule);
+    answer.extend(this.coverage(&repository, &rule).await?);
+    Ok(Answer(answer.into_iter().collect()))
 }
 
 /// An older client must not take the count of a rule for all of it, so it is told that everything stays.
@@ -425,11 +428,12 @@ async fn set_retention(
         }
     };
     let repository = this.repository(&fields)?;
-    let warning = if rule.keeps_all() { None } else { this.warning_if_empty(&repository).await? };
+    let warnings = this.warnings(&repository, &rule).await?;
     let deleted = this.keep(&repository, &rule, fields.dry_run).await?;
     let names: Vec<_> = deleted.into_iter().map(|item| item.name).collect();
     let mut answer = rule_fields(&rule);
     answer.extend([("keep", json!(rule)), ("deleted", json!(names))]);
-    answer.extend(warning.map(|warning| ("warning", json!(warning))));
+    answer.extend((!warnings.is_empty()).then(|| ("warning", json!(warnings.join(" ")))));
+    answer.extend(this.coverage(&repository, &rule).await?);
     Ok(Answer(answer.into_iter().collect()))
 }

@@ -58,6 +58,10 @@ impl Failure {
         error.downcast_ref::<Self>()?.status
     }
 
+    pub(crate) fn is_not_found(error: &anyhow::Error) -> bool {
+        error.downcast_ref::<Self>().is_some_and(|failure| failure.class == Class::NotFound)
+    }
+
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<Code> {
         error.downcast_ref::<Self>()?.code
     }

@@ -24,6 +24,8 @@ pub struct Requester {
     pub client: Option<SocketAddr>,
     pub method: String,
     pub path: String,
+    /// Whether a plugin has stated that the request adds no content. No quota refuses it then.
+    pub adds_no_content: bool,
 }
 
 /// One change of a tag, manifest, blob or repository.

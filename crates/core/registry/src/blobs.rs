@@ -151,7 +151,7 @@ impl Registry {
         Ok(Blob { registry: Arc::downgrade(&self.inner), ..blob })
     }
 
-    /// Asks the catalog, and for a blob that is marked as missing, the store.
+    /// Asks the catalog, also for what an upload has just replaced, and for a blob that is marked as missing, the store.
     async fn look_up_blob(
         &self,
         repository: &RepositoryName,
@@ -160,8 +160,13 @@ impl Registry {
         let look_up = || {
             let (inner, repository) = (self.inner.clone(), repository.clone());
             blocking::run(move || {
-                let stored = inner.stored_blob(&repository, &digest)?;
-                Ok((stored.is_none() && inner.catalog.is_linked(&repository, &digest)?, stored))
+                if let Some(stored) = inner.stored_blob(&repository, &digest)? {
+                    return Ok((false, Some(stored)));
+                }
+                if inner.catalog.is_linked(&repository, &digest)? {
+                    return Ok((true, None));
+                }
+                Ok((false, inner.catalog.replaced_blob(&repository, &digest)?))
             })
         };
         let (is_missing, stored) = look_up().await?;

@@ -22,6 +22,7 @@ mod browse;
 mod collection;
 mod column;
 pub(crate) mod credentials;
+pub(crate) mod deleted;
 mod events;
 mod fault;
 pub(crate) mod file_rows;
@@ -44,9 +45,10 @@ mod verdicts;
 use activity::{Activity, Counted, Pusher};
 pub(crate) use binding::Binding;
 pub(crate) use collection::{
-    Amounts, CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice, Undo,
+    Amounts, CollectionCatalog, CollectionChange, Expire, Expiry, Fingerprint, OrphanRow, Slice,
 };
 use credentials::{CredentialChange, CredentialQuery, CredentialRow};
+pub(crate) use deleted::{DeletedChange, Horizon, Selection, Undo};
 pub use events::{Damage, EventsFilter, Extent, Gap, LetterCount, LettersFilter, ListedEvent, Retention};
 pub(crate) use events::{EventCatalog, EventChange, EventsQuery, Heads};
 pub(crate) use files::{DELETED, FileCatalog, NewFiles};
@@ -62,6 +64,7 @@ pub(crate) trait Catalog:
     EventCatalog
     + CollectionCatalog
     + FileCatalog
+    + deleted::DeletedCatalog
     + management::ManagementCatalog
     + browse::BrowseCatalog
     + search::SearchCatalog
@@ -88,11 +91,11 @@ pub(crate) trait Catalog:
     /// Whether `repository` has the blob, damaged or not. If so, its size is already counted.
     fn is_linked(&self, repository: &RepositoryName, digest: &Digest) -> Result<bool, Error>;
 
-    /// At most `limit` blobs after `after` that no repository has, the last of which dropped them before `before`.
+    /// At most `limit` blobs after `after` that can leave the store.
     fn unlinked_blobs(
         &self,
         after: &str,
-        before: OffsetDateTime,
+        horizon: Horizon,
         limit: usize,
     ) -> Result<Vec<(Digest, StoredBlob)>, Error>;
 
@@ -227,10 +230,11 @@ pub(crate) enum Change {
         at: OffsetDateTime,
     },
     Collection(CollectionChange),
-    /// Forgets those that no repository has and that were dropped before `before`; returns `Applied::forgotten`.
+    Deleted(DeletedChange),
+    /// Forgets those that can leave the store; returns `Applied::forgotten`.
     ForgetBlobs {
         digests: Vec<Digest>,
-        before: OffsetDateTime,
+        horizon: Horizon,
     },
     /// Deletes the stored content of those manifests that no repository and no event refers to.
     ForgetContents {
@@ -300,6 +304,7 @@ pub(crate) enum Change {
         key: String,
         record: String,
     },
+    ForgetVerdicts(Vec<String>),
     AddDownloads(Vec<Counted>),
 }
 
@@ -315,6 +320,8 @@ pub(crate) struct NewManifest {
     pub(crate) kept: Vec<Tag>,
     /// Whether content that it references may be missing.
     pub(crate) sparse: bool,
+    /// When it was first pushed elsewhere. The tags that it sets get this time.
+    pub(crate) dated: Option<OffsetDateTime>,
     pub(crate) identities: identities::Identities,
     pub(crate) stamp: Stamp,
 }
@@ -413,7 +420,13 @@ impl Change {
         match self {
             Self::LinkBlob(link) => Some(&link.repository),
             Self::MountBlob(mount) => Some(&mount.repository),
-            Self::PutManifest(new) => Some(&new.repository),
+            // A cache passes blobs on if it has no room for them, but it serves manifests only from the registry.
+            Self::PutManifest(new) => (!new.stamp.is_of_cache()).then_some(&new.repository),
+            Self::Deleted(DeletedChange::Undo(Undo {
+                repository,
+                selection: Selection::Named { .. },
+                ..
+            })) => Some(repository),
             Self::CommitFiles(new) => Some(&new.repository),
             Self::StartUpload(_)
             | Self::AdvanceUpload { .. }
@@ -421,6 +434,8 @@ impl Change {
             | Self::EndUpload { .. }
             | Self::TouchBlob { .. }
             | Self::Collection(_)
+            | Self::Deleted(_)
+            | Self::ForgetVerdicts(_)
             | Self::ForgetBlobs { .. }
             | Self::ForgetContents { .. }
             | Self::ForgetObject { .. }

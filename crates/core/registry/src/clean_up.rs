@@ -1,13 +1,17 @@
 //! What `repo keep` needs of a registry: the rules of images, and ages and an undo for the plugins that apply their own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use gossamer_guards::{Scope, names_repository};
 use gossamer_keep::calls::{AgesPage, Status};
-pub use gossamer_keep::{KeepRule, calls};
+pub use gossamer_keep::{Contents, KeepRule, calls};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::{Duration, OffsetDateTime};
 
+use crate::catalog::Stamp;
+use crate::quota::teams::TeamShares;
 use crate::{Error, Registry};
 
 /// Clean-ups are undone in the order of their starts, so a plugin's clock must not put one far ahead.
@@ -22,6 +26,16 @@ pub trait RuleSource: Send + Sync {
     /// With every change that any core has acknowledged.
     fn latest(&self) -> BoxFuture<'_, Result<KeepRules, Error>>;
 
+    /// Whether the registry has the default by which it keeps what was deleted for a week.
+    fn keeps_deleted(&self) -> bool {
+        false
+    }
+
+    /// Whether it has the default by which scans replace each other, and count as no use.
+    fn replaces_scans(&self) -> bool {
+        false
+    }
+
     /// Users write these rules, so a rule must not delete what the operator protects from them.
     fn may_delete<'a>(&'a self, repository: &'a RepositoryName, tag: &'a Tag) -> BoxFuture<'a, bool>;
 }
@@ -32,9 +46,14 @@ pub struct KeepRules {
     pub by_name: BTreeMap<String, KeepRule>,
     /// The prefixes of the caches.
     pub caches: Vec<String>,
+    /// By a pattern, or by `team:NAME`.
+    pub wide: BTreeMap<String, KeepRule>,
+    pub teams: Arc<TeamShares>,
+    /// The opposite of `registry.deletes`.
+    pub forbids_deletes: bool,
 }
 
-/// Tags, each as `REPOSITORY:TAG`.
+/// Images, each as `REPOSITORY:TAG`, or as `REPOSITORY@DIGEST` if it has no tag.
 #[derive(Clone, Debug, Default)]
 pub struct Cleaned {
     pub repositories: u64,
@@ -45,21 +64,70 @@ pub struct Cleaned {
     pub unlisted: u64,
     /// The repository has no rule, and one of the configuration removes its tags.
     pub is_left_to_file: bool,
+    /// The images without a tag that the rule leaves, and the bytes that only they take.
+    pub untagged: u64,
+    pub untagged_bytes: u64,
+    /// The repositories of formats that get the rule, unless they have their own.
+    pub of_formats: BTreeSet<String>,
 }
 
 impl KeepRules {
-    /// The repository's own rule or that of its cache, with the name under which it is stored.
+    /// The rule for a repository of images, with the name under which it is stored.
     pub fn of(&self, repository: &RepositoryName) -> Option<(&str, &KeepRule)> {
         let name = repository.as_str();
         let of_cache = || self.by_name.get_key_value(self.cache_of(name)?);
-        let (name, rule) = self.by_name.get_key_value(name).or_else(of_cache)?;
-        Some((name, rule))
+        let own = self.by_name.get_key_value(name).or_else(of_cache);
+        own.map(|(name, rule)| (name.as_str(), rule)).or_else(|| self.inherited(name))
+    }
+
+    /// The most specific rule of a pattern or a team: a pattern within the repository's team comes first, then the team,
+    /// and then the other patterns. Among patterns, the longer one does. Caches and the registry's own records get none.
+    pub fn inherited(&self, repository: &str) -> Option<(&str, &KeepRule)> {
+        if self.cache_of(repository).is_some()
+            || repository.split('/').any(|name| name.starts_with("gossamer."))
+        {
+            return None;
+        }
+        let rank = |name: &str| match Scope::of(name) {
+            Scope::Team(team) => (self.teams.owner(repository)?.team.as_str() == team).then_some((1, 0)),
+            Scope::Pattern(pattern) | Scope::Repository(pattern) => {
+                let length = pattern.trim_start_matches("artifacts/").replace('*', "").len();
+                let is_of_team = self.teams.owner(pattern).is_some();
+                names_repository(pattern, repository).then_some((if is_of_team { 2 } else { 0 }, length))
+            }
+        };
+        let ranked = self.wide.iter().filter_map(|(name, rule)| Some((rank(name)?, name, rule)));
+        ranked.max_by_key(|(rank, ..)| *rank).map(|(_, name, rule)| (name.as_str(), rule))
+    }
+
+    /// The rule with this very name.
+    pub fn named(&self, name: &str) -> Option<&KeepRule> {
+        self.by_name.get(name).or_else(|| self.wide.get(name))
+    }
+
+    /// The default rule lifts the one with this name.
+    pub fn set(&mut self, name: &str, rule: KeepRule) {
+        let rules = if is_wide(name) { &mut self.wide } else { &mut self.by_name };
+        if rule == KeepRule::default() {
+            rules.remove(name);
+        } else {
+            rules.insert(name.to_owned(), rule);
+        }
+    }
+
+    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut KeepRule> {
+        self.by_name.values_mut().chain(self.wide.values_mut())
     }
 
     pub fn cache_of(&self, name: &str) -> Option<&str> {
         let is_above = |prefix: &&str| name == *prefix || is_below(name, prefix);
         self.caches.iter().map(String::as_str).filter(is_above).max_by_key(|prefix| prefix.len())
     }
+}
+
+/// Whether a rule with this name is for a pattern or a team.
+pub fn is_wide(name: &str) -> bool {
+    !matches!(Scope::of(name), Scope::Repository(_))
 }
 
 /// The tag with which a cache notes that it has fetched a manifest. Its time is that of the last pull.
@@ -98,6 +166,24 @@ impl Registry {
             Some(source) => source.latest().await,
             None => Ok(KeepRules::default()),
         }
+    }
+
+    pub fn replaces_scans(&self) -> bool {
+        self.inner.rule_source.get().is_some_and(|source| source.replaces_scans())
+    }
+
+    /// Removes a manifest whose place an upload has taken, unless a tag or an index names it. That cannot be undone.
+    pub async fn remove_replaced(&self, repository: &RepositoryName, manifest: &Digest) -> Result<(), Error> {
+        if self.tags_of(repository, manifest).await?.is_empty()
+            && self.parents(repository, manifest, 1).await?.is_empty()
+        {
+            let author = Stamp::of_collector(OffsetDateTime::now_utc()).author;
+            match self.delete_manifest(repository, manifest, author).await {
+                Ok(_) | Err(Error::ManifestUnknown(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// The ages of the tags after `after`.

@@ -17,6 +17,7 @@ mod run;
 mod stopped;
 mod turn;
 
+pub(crate) use report::LISTED_MAX;
 pub use report::{Collection, CollectionOptions, CollectionReport, StoreEntry, UndoReport};
 
 /// Rows read at once.

@@ -123,6 +123,7 @@ impl Registry {
                 writes: writes.clone(),
                 revisions: revisions.clone(),
                 collects_replaced,
+                keeps_replaced: self.inner.collection.keeps_untagged(&repository),
                 is_repeated,
                 identities: identities.clone(),
                 stamp: Stamp::now(author.clone()),
@@ -143,6 +144,9 @@ impl Registry {
                 applied => applied?,
             };
             if !applied.is_postponed {
+                if applied.moves.iter().any(|moved| moved.is_change() && moved.after.is_none()) {
+                    self.after_deletion(&repository, &Stamp::now(author)).await;
+                }
                 return Ok(Written { moves: applied.moves, sequence: applied.sequence });
             }
             self.catch_up_until(&repository, deadline).await?;

@@ -18,6 +18,8 @@ mod config;
 #[doc(hidden)]
 pub mod credentials;
 mod deferred;
+#[doc(hidden)]
+pub mod deleted;
 mod error;
 mod events;
 mod failpoint;

@@ -39,6 +39,26 @@ impl Registry {
         self.inner.catalog.apply(Change::PutVerdicts { key, record }).await.map(drop)
     }
 
+    /// The keys of all verdicts.
+    pub async fn verdict_keys(&self) -> Result<Vec<String>, Error> {
+        let mut keys: Vec<String> = Vec::new();
+        loop {
+            let after = keys.last().cloned().unwrap_or_default();
+            let more = self.query(move |catalog| catalog.verdict_keys(&after)).await?;
+            if more.is_empty() {
+                return Ok(keys);
+            }
+            keys.extend(more);
+        }
+    }
+
+    pub async fn forget_verdicts(&self, keys: &[String]) -> Result<(), Error> {
+        for keys in keys.chunks(256) {
+            self.inner.catalog.apply(Change::ForgetVerdicts(keys.to_vec())).await?;
+        }
+        Ok(())
+    }
+
     /// The last event that was considered for the history; `None` before the first time.
     pub async fn history_cursor(&self) -> Result<Option<Sequence>, Error> {
         self.query(|catalog| catalog.history_cursor()).await

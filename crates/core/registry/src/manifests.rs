@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use gossamer_events::Sequence;
 use gossamer_oci::{Algorithm, Digest, Manifest, MediaType, Reference, RepositoryName, Tag};
+use time::OffsetDateTime;
 
 use crate::catalog::{Change, NewManifest, Stamp};
 use crate::index::{Found, Key, Value};
@@ -53,15 +54,30 @@ impl Registry {
     /// [`Error::ManifestBlobUnknown`], [`Error::ManifestBlobSize`], [`Error::Conflict`], [`Error::Fenced`],
     /// [`Error::TagKept`].
     pub async fn put_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, self.inner.sparse).await
+        self.store_manifest(put, self.inner.sparse, None).await
+    }
+
+    /// Like [`Registry::put_manifest`], for an image that was first pushed elsewhere, at that time.
+    #[doc(hidden)]
+    pub async fn put_dated_manifest(
+        &self,
+        put: PutManifest,
+        dated: Option<OffsetDateTime>,
+    ) -> Result<Stored, Error> {
+        self.store_manifest(put, self.inner.sparse, dated).await
     }
 
     /// Like [`Registry::put_manifest`], for a manifest whose blobs and children may come later, or never.
     pub async fn put_sparse_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, true).await
+        self.store_manifest(put, true, None).await
     }
 
-    async fn store_manifest(&self, put: PutManifest, sparse: bool) -> Result<Stored, Error> {
+    async fn store_manifest(
+        &self,
+        put: PutManifest,
+        sparse: bool,
+        dated: Option<OffsetDateTime>,
+    ) -> Result<Stored, Error> {
         self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
         let PutManifest { repository, reference, mut tags, content_type, condition, kept, content, author } =
             put;
@@ -79,7 +95,8 @@ impl Registry {
         let manifest = Arc::new(manifest);
         let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
         let stamp = Stamp::now(author);
-        let new = NewManifest { repository, manifest, tags, condition, kept, sparse, identities, stamp };
+        let new =
+            NewManifest { repository, manifest, tags, condition, kept, sparse, dated, identities, stamp };
         let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
         Ok(Stored { digest, subject, sequence: applied.sequence })
     }
@@ -117,7 +134,8 @@ impl Registry {
         self.inner.manifest(repository, reference)
     }
 
-    /// Removes a manifest and every tag that points at it. Returns the sequence of the single event for all of this.
+    /// Removes a manifest with every tag that points at it, its attachments, and the blobs that nothing else needs.
+    /// Returns the sequence of the manifest's event, which is the last.
     ///
     /// # Errors
     /// [`Error::ManifestUnknown`].
@@ -127,8 +145,11 @@ impl Registry {
         digest: &Digest,
         author: Author,
     ) -> Result<Option<Sequence>, Error> {
-        let (repository, digest, stamp) = (repository.clone(), *digest, Stamp::now(author));
-        let applied = self.inner.catalog.apply(Change::DeleteManifest { repository, digest, stamp }).await?;
+        let stamp = Stamp::now(author);
+        let change =
+            Change::DeleteManifest { repository: repository.clone(), digest: *digest, stamp: stamp.clone() };
+        let applied = self.inner.catalog.apply(change).await?;
+        self.after_deletion(repository, &stamp).await;
         Ok(applied.sequence)
     }
 

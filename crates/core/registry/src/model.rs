@@ -3,6 +3,7 @@
 mod blob;
 pub(crate) mod browse;
 mod commit;
+pub(crate) mod deleted;
 mod manifest;
 pub(crate) mod search;
 

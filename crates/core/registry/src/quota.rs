@@ -75,6 +75,11 @@ impl Quotas {
         limits
     }
 
+    /// Whether any limits bytes.
+    pub(crate) fn has_bytes(&self) -> bool {
+        self.configured.iter().any(|quota| quota.bytes.is_some()) || self.teams().has_quotas()
+    }
+
     pub(crate) fn teams(&self) -> Arc<TeamShares> {
         Arc::clone(&self.teams.read().unwrap_or_else(PoisonError::into_inner))
     }

@@ -20,6 +20,9 @@ const FREE_INODES_MIN: u64 = 32;
 /// Below this, a disk is short of space: four times the journal that the catalog otherwise lets accumulate.
 const SHORT_BYTES: u64 = 64 << 20;
 
+/// What was deleted is given up while less than a twentieth of the disk is free, and less than this.
+const FREE_FOR_UNDO_MAX: u64 = 2 << 30;
+
 /// The reserve of an empty catalog. It grows with the catalog, since a delete may write every page to the journal.
 const BYTES_MIN: u64 = 2 << 20;
 const BYTES_MAX: u64 = 256 << 20;
@@ -60,6 +63,13 @@ impl Reserve {
 
     pub(crate) fn is_short(&self) -> bool {
         self.free() < SHORT_BYTES
+    }
+
+    /// How much more must be free before the disk has room for keeping what was deleted.
+    pub(crate) fn missing_for_undo(&self) -> u64 {
+        let Ok(disk) = statvfs(&self.directory) else { return 0 };
+        let share = disk.f_blocks.saturating_mul(disk.f_frsize) / 20;
+        share.clamp(2 * FREE_BYTES_MIN, FREE_FOR_UNDO_MAX).saturating_sub(free(&disk))
     }
 
     pub(crate) fn is_full(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Decides what a collection removes from a repository, without a clock or a database.
 
 mod attachments;
+pub(crate) mod cascade;
 mod images;
 mod inventory;
 mod notes;
@@ -11,5 +12,5 @@ pub(crate) mod slices;
 
 pub(crate) use images::{OwnRule, ages};
 pub(crate) use inventory::Inventory;
-pub(crate) use plan::Rules;
 pub use plan::{CollectionPolicy, Item, Removal, Rule};
+pub(crate) use plan::{Rules, UNTAGGED};

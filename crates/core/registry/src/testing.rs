@@ -283,6 +283,7 @@ pub(crate) fn new_manifest(repository: &str, tag: &str, number: u32, sparse: boo
         condition: None,
         kept: Vec::new(),
         sparse,
+        dated: None,
         stamp: stamp(),
     }
 }

@@ -8,6 +8,7 @@ use gossamer_oci::{Algorithm, Digest, RepositoryName};
 use time::OffsetDateTime;
 use tracing::warn;
 
+use crate::audit::Requester;
 use crate::blobs::sink::{Refusal, Room, Sink};
 use crate::catalog::{Change, UploadRow};
 use crate::failpoint::failpoint;
@@ -209,7 +210,8 @@ impl Registry {
         self.admit(0)?;
         let limit = self.inner.limits.blob_bytes_max;
         let mut free = Room { bytes: limit.saturating_sub(offset), refusal: Refusal::TooLarge { limit } };
-        for limited in self.inner.quotas.of(repository) {
+        let has_quotas = Requester::current().is_none_or(|requester| !requester.adds_no_content);
+        for limited in self.inner.quotas.of(repository).into_iter().filter(|_| has_quotas) {
             let quota = limited.quota.clone();
             let Some(limit) = quota.bytes else { continue };
             if let Some(digest) = digest.copied() {

@@ -34,8 +34,8 @@ async function pageAbove(repository, { package: name, version, name: file }) {
 
 /** @param {Content} question @param {(values: URLSearchParams) => Promise<string>} remove Returns the next page. @returns {Step} */
 const asking = (question, remove) => ({
-  content: [question, h("p", { class: "faint" }, "This cannot be undone.")],
-  button: "Delete for good",
+  content: [question, h("p", { class: "faint" }, "For a while, ", code("gossamer repo undo"), " can bring the content back.")],
+  button: "Delete now",
   isDangerous: true,
   next: async (values) => ({ page: await remove(values) }),
 });

@@ -23,8 +23,8 @@ function deletion(repository, tags) {
     }
     return { page: currentPage() };
   };
-  const question = h("p", {}, `Delete ${counted(tags.length, "tag")} of `, code(repository), "? This cannot be undone.");
-  return { content: [question, list(tags.map(({ name }) => name))], button: "Delete for good", isDangerous: true, next: remove };
+  const question = h("p", {}, `Delete ${counted(tags.length, "tag")} of `, code(repository), "? For a while, ", code("gossamer repo undo"), " can bring them back.");
+  return { content: [question, list(tags.map(({ name }) => name))], button: "Delete now", isDangerous: true, next: remove };
 }
 
 /** @param {string} from @param {Json[]} tags @returns {Step} */

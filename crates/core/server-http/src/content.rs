@@ -1,5 +1,6 @@
 //! Lists repositories as their users name them, and what they contain, for everybody within their rights.
 
+pub(crate) mod deleted;
 pub(crate) mod entries;
 mod list;
 pub(crate) mod name;

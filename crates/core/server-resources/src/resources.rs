@@ -322,7 +322,9 @@ impl Resources {
     /// The principal's rights in the repositories that a change names.
     async fn rights_for(&self, principal: &Principal, wanted: &[Document]) -> BTreeMap<String, Rights> {
         let mut rights = BTreeMap::new();
-        for repository in wanted.iter().filter(|it| it.kind().owner(it.name()).0 == Kind::Repository) {
+        let is_of_one =
+            |it: &&Document| it.kind().owner(it.name()).0 == Kind::Repository && !it.name().contains('*');
+        for repository in wanted.iter().filter(is_of_one) {
             let has = self.rights_in(principal, repository.name()).await;
             // The draft will refuse it, and all other changes wait for this one.
             if !has.may_configure {

@@ -1,10 +1,10 @@
 //! Periodic maintenance: ends uploads that were idle for too long, finishes deferred work, stores the counts of
-//! downloads, collects garbage, looks for lost blobs, and hashes blobs again.
+//! downloads, limits what is kept for an undo, collects garbage, looks for lost blobs, and hashes blobs again.
 
 use std::time::Duration;
 
 use gossamer_registry::{CollectionOptions, Error, Registry};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
@@ -56,6 +56,32 @@ pub(crate) async fn finish_deferred(registry: Registry, closing: CancellationTok
             tokio::select! { () = work => {}, () = identifying => {} }
         })
         .await;
+}
+
+/// How often a core looks at the disk, and at whether anything has changed.
+const DELETED_PAUSE: Duration = Duration::from_secs(2);
+
+/// Gives up the deletions for which a quota or the disk has no room, until `closing` is cancelled.
+pub(crate) async fn limit_deleted(registry: Registry, closing: CancellationToken) {
+    let work = async {
+        let mut events = registry.events_head();
+        events.mark_changed();
+        loop {
+            let began = Instant::now();
+            if events.has_changed().unwrap_or(false) || registry.lacks_room_for_deleted() {
+                events.mark_unchanged();
+                if let Err(error) = registry.limit_deleted().await {
+                    warn!(error = %Chain(&error), "Cannot give up old deletions, will try again");
+                    events.mark_changed();
+                    sleep(DEFERRED_PAUSE).await;
+                    continue;
+                }
+            }
+            // It reads the records of all deletions, so it gets a twentieth of the time at most.
+            sleep((20 * began.elapsed()).clamp(DELETED_PAUSE, DEFERRED_PAUSE)).await;
+        }
+    };
+    closing.run_until_cancelled(work).await;
 }
 
 /// All downloads of an artifact within this time cost one write. A crash loses their count.

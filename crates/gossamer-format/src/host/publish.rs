@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
-use gossamer_sdk::Code;
-use gossamer_sdk::Digest;
 use gossamer_sdk::budget::{self, UPLOADS};
 use gossamer_sdk::files::calls::{Commit, Unmet};
+use gossamer_sdk::{Digest, without_quota};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -71,8 +70,12 @@ impl Shared {
             let versions = upload.files.iter().map(|file| file.version.clone()).collect();
             self.admit_name(repository, &upload.package, versions, &through).await?;
         }
-        if upload.edit.is_some() || !upload.files.is_empty() {
-            self.publish(repository, &upload, &body, is_retry).await?;
+        let publishing = Box::pin(self.publish(repository, &upload, &body, is_retry));
+        // A yank, a deprecation, a deletion or a tag such as `latest` adds no content.
+        if upload.edit.is_some() {
+            without_quota(publishing).await?;
+        } else if !upload.files.is_empty() {
+            publishing.await?;
         }
         Ok(upload.reply.clone().unwrap_or(Document { status: Some(201), ..Document::default() }))
     }
@@ -188,13 +191,15 @@ impl Shared {
         plan: Plan,
     ) -> Result<bool> {
         let mut revision = Some((package.parse().map_err(Error::invalid)?, revision));
-        let frees_room = plan.contents.is_empty();
+        let has_content = !plan.contents.is_empty();
         for changes in plan.into_commits()? {
             let mut commit: Commit = self.commit("file")?;
             commit.changes = changes;
             commit.package_revisions.extend(revision.take());
 
-            let Err(error) = self.context.registry.commit_files(repository.content(), &commit).await else {
+            let committing = self.context.registry.commit_files(repository.content(), &commit);
+            let Err(error) = (if has_content { committing.await } else { without_quota(committing).await })
+            else {
                 continue;
             };
             if let Some(Unmet::Change(position)) = error.unmet()
@@ -203,10 +208,6 @@ impl Shared {
                 && other.package.is_none_or(|other| other.as_str() != package)
             {
                 return Err(Error::conflict(format!("{name} already exists, and is no file of {package}")));
-            }
-            if frees_room && error.code() == Code::Quota {
-                let advice = "`gossamer package delete --forget` needs no room";
-                return Err(Error::new(403, format!("{}; {advice}", error.reason())).with_code(Code::Quota));
             }
             return if error.unmet().is_some() { Ok(false) } else { Err(error.into()) };
         }

@@ -158,7 +158,11 @@ impl Shared {
         let file = File { facts: Facts::new(settings)?, kind: Kind::Mutable, ..File::new(NAME, "", "") };
         let mut put = row::put(&row::of_content(file, b""))?;
         put.expected = expected;
-        match registry.commit_files(&part(repository, NAME)?, &self.commit(NAME)?.with(put)).await {
+        match gossamer_sdk::without_quota(
+            registry.commit_files(&part(repository, NAME)?, &self.commit(NAME)?.with(put)),
+        )
+        .await
+        {
             Err(error) if error.unmet().is_some() => {
                 Err(Error::conflict("the settings were changed at the same time"))
             }

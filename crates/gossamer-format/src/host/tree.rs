@@ -184,7 +184,14 @@ impl Shared {
         let documents = self.call(move |format| render(format, index, &rows, key.as_ref())).await?;
         let wants_signature = documents.values().any(|one| one.signed.is_some() || one.signature.is_some());
         let edition = (Edition { content, key: key_hash, wants_signature, ..Edition::default() }, time);
-        let unstored = match self.store_tree((&part, &package), &edition, &documents, &stored).await {
+        let unstored = match gossamer_sdk::without_quota(self.store_tree(
+            (&part, &package),
+            &edition,
+            &documents,
+            &stored,
+        ))
+        .await
+        {
             Ok(false) => return Ok(None),
             Ok(true) => None,
             Err(error) => {

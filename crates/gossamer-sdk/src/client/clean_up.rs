@@ -1,13 +1,15 @@
-//! What a clean-up asks a core, and how it marks its deletions.
+//! What a clean-up asks a core, and how a plugin marks its deletions and the writes that need no quota.
 
 use std::collections::HashMap;
 
 use axum::body::Body;
 use gossamer_keep::Ages;
-use gossamer_keep::calls::{AGES_PATH, AgesPage, CLEAN_UP_HEADER, STATUS_PATH, Status};
+use gossamer_keep::calls::{
+    AGES_PATH, AgesPage, CLEAN_UP_HEADER, INHERITED_PATH, Inherited, NO_CONTENT_HEADER, STATUS_PATH, Status,
+};
 use gossamer_oci::{Digest, RepositoryName};
-use http::Request;
 use http::request::Builder;
+use http::{HeaderMap, HeaderValue, Request};
 use serde::de::DeserializeOwned;
 use time::OffsetDateTime;
 
@@ -18,11 +20,25 @@ const ANSWER_BYTES_MAX: usize = 8 << 20;
 
 tokio::task_local! {
     static STARTED: String;
+    static NO_CONTENT: ();
 }
 
 /// `gossamer gc --undo` brings back all that `deleting` deletes, in one step.
 pub(crate) fn undoable<F: Future>(deleting: F) -> impl Future<Output = F::Output> {
     STARTED.scope((OffsetDateTime::now_utc().unix_timestamp_nanos() / 1000).to_string(), deleting)
+}
+
+/// No quota refuses what `writing` stores. It is for indexes, settings and changes that add no content, without which
+/// nobody could get out of a full quota.
+#[doc(hidden)]
+pub fn without_quota<F: Future>(writing: F) -> impl Future<Output = F::Output> {
+    NO_CONTENT.scope((), writing)
+}
+
+pub(super) fn mark_without_quota(headers: &mut HeaderMap) {
+    if NO_CONTENT.try_with(|()| ()).is_ok() {
+        headers.insert(NO_CONTENT_HEADER, HeaderValue::from_static("1"));
+    }
 }
 
 pub(super) fn marked(request: Builder) -> Builder {
@@ -53,6 +69,11 @@ impl RegistryClient {
     /// None from an older core.
     pub(crate) async fn clean_up_status(&self, part: &RepositoryName) -> Result<Option<Status>, ClientError> {
         self.of_clean_up(&format!("{STATUS_PATH}{part}")).await
+    }
+
+    /// The rule of a pattern or a team. An older core has none.
+    pub(crate) async fn inherited_rule(&self, repository: &str) -> Result<Option<Inherited>, ClientError> {
+        Ok(self.of_clean_up(&format!("{INHERITED_PATH}{repository}")).await?.flatten())
     }
 
     async fn of_clean_up<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ClientError> {

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, stream};
+use gossamer_keep::Contents;
+use gossamer_keep::calls::Inherited;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use tracing::info;
 
 use super::{AnyLifecycle, Item, KeepRule, is_marked_as_snapshot, last, parts_of};
@@ -31,13 +33,17 @@ struct Setting {
     keep: Option<KeepRule>,
 }
 
-/// What a repository keeps.
+/// What a repository keeps: by its own rule, or else by that of a pattern or its team.
 #[doc(hidden)]
 pub async fn keep_rule<L: Layout>(
     registry: &RegistryClient,
     repository: &Repository<L>,
 ) -> Result<KeepRule, ApiError> {
-    stored_rule(registry, &repository.erase()).await
+    let rule = stored_rule(registry, &repository.erase()).await?;
+    if rule != KeepRule::default() {
+        return Ok(rule);
+    }
+    Ok(registry.inherited_rule(repository.as_str()).await?.map_or(rule, |inherited| inherited.keep))
 }
 
 async fn stored_rule(registry: &RegistryClient, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
@@ -53,16 +59,74 @@ async fn stored_rule(registry: &RegistryClient, repository: &AnyRepository) -> R
 }
 
 impl AnyLifecycle {
-    pub(super) async fn rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
+    pub(super) async fn own_rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
         stored_rule(&self.context.registry, repository).await
+    }
+
+    /// The rule that applies beside this one of its own, if it applies at all.
+    async fn inherited(
+        &self,
+        repository: &AnyRepository,
+        own: &KeepRule,
+    ) -> Result<Option<Inherited>, ApiError> {
+        if *own != KeepRule::default() {
+            return Ok(None);
+        }
+        let Some(inherited) = self.context.registry.inherited_rule(repository.as_str()).await? else {
+            return Ok(None);
+        };
+        match self.require_applicable(repository, &inherited.keep).await {
+            Ok(()) => Ok(Some(inherited)),
+            Err(ApiError::InvalidArgument(_) | ApiError::FailedPrecondition(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn rule(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
+        let own = self.own_rule(repository).await?;
+        Ok(self.inherited(repository, &own).await?.map_or(own, |inherited| inherited.keep))
+    }
+
+    /// The fields of an answer that tell what is deleted beside this rule of the repository's own, and of which origins.
+    pub(super) async fn coverage(
+        &self,
+        repository: &AnyRepository,
+        own: &KeepRule,
+    ) -> Result<Vec<(&'static str, Value)>, ApiError> {
+        let inherited = self.inherited(repository, own).await?;
+        let deletes = !inherited.as_ref().map_or(own, |inherited| &inherited.keep).keeps_all_versions();
+        let mut fields = Vec::new();
+        if deletes && self.has_upstream(repository).await {
+            fields.push(("has_upstream", json!(true)));
+        }
+        if let Some(Inherited { from, keep }) = inherited {
+            fields.extend([("inherited_from", json!(from)), ("inherited", json!(keep))]);
+        }
+        Ok(fields)
+    }
+
+    /// A repository whose settings cannot be read still has its clean-up.
+    async fn has_upstream(&self, repository: &AnyRepository) -> bool {
+        self.format.has_upstream(repository).await.unwrap_or(true)
+    }
+
+    pub(super) async fn warnings(
+        &self,
+        repository: &AnyRepository,
+        rule: &KeepRule,
+    ) -> Result<Vec<String>, ApiError> {
+        if rule.keeps_all() {
+            return Ok(Vec::new());
+        }
+        let fetched = self.has_upstream(repository).await;
+        let mut warnings = rule.warnings(Contents { images: false, packages: true, own: true, fetched });
+        warnings.extend(self.warning_if_empty(repository).await?);
+        Ok(warnings)
     }
 
     /// Scripts set retention before the first upload, so a name without content is accepted. But it may be misspelt, and
     /// the setting would then delete from whoever takes that name later.
-    pub(super) async fn warning_if_empty(
-        &self,
-        repository: &AnyRepository,
-    ) -> Result<Option<String>, ApiError> {
+    async fn warning_if_empty(&self, repository: &AnyRepository) -> Result<Option<String>, ApiError> {
         let parts = parts_of(&self.context, repository.as_str()).await?;
         let is_empty = parts.iter().all(|part| last(part) == PART);
         Ok(is_empty.then(|| {
@@ -84,13 +148,18 @@ impl AnyLifecycle {
                 "a rule by time needs cores of 0.3.0 or later".to_owned(),
             ));
         }
-        let surplus = self.surplus(repository, rule).await?;
+        let inherited = self.inherited(repository, rule).await?;
+        let applied = inherited.as_ref().map_or(rule, |inherited| &inherited.keep);
+        let surplus = self.surplus(repository, applied).await?;
         if !is_dry_run {
-            let keep_versions = rule.as_count();
-            let setting = Setting { keep_versions, keep: keep_versions.is_none().then(|| rule.clone()) };
-            SETTING.write(registry, &part, &setting, Precondition::Anything).await?;
+            // Applying an inherited rule leaves no setting in each repository.
+            if inherited.is_none() || !self.own_rule(repository).await.is_ok_and(|own| own == *rule) {
+                let keep_versions = rule.as_count();
+                let setting = Setting { keep_versions, keep: keep_versions.is_none().then(|| rule.clone()) };
+                SETTING.write(registry, &part, &setting, Precondition::Anything).await?;
+            }
             self.delete(repository, &surplus).await?;
-            if rule.has_time() {
+            if applied.has_time() {
                 self.changed(repository.as_str());
             }
         }
@@ -98,9 +167,14 @@ impl AnyLifecycle {
     }
 
     async fn surplus(&self, repository: &AnyRepository, rule: &KeepRule) -> Result<Vec<Item>, ApiError> {
-        if rule.keeps_all() {
+        if rule.keeps_all_versions() {
             return Ok(Vec::new());
         }
+        self.require_applicable(repository, rule).await?;
+        self.format.surplus(&self.context.registry, repository, rule).await
+    }
+
+    async fn require_applicable(&self, repository: &AnyRepository, rule: &KeepRule) -> Result<(), ApiError> {
         if let Some(key) = self.format.refused_keys().iter().find(|key| json!(rule).get(**key).is_some()) {
             let plugin = self.format.plugin();
             return Err(ApiError::InvalidArgument(format!(
@@ -112,8 +186,7 @@ impl AnyLifecycle {
                 "{repository} is a snapshot, and keeps all that it has"
             )));
         }
-        self.format.ensure_hosted(repository).await?;
-        self.format.surplus(&self.context.registry, repository, rule).await
+        self.format.ensure_hosted(repository).await
     }
 
     async fn delete(&self, repository: &AnyRepository, items: &[Item]) -> Result<(), ApiError> {

@@ -9,8 +9,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
-use super::retention::PART;
-use super::{AnyLifecycle, last};
+use super::AnyLifecycle;
 use crate::beskar::ApiError;
 use crate::{Chain, ClientError};
 
@@ -74,7 +73,8 @@ impl AnyLifecycle {
         }
     }
 
-    /// No event tells an instance of a repository that only has fetched files, so it looks for the rules.
+    /// No event tells an instance of a repository that only has fetched files, or of a new rule for a pattern, so it
+    /// looks at all.
     pub(super) async fn keep_finding_rules(self: Arc<Self>) {
         sleep(ALL_FIRST).await;
         loop {
@@ -92,7 +92,7 @@ impl AnyLifecycle {
             let parts = self.context.registry.repositories_after(&prefix, &after).await?;
             let Some(end) = parts.last() else { return Ok(()) };
             after = end.to_string();
-            parts.iter().filter(|part| last(part) == PART).for_each(|part| self.changed(owner_key(part)));
+            parts.iter().for_each(|part| self.changed(owner_key(part)));
         }
     }
 }

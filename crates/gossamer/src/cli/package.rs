@@ -22,6 +22,12 @@ pub(crate) enum Package {
         /// Also free the names for reuse, including those that were deleted earlier.
         #[arg(long)]
         forget: bool,
+        /// Drop it at once, also if it is deleted already, so that nobody can bring it back.
+        #[arg(long)]
+        forever: bool,
+        /// At a terminal, do not ask before all versions of a package are deleted.
+        #[arg(long, short)]
+        yes: bool,
     },
     /// Have the format read the published files again, after an upgrade with which it finds more in them.
     Reinspect {

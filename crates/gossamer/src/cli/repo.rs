@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
-use gossamer_server::api::Period;
+use gossamer_server::api::{Period, VersionOrigin};
 
 use super::GuardFlags;
 
@@ -19,13 +19,24 @@ pub(crate) enum Repo {
         /// Only repositories whose names contain these words.
         words: Vec<String>,
     },
-    /// Delete a repository with everything in it, or one tag of an image. Repositories below its name stay.
+    /// Delete a repository with everything in it, an image, or one tag. Repositories below its name stay.
     Delete {
-        /// The repository, as `gossamer ls` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`.
+        /// The repository, as `gossamer ls` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`. Or an image with
+        /// all its tags, platforms and signatures: `team/app@sha256:...`.
         repository: String,
         /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]
         yes: bool,
+        /// Drop it at once, also if it is deleted already, so that nobody can bring it back. The last tag takes its image along.
+        #[arg(long)]
+        forever: bool,
+    },
+    /// List what users and rules have deleted, or bring it back with its signatures.
+    Undo {
+        /// The repository, also a deleted one: `npm/team`, `team/app`.
+        repository: String,
+        /// What to bring back: packages (`NAME[@VERSION]`), files, tags or digests. `*` and `?` are wildcards.
+        names: Vec<String>,
     },
     /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age, options or guard.
     Set(Box<RepoSet>),
@@ -80,7 +91,8 @@ pub(crate) struct RepoPromote {
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("rule").multiple(true)))]
 pub(crate) struct RepoKeep {
-    /// The repository: `yum/nightly`, `shop/web`, or a cache of images.
+    /// The repository: `yum/nightly`, `shop/web`, or a cache of images. Or all without a rule of their own that match a
+    /// pattern, `shop/**`, or that a team owns, `team:shop`.
     pub repository: String,
     /// How many images, or versions of each package, to keep; 0 alone for all.
     #[arg(group = "rule")]
@@ -94,9 +106,16 @@ pub(crate) struct RepoKeep {
     /// Delete only what was neither downloaded nor stored for this long, such as `90d`.
     #[arg(long, group = "rule", value_name = "DURATION")]
     pub unused_for: Option<Period>,
-    /// Keep the tags, versions, packages or files that match, such as `v*` or `ui@1.*`. May be repeated.
+    /// Keep the tags, versions, packages or files that match, such as `v*`, `ui@1.*` or `ui@>=1.0.0 <2.0.0`. May be
+    /// repeated.
     #[arg(long, group = "rule", value_name = "PATTERN")]
     pub protect: Vec<String>,
+    /// Also delete the images that have been without a tag for this long, such as `7d`.
+    #[arg(long, group = "rule", value_name = "DURATION")]
+    pub untagged_for: Option<Period>,
+    /// Delete only `own` versions, which were published here, or only `fetched` ones.
+    #[arg(long, group = "rule", value_name = "ORIGIN")]
+    pub only: Option<VersionOrigin>,
     /// Only list what would be deleted.
     #[arg(long, requires = "rule")]
     pub dry_run: bool,

@@ -111,6 +111,12 @@ fn waiting(all: &Collection) -> String {
              and {blobs_waiting} blobs ({blobs_waiting_bytes} bytes) in storage.\n"
         );
     }
+    if all.undoable_bytes > 0 {
+        lines += &format!(
+            "Keeping {} bytes of what was deleted, so that it can be brought back.\n",
+            all.undoable_bytes
+        );
+    }
     if all.links > 0 && all.grace_seconds > 0 {
         lines += &format!(
             "Blobs that leave their last repository stay in storage until a collection {grace} later.\n"

@@ -2,6 +2,7 @@
 
 mod beskar;
 mod copy;
+mod dates;
 mod groups;
 mod packages;
 mod report;

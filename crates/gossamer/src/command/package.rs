@@ -1,5 +1,6 @@
 //! `gossamer package`: searches, reinspects and deletes the packages of any format, and purges what was fetched.
 
+mod deletion;
 mod files;
 
 use anyhow::{Context as _, bail, ensure};
@@ -9,12 +10,14 @@ use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use self::deletion::Deletion;
 use super::answer::{items, text};
-use super::content::{Content, only_own};
+use super::content::Content;
 use super::managed::Managed;
 use super::repo;
 use crate::api::Api;
 use crate::cli::{Output, Package};
+use crate::exit::Failure;
 use crate::names::{self, Resolved};
 use crate::print;
 
@@ -37,46 +40,36 @@ pub(super) async fn run(command: Package, api: &Api, output: Output) -> anyhow::
     | Package::Reinspect { repository, .. }
     | Package::Purge { repository, .. }) = &command;
     let resolved = names::resolve(api, repository).await?;
+    if let Package::Delete { package, forget, forever, yes, .. } = command {
+        let deletion = Deletion { content: Content { api, repository: resolved }, package, forget, forever };
+        let (answer, sentence) = deletion.run(yes).await?;
+        return repo::show(&answer, &sentence, output);
+    }
     let is_purge_of_cache = matches!(command, Package::Purge { .. })
         && resolved.plugin().is_some()
         && resolved.may_have(Verb::Offline);
     if !has_calls_for_packages(&resolved) && !is_purge_of_cache {
-        return without_calls(&command, Content { api, repository: resolved }, output).await;
+        bail!(refusal(&command, &resolved));
     }
     let repository = Managed::parse(api, resolved.name())?;
-    let (call, fields, what) = match &command {
+    let (fields, what) = match &command {
         Package::Search { words, .. } => return search(&repository, &words.join(" "), output).await,
         Package::Reinspect { package, dry_run, .. } => {
             return reinspect(&repository, package.as_deref(), *dry_run, output).await;
         }
-        Package::Delete { package: given, forget, .. } => {
-            let fields = match parse(given)? {
-                (package, None) => json!({ "package": package, "forget": forget }),
-                (package, version) => json!({ "package": package, "version": version, "forget": forget }),
-            };
-            ("/packages", fields, format!("files of {given}"))
-        }
         Package::Purge { package: Some(given), .. } => {
             let (package, version) = parse(given)?;
             ensure!(version.is_none(), "a package is purged with all its versions: name only {package}");
-            ("/fetched", json!({ "package": package }), format!("fetched files of {package}"))
+            (json!({ "package": package }), format!("fetched files of {package}"))
         }
-        Package::Purge { package: None, .. } => ("/fetched", json!({}), "fetched files".to_owned()),
+        Package::Purge { package: None, .. } => (json!({}), "fetched files".to_owned()),
+        Package::Delete { .. } => return Ok(()), // it is done above
     };
     // To a plugin that is no format, the DELETE could mean something else.
     repository.settings().await?;
-    let answer = repository.call(Method::DELETE, call, fields).await;
-    let answer = if matches!(command, Package::Delete { .. }) {
-        answer.map_err(|error| only_own(&resolved, error))
-    } else {
-        answer
-    };
+    let answer = repository.call(Method::DELETE, "/fetched", fields).await;
     let answer = answer.with_context(|| format!("cannot delete the {what} from {repository}"))?;
-    match output {
-        Output::Json => print::json(&answer)?,
-        Output::Text => println!("Deleted {} {what} from {repository}.", text(&answer, "deleted")),
-    }
-    Ok(())
+    repo::show(&answer, &format!("Deleted {} {what} from {repository}.", text(&answer, "deleted")), output)
 }
 
 /// A kind that deletes whole versions has them, and one that declares nothing may.
@@ -85,35 +78,16 @@ fn has_calls_for_packages(repository: &Resolved) -> bool {
     repository.plugin().is_some() && (deletes_versions || repository.answer.verbs.is_none())
 }
 
-async fn without_calls(command: &Package, content: Content<'_>, output: Output) -> anyhow::Result<()> {
-    let repository = &content.repository;
-    let (name, forget) = match command {
-        Package::Delete { package, forget, .. } => (package, forget),
-        Package::Search { .. } => {
-            bail!(repository.refusal("has no search of its own", &format!("use `gossamer ls {repository}`")))
-        }
-        Package::Reinspect { .. } => {
-            bail!(repository.refusal("has nothing to reinspect", "upload a file again"))
-        }
-        Package::Purge { .. } => bail!(repository.refusal(
-            "has no fetched packages",
-            &format!("delete all with `gossamer repo delete {repository}`")
-        )),
-    };
-    repository.require(Verb::Delete)?;
-    ensure!(!forget, repository.refusal("keeps no deleted name taken", "leave out --forget"));
-    let (answer, sentence) = match &repository.answer.delete_file {
-        Some(template) => files::delete(&content, template, name).await?,
-        None => {
-            let is_tag = name.parse::<gossamer_oci::Tag>().is_ok();
-            ensure!(
-                is_tag,
-                repository.refusal("has tags", &format!("name one that `gossamer ls {repository}` shows"))
-            );
-            repo::tags::delete(content.api, &format!("{repository}:{name}"), true).await?
+/// For a kind without the calls for packages.
+fn refusal(command: &Package, repository: &Resolved) -> Failure {
+    let (lack, advice) = match command {
+        Package::Search { .. } => ("has no search of its own", format!("use `gossamer ls {repository}`")),
+        Package::Reinspect { .. } => ("has nothing to reinspect", "upload a file again".to_owned()),
+        Package::Purge { .. } | Package::Delete { .. } => {
+            ("has no fetched packages", format!("delete all with `gossamer repo delete {repository}`"))
         }
     };
-    repo::show(&answer, &sentence, output)
+    repository.refusal(lack, &advice)
 }
 
 /// Refuses an empty part, such as a script's unset variable, which would otherwise mean everything.

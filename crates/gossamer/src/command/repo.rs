@@ -1,4 +1,4 @@
-//! `gossamer repo`: lists, deletes, settings, promotion, snapshots and retention, for all kinds.
+//! `gossamer repo`: lists, deletes and their undo, settings, promotion, snapshots and retention, for all kinds.
 
 pub(super) mod catalog;
 mod copies;
@@ -7,6 +7,7 @@ mod members;
 pub(super) mod resource;
 mod settings;
 pub(super) mod tags;
+pub(super) mod undo;
 pub(super) mod writing;
 
 use anyhow::{Context as _, bail, ensure};
@@ -26,19 +27,39 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
             return settings::set(api, change, output).await;
         }
         Repo::Settings { repository } => return settings::show(api, repository, output).await,
-        Repo::Delete { repository, yes } if repository.contains(':') => {
-            tags::delete(api, repository, *yes).await?
+        Repo::Delete { repository, yes, forever } if repository.contains(':') => {
+            tags::delete(api, repository, *yes, *forever).await?
         }
-        Repo::Delete { repository, yes } => {
-            catalog::delete(api, repository.trim_matches('/'), *yes).await?;
-            (json!({ "deleted": repository }), format!("Deleted {repository}."))
-        }
+        Repo::Delete { repository, yes, forever } => delete(api, repository, *yes, *forever).await?,
+        Repo::Undo { repository, names } => return undo::run(api, repository, names, output).await,
         Repo::Promote(options) => copies::promote(api, options).await?,
         Repo::Snapshot { from, to, fetched } => copies::snapshot(api, from, to, *fetched).await?,
         Repo::DeleteSnapshot { repository } => copies::delete_snapshot(api, repository).await?,
         Repo::Keep(options) => keep::run(api, options).await?,
     };
     show(&answer, &sentence, output)
+}
+
+async fn delete(
+    api: &Api,
+    given: &str,
+    is_confirmed: bool,
+    is_forever: bool,
+) -> anyhow::Result<(Value, String)> {
+    let deleting = async {
+        catalog::delete(api, given.trim_matches('/'), is_confirmed || is_forever).await?;
+        Ok((json!({ "deleted": given }), format!("Deleted {given}.")))
+    };
+    if !is_forever {
+        return deleting.await;
+    }
+    if !is_confirmed {
+        catalog::confirm(
+            given,
+            &format!("Delete {given} for good, with all that was deleted in it before?"),
+        )?;
+    }
+    undo::forever(api, &undo::full_name(api, given).await?, "*", deleting).await
 }
 
 /// A script can repeat it.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use axum::http::StatusCode;
 use gossamer_sdk::files::calls::{Commit, DeleteFile, Expected, Naming, PutFile};
 use gossamer_sdk::files::facts::FACTS;
-use gossamer_sdk::{ClientError, Digest, Manifest, Reference, RegistryClient, RepositoryName};
+use gossamer_sdk::{ClientError, Digest, Manifest, Reference, RegistryClient, RepositoryName, without_quota};
 use pep440_rs::Version;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
@@ -117,12 +117,12 @@ pub(crate) async fn delete(
         && let Ok(file) = File::read(&manifest)
     {
         let commit = exchange(&file, digest).ok_or(ClientError::Nonsense("no record for a file's name"))?;
-        match registry.commit_files(part, &commit).await {
+        match without_quota(registry.commit_files(part, &commit)).await {
             // Another writer has deleted the file, or has replaced its manifest to yank it.
             Err(error) if error.unmet().is_some() && !has_name(registry, part, &file).await? => {}
             // Cores before 0.2.0 know neither commits nor records.
             Ok(_) | Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) => {}
-            // The registry may lack room for the record. If the caller lacks a right, the deletion says so too.
+            // The disk may lack room for the record. If the caller lacks a right, the deletion says so too.
             Err(ClientError::Refused {
                 status: StatusCode::FORBIDDEN | StatusCode::INSUFFICIENT_STORAGE,
                 ..
@@ -139,7 +139,7 @@ pub(crate) async fn delete(
     Ok(true)
 }
 
-/// A full repository must not stay full for the sake of a record, so the deletion stands without one.
+/// A full disk must not stay full for the sake of a record, so the deletion stands without one.
 async fn record_afterwards(registry: &RegistryClient, part: &RepositoryName, file: &File) {
     let Some((commit, put)) = empty_commit().zip(record_of(file)) else { return };
     if let Err(error) = registry.commit_files(part, &commit.with(put)).await {
@@ -160,7 +160,7 @@ async fn has_name(
 fn exchange(file: &File, manifest: Digest) -> Option<Commit> {
     let mut delete = DeleteFile::new(file.name.as_str().parse().ok()?);
     delete.expected = Some(Expected::Manifest(manifest));
-    // In this order, `gossamer gc --undo` takes the record away when it brings the file back.
+    // In this order, an undo takes the record away when it brings the file back.
     Some(empty_commit()?.with(delete).with(record_of(file)?))
 }
 

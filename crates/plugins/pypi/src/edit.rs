@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gossamer_sdk::{ClientError, Precondition, Reference, Tag};
+use gossamer_sdk::{ClientError, Precondition, Reference, Tag, without_quota};
 use pep440_rs::Version;
 use tracing::info;
 
@@ -58,7 +58,14 @@ impl Pypi {
             let Some((digest, manifest)) = found else { return Ok(None) };
             let Ok(file) = File::read(&manifest) else { return Ok(None) };
             let image = File { yanked: reason.cloned(), ..file }.image().map_err(ApiError::internal)?;
-            match registry.put_image(place.registry(), &tag, &image, Precondition::Only(digest)).await {
+            match without_quota(registry.put_image(
+                place.registry(),
+                &tag,
+                &image,
+                Precondition::Only(digest),
+            ))
+            .await
+            {
                 Ok(_) => return Ok(Some(tag)),
                 Err(conflict @ ClientError::Conflict { .. }) => error = Some(conflict),
                 Err(error) => return Err(error.into()),

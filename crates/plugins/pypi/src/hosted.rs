@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Role, parts};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Origin, Role, parts};
 use gossamer_sdk::{Context, RepositoryName, TagEntry, matches_pattern};
 use pep440_rs::Version;
 use tracing::info;
@@ -127,9 +127,9 @@ impl Hosted for Projects {
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Version>) -> Result<(), ApiError> {
         for part in parts(&self.context, repository).await? {
-            // A count alone has always been for published versions.
-            let fetched = Place::of_upstream(&part).filter(|_| newest.rule().has_time());
-            let Some(place) = Place::of(&part).or(fetched) else { continue };
+            let own = Place::of(&part).filter(|_| newest.rule().covers(Origin::Own));
+            let fetched = Place::of_upstream(&part).filter(|_| newest.rule().covers(Origin::Fetched));
+            let Some(place) = own.or(fetched) else { continue };
             let mut after = None;
             loop {
                 let page = self.context.registry.contents(&part, after.as_ref()).await?;
@@ -195,7 +195,12 @@ fn entry(rule: &KeepRule, place: &Place, name: &str, version: &Version, is_yanke
         // Installers avoid these, so they must not push out the last version that is installed by default.
         group: if is_yanked { "yanked" } else { "" }.to_owned(),
         is_pre_release: version.any_prerelease(),
-        is_protected: rule.protects(place.project.as_str(), &[&version.to_string(), name]),
+        is_protected: rule.protects(place.project.as_str(), &[&version.to_string(), name])
+            || rule.protects_by_range(
+                place.project.as_str(),
+                &version.to_string(),
+                &upstream::compare_with_bound,
+            ),
         ..Entry::default()
     }
 }
@@ -207,7 +212,7 @@ pub(crate) fn is_surplus(rule: &KeepRule, place: &Place, new: &FileName, listed:
         .filter_map(|file| Some((file.version()?, file.filename.as_str(), file.yanked.reason().is_some())))
         .collect();
     // It stays or goes with the other files of its version.
-    if files.iter().any(|(version, ..)| *version == new.version) {
+    if files.iter().any(|(version, ..)| *version == new.version) || !rule.covers(Origin::Own) {
         return false;
     }
     files.push((new.version.clone(), new.as_str(), false));

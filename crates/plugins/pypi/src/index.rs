@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::{
     ClientError, Deleted, Descriptor, Digest, Image, InvalidMediaType, Precondition, Reference,
-    RegistryClient, RepositoryName, Tag,
+    RegistryClient, RepositoryName, Tag, without_quota,
 };
 use pep440_rs::Version;
 use serde::Serialize;
@@ -277,7 +277,7 @@ impl Index {
             image = image.annotated(DELETED, deleted.join(" "));
         }
         let present = previous.map_or(Precondition::Nothing, Precondition::Only);
-        match self.registry.put_image(repository, &page_tag()?, &image, present).await {
+        match without_quota(self.registry.put_image(repository, &page_tag()?, &image, present)).await {
             Ok(tagged) => {
                 self.remove(repository, previous).await;
                 Ok(Some(tagged.manifest))
@@ -294,7 +294,7 @@ impl Index {
         content: Bytes,
     ) -> Result<Descriptor, IndexError> {
         let size = content.len() as u64;
-        let digest = self.registry.put_blob(repository, content).await?;
+        let digest = without_quota(self.registry.put_blob(repository, content)).await?;
         let annotations = BTreeMap::new();
         Ok(Descriptor { media_type: kind.parse()?, digest, size, artifact_type: None, annotations })
     }

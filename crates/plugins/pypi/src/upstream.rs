@@ -118,5 +118,12 @@ fn is_same_version(one: &str, other: &str) -> bool {
     matches!([one, other].map(str::parse::<Version>), [Ok(one), Ok(other)] if one == other)
 }
 
+/// As in a requirement, the bound `2.0` also means `2.0+cpu`.
+pub(crate) fn compare_with_bound(version: &str, bound: &str) -> Option<std::cmp::Ordering> {
+    let version: pep440_rs::Version = version.parse().ok()?;
+    let bound: pep440_rs::Version = bound.parse().ok()?;
+    Some(if bound.is_local() { version } else { version.without_local() }.cmp(&bound))
+}
+
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use gossamer_format::embedded::{Proxy, in_api};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::{File, Files};
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Origin, Role, numeric_order};
 use gossamer_sdk::{RepositoryName, TagEntry};
 
 use crate::plugin::{Format, Repository};
@@ -47,6 +47,9 @@ impl Hosted for Versions {
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Vec<u64>>) -> Result<(), ApiError> {
         self.add_fetched(repository, newest).await?;
+        if !newest.rule().covers(Origin::Own) {
+            return Ok(());
+        }
         // `1.2.26` is a version only if a file of its group has a number that cannot be a date.
         let mut versioned = HashSet::new();
         let look = |file: File| {
@@ -70,13 +73,12 @@ impl Hosted for Versions {
 }
 
 impl Versions {
-    /// A count alone is for published versions.
     async fn add_fetched(
         &self,
         repository: &Repository,
         newest: &mut Newest<Vec<u64>>,
     ) -> Result<(), ApiError> {
-        if !newest.rule().has_time() {
+        if !newest.rule().covers(Origin::Fetched) {
             return Ok(());
         }
         for item in self.proxy.fetched_items(repository.as_str()).await.map_err(in_api)? {
@@ -93,7 +95,10 @@ impl Versions {
 
 fn is_protected(newest: &Newest<Vec<u64>>, entry: &Entry, name: &str) -> bool {
     let base = name.rsplit('/').next().unwrap_or_default();
-    newest.rule().protects(&entry.package, &[&entry.version, name, base])
+    let rule = newest.rule();
+    let is_in_range =
+        !entry.version.is_empty() && rule.protects_by_range(&entry.package, &entry.version, &numeric_order);
+    is_in_range || rule.protects(&entry.package, &[&entry.version, name, base])
 }
 
 /// A file without a version is the only version of itself. Files whose names agree up to the version are one package.

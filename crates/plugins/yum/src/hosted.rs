@@ -137,6 +137,9 @@ impl Hosted for Packages {
         repository: &Repository,
         newest: &mut Newest<Evr<'static>>,
     ) -> Result<(), ApiError> {
+        if !newest.rule().covers(gossamer_sdk::lifecycle::Origin::Own) {
+            return Ok(());
+        }
         self.reconciler.recheck(repository.content()).await?;
         let mut after = String::new();
         loop {
@@ -168,7 +171,12 @@ impl Hosted for Packages {
                     // A count alone has always been for both kinds together.
                     is_pre_release: rule.pre_releases.is_some() && about.version.contains('~'),
                     is_protected: rule
-                        .protects(&about.name, &[&about.version, &version, &with_epoch, &item.name]),
+                        .protects(&about.name, &[&about.version, &version, &with_epoch, &item.name])
+                        || rule.protects_by_range(
+                            &about.name,
+                            &with_epoch,
+                            &crate::verdicts::compare_with_bound,
+                        ),
                     package: about.name,
                     version: with_epoch,
                     group: about.architecture,

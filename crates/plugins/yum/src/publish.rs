@@ -77,7 +77,7 @@ pub(crate) async fn publish(
     if progress.is_deleted {
         withdraw(context, repository).await?;
     } else if !properties.mirror && !gossamer_sdk::lifecycle::is_snapshot(context, repository).await? {
-        renew(context, signer, repository, properties.compression).await?;
+        gossamer_sdk::without_quota(renew(context, signer, repository, properties.compression)).await?;
     } // otherwise the metadata is that of the upstream, or of the snapshot's source
     let (name, change) = (repository.clone(), progress.changes);
     context.database.write(move |c| repositories::published(c, &name, change)).await?;

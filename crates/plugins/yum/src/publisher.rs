@@ -68,7 +68,7 @@ enum Outcome {
     },
 }
 
-/// The registry does not take the metadata, for a reason that will not pass in a moment, such as a quota.
+/// The registry does not take the metadata, for a reason that will not pass in a moment, such as a policy.
 #[derive(Clone, Debug)]
 struct Refusal {
     began: Instant,

@@ -14,7 +14,7 @@ pub(crate) fn router() -> Router {
 }
 
 /// A bound without a release stands for all releases. One without an epoch also equals its namesakes that have one.
-fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
+pub(crate) fn compare_with_bound(version: &str, bound: &str) -> Option<Ordering> {
     let (own_epoch, own, own_release) = Evr::parse_values(version);
     let (epoch, other, release) = Evr::parse_values(bound);
     let has_architecture = [".rpm", ".noarch", ".x86_64", ".aarch64"].iter().any(|end| bound.ends_with(end));

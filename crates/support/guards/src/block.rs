@@ -26,16 +26,25 @@ pub struct Block {
 
 impl Block {
     pub fn parse_versions(&self) -> Result<Versions, String> {
-        if self.versions.trim() == "*" {
-            return Ok(Versions::all());
-        } else if self.versions.len() > VERSIONS_BYTES_MAX {
+        Versions::parse(&self.versions, ecosystems::has_semver(&self.format))
+    }
+}
+
+impl Versions {
+    /// Reads what people write in a block, or in the rule of a clean-up.
+    pub fn parse(text: &str, is_semver: bool) -> Result<Self, String> {
+        if text.trim() == "*" {
+            return Ok(Self::all());
+        } else if text.len() > VERSIONS_BYTES_MAX {
             return Err(format!("its versions can have {VERSIONS_BYTES_MAX} bytes at most"));
         }
-        let unknown = || format!("cannot understand the versions {:?}: {ADVICE}", self.versions);
-        let mut versions = Versions::default();
-        for alternative in self.versions.split("||") {
+        let unknown = || format!("cannot understand the versions {text:?}: {ADVICE}");
+        let mut versions = Self::default();
+        for alternative in text.split("||") {
             let comparisons = comparisons(alternative).ok_or_else(unknown)?;
-            comparisons.iter().try_for_each(|(operator, version)| self.require_whole(operator, version))?;
+            if is_semver {
+                comparisons.iter().try_for_each(|(operator, version)| require_whole(operator, version))?;
+            }
             match comparisons.as_slice() {
                 [("" | "=" | "==", version)] => versions.listed.push((*version).to_owned()),
                 bounds => versions.ranges.push(range(bounds).ok_or_else(unknown)?),
@@ -43,17 +52,14 @@ impl Block {
         }
         Ok(versions)
     }
+}
 
-    /// To npm, `1.2` is every `1.2.x`. Only after `<` and `>=` does that mean the same as `1.2.0`.
-    fn require_whole(&self, operator: &str, version: &str) -> Result<(), String> {
-        let is_partial = ecosystems::has_semver(&self.format) && version.matches('.').count() < 2;
-        if is_partial && !["<", ">="].contains(&operator) {
-            return Err(format!(
-                "{version} may mean one version or many: write all three numbers, or a range"
-            ));
-        }
-        Ok(())
+/// To npm, `1.2` is every `1.2.x`. Only after `<` and `>=` does that mean the same as `1.2.0`.
+fn require_whole(operator: &str, version: &str) -> Result<(), String> {
+    if version.matches('.').count() < 2 && !["<", ">="].contains(&operator) {
+        return Err(format!("{version} may mean one version or many: write all three numbers, or a range"));
     }
+    Ok(())
 }
 
 impl fmt::Display for Block {

@@ -2,11 +2,21 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Ages;
+use crate::{Ages, KeepRule};
 
-/// Marks deletions as those of one clean-up, by its start in microseconds since 1970. The core records them for an
-/// undo, and deletes attachments with their subjects. In a commit, a put that follows a delete stands in for that file.
+/// Marks deletions as those of one clean-up, by its start in microseconds since 1970. `gc --undo` brings them back
+/// in one step.
 pub const CLEAN_UP_HEADER: &str = "gossamer-clean-up";
+
+/// Marks the writes of a plugin that add no content, such as indexes, settings and yanks. No quota refuses them.
+pub const NO_CONTENT_HEADER: &str = "gossamer-no-content";
+
+/// On the push of an image, the time at which it was first pushed elsewhere, as in RFC 3339. A pull of a tag that has this
+/// header is answered with the tag's time in it.
+pub const PUSHED_HEADER: &str = "gossamer-pushed";
+
+/// Followed by a repository, it answers the [`Inherited`] rule, or null.
+pub const INHERITED_PATH: &str = "/gossamer/v1/inherited-rule/";
 
 /// Followed by a part, it answers an [`AgesPage`]. It takes `after`.
 pub const AGES_PATH: &str = "/gossamer/v1/ages/";
@@ -28,4 +38,12 @@ pub struct Status {
     pub is_paused: bool,
     /// No instance owns the repository, as when it has only fetched files.
     pub is_unowned: bool,
+}
+
+/// The rule of a pattern or a team, for a repository without one of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inherited {
+    /// Such as `shop/**` or `team:shop`.
+    pub from: String,
+    pub keep: KeepRule,
 }

@@ -84,7 +84,8 @@ impl KeepRule {
         }
     }
 
-    fn is_young(&self, ages: Ages) -> bool {
+    /// Whether a time of the rule keeps it.
+    pub fn is_young(&self, ages: Ages) -> bool {
         self.older_than.as_ref().is_some_and(|period| ages.stored < period.seconds)
             || self.unused_for.as_ref().is_some_and(|period| ages.unused < period.seconds)
     }

@@ -3,11 +3,17 @@
 #[doc(hidden)]
 pub mod calls;
 mod decision;
+mod protection;
 mod rule;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 #[doc(hidden)]
 pub use decision::{Ages, Entry, names_pre_release};
 #[doc(hidden)]
-pub use rule::{KeepRule, Period};
+pub use protection::numeric_order;
+#[doc(hidden)]
+pub use rule::{KeepRule, Origin, Period};
+#[doc(hidden)]
+pub use warnings::Contents;

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-use gossamer_wildcard::{Syntax, split_version};
 use serde::{Deserialize, Serialize};
+
+use crate::protection::check_pattern;
 
 /// Each pattern is tried on each file.
 const PATTERNS_MAX: usize = 100;
-const PATTERN_BYTES_MAX: usize = 255;
 
 /// What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,9 +29,29 @@ pub struct KeepRule {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub unused_for: Option<Period>,
-    /// Patterns such as `v*` for tags, versions, packages, `PACKAGE@VERSION` or files. These stay, and are not counted.
+    /// Patterns such as `v*` for tags, versions, packages, `PACKAGE@VERSION` or files, and ranges such as `>=1.0.0 <2.0.0`.
+    /// These stay, and are not counted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub protect: Vec<String>,
+    /// An image is deleted once it has been without a tag for this long, such as `7d`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
+    pub untagged_for: Option<Period>,
+    /// Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub only: Option<Origin>,
+}
+
+/// Where a version has come from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Origin {
+    /// It was published here.
+    #[default]
+    Own,
+    /// It was fetched from an upstream.
+    Fetched,
 }
 
 /// A second or more. It keeps its spelling, so that what is read equals what was written.
@@ -56,7 +76,17 @@ impl KeepRule {
     }
 
     pub fn keeps_all(&self) -> bool {
+        self.keeps_all_versions() && self.untagged_for.is_none()
+    }
+
+    /// An image without a tag is no version.
+    pub fn keeps_all_versions(&self) -> bool {
         self.versions.is_none() && self.pre_releases.is_none() && !self.has_time()
+    }
+
+    /// Whether it can delete versions of this origin. A count alone has always been for own ones.
+    pub fn covers(&self, origin: Origin) -> bool {
+        self.only.map_or(origin == Origin::Own || self.has_time(), |only| only == origin)
     }
 
     pub fn has_time(&self) -> bool {
@@ -69,6 +99,7 @@ impl KeepRule {
     }
 
     /// Says what is wrong. Only a cache of images deletes without a rule, so only there can a rule just protect.
+    /// Protecting `*` also makes sense elsewhere: it exempts a repository from the rule of a pattern or a team.
     pub fn check(&self, is_cache: bool) -> Result<(), String> {
         if self.versions == Some(0) {
             return Err("the number of versions is 1 or more; to delete only by time, leave it out".into());
@@ -76,7 +107,10 @@ impl KeepRule {
         if self.pre_releases == Some(0) && !self.has_time() {
             return Err("keeping 0 pre-releases would delete each at once; add a time, or keep 1".into());
         }
-        if self.keeps_all() && !self.protect.is_empty() && !is_cache {
+        if self.keeps_all() && self.only.is_some() {
+            return Err("the rule only names an origin, and deletes nothing; add a number or a time".into());
+        }
+        if self.keeps_all() && !self.protect.is_empty() && self.protect != ["*"] && !is_cache {
             return Err("the rule only protects, and deletes nothing; add a number or a time".into());
         }
         if self.protect.len() > PATTERNS_MAX {
@@ -84,70 +118,13 @@ impl KeepRule {
         }
         self.protect.iter().try_for_each(|pattern| check_pattern(pattern))
     }
-
-    /// Whether a pattern names the tag. One with `/` or `:`, which no tag has, names `REPOSITORY` or `REPOSITORY:TAG`.
-    pub fn protects_image(&self, repository: &str, tag: &str) -> bool {
-        self.protect.iter().any(|pattern| {
-            let (repositories, tags) = match pattern.split_once([':', '@']) {
-                Some(both) => both,
-                None if pattern.contains('/') => (pattern.as_str(), "*"),
-                None => ("*", pattern.as_str()),
-            };
-            // People leave out the team, or the prefix of a cache.
-            let is_of_repository = Syntax::Package.matches(repositories, repository)
-                || Syntax::Package.matches(&format!("*/{repositories}"), repository);
-            is_of_repository && Syntax::Package.matches(tags, tag)
-        })
-    }
-
-    /// Whether a pattern names the package, or one of these names of a version: its number, a tag or a file.
-    pub fn protects(&self, package: &str, names: &[&str]) -> bool {
-        // NuGet's versions are stored in lower case.
-        let is_named = |pattern: &str| {
-            let lower = pattern.to_lowercase();
-            names
-                .iter()
-                .any(|name| Syntax::Package.matches(pattern, name) || Syntax::Package.matches(&lower, name))
-        };
-        self.protect.iter().any(|pattern| {
-            let (packages, versions) = split_version(pattern);
-            let is_of_package = Syntax::Package.matches(packages, package)
-                || Syntax::Package.matches(&folded(packages), &folded(package));
-            is_named(pattern.as_str()) || (is_of_package && versions.is_none_or(is_named))
-        })
-    }
-}
-
-/// Some formats take `My_Lib` for `my-lib`, and a pattern had better protect too much.
-fn folded(package: &str) -> String {
-    package.to_lowercase().replace(['_', '.'], "-")
-}
-
-/// A regular expression, as `core.toml` has them, or a list would protect nothing.
-fn check_pattern(pattern: &str) -> Result<(), String> {
-    if pattern.is_empty() || pattern.len() > PATTERN_BYTES_MAX {
-        return Err(format!("a protected pattern has 1 to {PATTERN_BYTES_MAX} bytes"));
-    }
-    if ["sha256:", "sha512:"].iter().any(|algorithm| pattern.contains(algorithm)) {
-        return Err(format!("{pattern:?} has a digest; protect a tag or a version"));
-    }
-    let is_regular = pattern.contains(['\\', '|', '$', '(', '{', ','])
-        || ["^", ".*", "v.*"].iter().any(|start| pattern.starts_with(start))
-        || [".+", "]+", "-.*"].iter().any(|piece| pattern.contains(piece));
-    if is_regular {
-        return Err(format!(
-            "{pattern:?} looks like a regular expression or a list; give each pattern by itself, with the wildcards \
-             * and ?, as in 'v*'"
-        ));
-    }
-    Ok(())
 }
 
 /// Follows "keeps".
 impl fmt::Display for KeepRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut kept = match (self.versions, self.pre_releases) {
-            (None, None) if self.has_time() || !self.protect.is_empty() => Vec::new(),
+            (None, None) if self.has_time() || (self.keeps_all() && !self.protect.is_empty()) => Vec::new(),
             (None, None) => vec!["all versions".to_owned()],
             (Some(count), None) => vec![format!("the last {count} versions")],
             (Some(count), Some(_)) => vec![format!("the last {count} releases")],
@@ -160,7 +137,26 @@ impl fmt::Display for KeepRule {
         if !self.protect.is_empty() {
             kept.push(format!("what matches {}", self.protect.join(" or ")));
         }
+        kept.extend(self.untagged_for.iter().map(|time| format!("images without a tag for {}", time.text)));
+        kept.extend(self.only.map(|only| match only {
+            Origin::Own => "all that was fetched".to_owned(),
+            Origin::Fetched => "all that was published here".to_owned(),
+        }));
         f.write_str(&kept.join(", and "))
+    }
+}
+
+// === impl Origin ===
+
+impl FromStr for Origin {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text {
+            "own" => Ok(Self::Own),
+            "fetched" => Ok(Self::Fetched),
+            _ => Err("write own or fetched".to_owned()),
+        }
     }
 }
 

@@ -21,7 +21,7 @@ fn a_whole_version_goes_exactly_if_no_key_keeps_it() {
             [(); 4].map(|()| random.random_bool(0.5).then(|| random.random_range(1..4_u32)));
         let [older_than, unused_for] =
             [stored, unused].map(|time| time.map(|it| format!("{it}s").parse().unwrap()));
-        let rule = KeepRule { versions, pre_releases, older_than, unused_for, protect: Vec::new() };
+        let rule = KeepRule { versions, pre_releases, older_than, unused_for, ..KeepRule::default() };
         let any = |number: u32| Entry {
             package: random.random_range(0..2_u8).to_string(),
             version: (number / 3).to_string(),

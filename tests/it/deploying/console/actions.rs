@@ -89,7 +89,7 @@ fn files(browser: &Browser<'_>) {
 
     browser.click("button", "Delete file");
     browser.shows("delete", "p", &format!("Delete the file d/{ODD} from static/docs?"));
-    browser.click("button", "Delete for good");
+    browser.click("button", "Delete now");
     browser.find("a", NEIGHBOUR);
     assert_eq!(names(browser.site, "docs"), NEIGHBOUR);
 }
@@ -127,7 +127,7 @@ fn versions(browser: &Browser<'_>) {
             repository,
         );
         browser.click("button", "Delete version");
-        browser.click("button", "Delete for good");
+        browser.click("button", "Delete now");
         browser.find("td/a", &format!("{version}0"));
         let left = browser.site.json(HOST, &format!("gossamer package search {repository} --output json"));
         assert_eq!(left["packages"][0]["versions"], json!([format!("{version}0")]));
@@ -152,7 +152,7 @@ fn images(browser: &Browser<'_>) {
         || browser.site.json(HOST, &format!("{CURL} 127.0.0.1:5000/v2/team/app/tags/list"))["tags"].take();
     open(browser, "artifact?stored=team/app&tag=old", "team/app:old");
     browser.click("button", "Delete tag");
-    browser.click("button", "Delete for good");
+    browser.click("button", "Delete now");
     browser.find("h1[not(contains(., ':'))]", "team/app");
     assert_eq!(tags(), json!(["1", "latest"]));
     assert_eq!(
@@ -164,7 +164,7 @@ fn images(browser: &Browser<'_>) {
     browser.click("button", "Delete artifact");
     browser.find("dialog//li", "latest");
     browser.find("dialog//p[contains(., 'with 2 tags?')]", "Delete");
-    browser.click("button", "Delete for good");
+    browser.click("button", "Delete now");
     browser.find("h1[not(contains(., ':'))]", "");
     assert_eq!(tags(), json!([]));
 }

@@ -168,7 +168,7 @@ fn several_tags(browser: &Browser<'_>) {
     browser.click("input[@aria-label='Select 3']", "");
     browser.click("button", "Promote selected");
     browser.submit(&[("To the repository", "shop/stable")], "Preview");
-    for button in ["Promote now", "Close", "Delete selected", "Delete for good"] {
+    for button in ["Promote now", "Close", "Delete selected", "Delete now"] {
         browser.click("button", button);
     }
     browser.find("tbody[count(tr) = 1]", "3");

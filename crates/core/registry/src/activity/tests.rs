@@ -23,6 +23,7 @@ async fn store(fixture: &Fixture, user: &str, tag: &str, content: &[u8], facts: 
         client: None,
         method: "PUT".into(),
         path: "/".into(),
+        adds_no_content: false,
     };
     Requester::scope(Some(requester), fixture.registry.put_sparse_manifest(put)).await.unwrap();
 }

@@ -1,6 +1,7 @@
 //! Reads single repositories of a snapshot, so that they can be pushed to a running registry.
 
 use gossamer_oci::{Descriptor, Digest, RepositoryName};
+use time::{Duration, OffsetDateTime};
 
 use super::{BackupError, Snapshot, Target};
 use crate::catalog::sql::{self, params};
@@ -8,7 +9,8 @@ use crate::catalog::{ManifestRow, StoredBlob};
 use crate::{Blob, BlobStream, Error, StoredManifest};
 
 /// Files that a commit has replaced only wait for collection, and are left out.
-const ENTRIES: &str = "SELECT r.name AS repository, t.name AS tag, m.digest, m.artifact_type
+const ENTRIES: &str = "SELECT r.name AS repository, t.name AS tag, m.digest, m.artifact_type,
+        coalesce(t.moved, m.pushed) AS pushed
     FROM repositories r JOIN manifests m ON m.repository = r.id
     LEFT JOIN tags t ON t.repository = m.repository AND t.digest = m.digest
     WHERE substr(r.name || '/', 1, length(?1)) = ?1 AND (t.name IS NOT NULL OR NOT EXISTS (
@@ -27,6 +29,8 @@ pub struct SnapshotEntry {
     pub tag: Option<String>,
     pub digest: Digest,
     pub artifact_type: Option<String>,
+    #[doc(hidden)]
+    pub pushed: OffsetDateTime,
 }
 
 #[doc(hidden)]
@@ -40,6 +44,8 @@ impl Snapshot {
                     tag: row.get("tag")?,
                     digest: row.get_ref("digest")?.as_str()?.parse().map_err(sql::Error::invalid)?,
                     artifact_type: row.get("artifact_type")?,
+                    pushed: OffsetDateTime::UNIX_EPOCH
+                        .saturating_add(Duration::microseconds(row.get("pushed")?)),
                 })
             })?;
         Ok(entries.collect::<sql::Result<_>>()?)

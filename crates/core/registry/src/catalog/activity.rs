@@ -138,6 +138,14 @@ pub(super) fn record_push(writes: &mut Batch<'_>, repository: i64, manifest: &st
     writes.execute(sql, params![repository, manifest, pusher.principal, pusher.plugin, at]);
 }
 
+/// For a manifest that has come back, or from elsewhere, without its downloads. It must not pass for unused since then.
+pub(super) fn count_as_used(writes: &mut Batch<'_>, repository: i64, manifest: &str, at: i64) {
+    let sql =
+        "INSERT INTO downloads (repository, manifest, content, total, latest) VALUES (?1, ?2, '', 0, ?3)
+        ON CONFLICT (repository, manifest, content) DO UPDATE SET latest = excluded.latest";
+    writes.execute(sql, params![repository, manifest, at]);
+}
+
 /// A file gets another manifest when only its facts change, as by a yank. So if the manifest `after` has the same
 /// content, it takes over the pusher and the downloads of the one `before`, whose last tag is about to move.
 pub(super) fn inherit(writes: &mut Batch<'_>, repository: i64, before: Digest, after: Digest) {

@@ -14,14 +14,8 @@ use crate::retention::{CollectionPolicy, Inventory, Removal, Rules};
 
 /// The reads. They block, like those of [`super::Catalog`].
 pub(crate) trait CollectionCatalog {
-    /// What garbage collection needs to know about a repository, to which a rule applies if it is `ruled`. With
-    /// `replaced_before`, as it will be once the manifests that commits replaced before then are removed.
-    fn inventory(
-        &self,
-        repository: &RepositoryName,
-        ruled: bool,
-        replaced_before: Option<OffsetDateTime>,
-    ) -> Result<Option<Inventory>, Error>;
+    /// What garbage collection needs to know about a repository, to which a rule applies if it is `ruled`.
+    fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error>;
 
     /// What the repository's rule removes, if anything.
     fn expiry(
@@ -108,12 +102,6 @@ pub(crate) enum CollectionChange {
         rules: Digest,
         amounts: Amounts,
     },
-    /// Returns what it restores in `Applied::removals`, and counts what cannot be restored.
-    Undo(Undo),
-    /// Earlier collections can no longer be undone.
-    ForgetCollected {
-        before: OffsetDateTime,
-    },
     /// A damaged or missing blob was verified at `location`.
     Recovered {
         digest: Digest,
@@ -161,17 +149,6 @@ pub(crate) struct Fingerprint {
     /// The sequence of the tag that was set last, because two pushes can have the same time.
     pub(crate) newest: Option<i64>,
     pub(crate) is_snapshot: bool,
-}
-
-/// Restores what one collection removed from one repository.
-#[derive(Clone, Debug)]
-pub(crate) struct Undo {
-    pub(crate) repository: RepositoryName,
-    /// The time of that collection.
-    pub(crate) collected: OffsetDateTime,
-    /// Whether content that a restored manifest references may be missing.
-    pub(crate) sparse: bool,
-    pub(crate) stamp: Stamp,
 }
 
 /// A file or object that belongs to nothing.

@@ -9,6 +9,7 @@ use super::Stamp;
 use super::identities::{Identities, Pushed};
 use crate::Error;
 use crate::model::{Precondition, Write};
+use crate::retention::Removal;
 
 /// The name of the repository whose rows are being removed. Every release lists the names after the empty one, so no
 /// core sees it, and a push to its former name creates another repository.
@@ -41,8 +42,8 @@ pub(crate) trait FileCatalog {
     /// Whether a deleted repository still has rows.
     fn has_deleted(&self) -> Result<bool, Error>;
 
-    /// The manifests that commits replaced or deleted before `before`, and that nothing refers to.
-    fn replaced(&self, repository: &RepositoryName, before: OffsetDateTime) -> Result<Vec<Digest>, Error>;
+    /// The manifests that commits replaced before `before` and that nothing needs, with all that goes with them.
+    fn replaced(&self, repository: &RepositoryName, before: OffsetDateTime) -> Result<Vec<Removal>, Error>;
 }
 
 /// Writes to several tags of one repository.
@@ -51,8 +52,10 @@ pub(crate) struct NewFiles {
     pub(crate) repository: RepositoryName,
     pub(crate) writes: Vec<Write>,
     pub(crate) revisions: Vec<Precondition>,
-    /// Whether a collection may remove the manifests that lose a tag.
+    /// Whether the manifests that lose a tag may be removed.
     pub(crate) collects_replaced: bool,
+    /// Whether a rule of the configuration keeps the manifests of replaced files for some days.
+    pub(crate) keeps_replaced: bool,
     /// Whether the preconditions are waived if every write is in effect already.
     pub(crate) is_repeated: bool,
     pub(crate) identities: Identities,

@@ -14,6 +14,8 @@ pub(crate) trait ManagementCatalog {
 
     fn verdicts(&self, key: &str) -> Result<Option<String>, Error>;
 
+    fn verdict_keys(&self, after: &str) -> Result<Vec<String>, Error>;
+
     fn history_cursor(&self) -> Result<Option<Sequence>, Error>;
 
     fn history_rows(&self, of: &HistoryOf, before: u64, limit: usize) -> Result<Vec<HistoryRow>, Error>;

@@ -21,8 +21,9 @@ struct Table {
 
 /// Each table follows those that it refers to. Omitted on purpose: `blobs`, which records where this store has its
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
-/// and its cores, as do `orphans`, `collected` and `confirmations`; and `totals`, which are summed again.
-const TABLES: [Table; 29] = [
+/// and its cores, as do `orphans`, `collected` and `confirmations`; the tables of what was deleted, whose blobs are
+/// not copied; and `totals`, which are summed again.
+const TABLES: [Table; 30] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -56,6 +57,7 @@ const TABLES: [Table; 29] = [
         columns: &["repository", "manifest", "origin", "package", "version", "source", "source_version"],
         key: "repository, manifest",
     },
+    Table { name: "untagged", columns: &["repository", "digest", "at"], key: "repository, digest" },
     Table { name: "replaced", columns: &["repository", "digest", "pushed", "at"], key: "repository, digest" },
     Table {
         name: "pushes",
@@ -166,7 +168,9 @@ pub(crate) fn is_blank(connection: &Connection) -> Result<bool> {
 
 /// Deletes everything except `blobs`.
 pub(crate) fn clear(connection: &Connection) -> Result<()> {
-    connection.execute("DELETE FROM totals")?;
+    for table in ["totals", "deleted_tags", "deleted_manifests"] {
+        connection.execute(&format!("DELETE FROM {table}"))?;
+    }
     for table in TABLES.iter().rev() {
         connection.prepare_cached(&format!("DELETE FROM {}", table.name))?.execute(params![])?;
     }

@@ -33,6 +33,7 @@ mod apply;
 mod browse;
 mod collection;
 mod continuity;
+mod deleted;
 mod events;
 mod files;
 mod management;
@@ -164,10 +165,10 @@ impl Catalog for SqlCatalog {
     fn unlinked_blobs(
         &self,
         after: &str,
-        before: OffsetDateTime,
+        horizon: super::Horizon,
         limit: usize,
     ) -> Result<Vec<(Digest, StoredBlob)>, Error> {
-        self.readers.with(|connection| read::unlinked_blobs(connection, after, (before, limit)))
+        self.readers.with(|connection| read::unlinked_blobs(connection, after, (horizon, limit)))
     }
 
     fn unreferenced_contents(&self, after: &str, limit: usize) -> Result<Vec<Digest>, Error> {

@@ -16,3 +16,18 @@ pub(super) fn put(connection: &Connection, key: &str, record: &str) -> sql::Resu
     writes.run(connection)?;
     Ok(Applied::default())
 }
+
+/// The next keys, in order; empty at the end.
+pub(super) fn keys(connection: &Connection, after: &str) -> sql::Result<Vec<String>> {
+    let sql = "SELECT key FROM verdicts WHERE key > ?1 ORDER BY key LIMIT 4096";
+    connection.prepare_cached(sql)?.query_map([after], |row| row.get("key"))?.collect()
+}
+
+pub(super) fn forget(connection: &Connection, keys: &[String]) -> sql::Result<Applied> {
+    let mut writes = Batch::<()>::default();
+    for key in keys {
+        writes.execute("DELETE FROM verdicts WHERE key = ?1", [key.as_str()]);
+    }
+    writes.run(connection)?;
+    Ok(Applied::default())
+}

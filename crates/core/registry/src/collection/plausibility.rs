@@ -11,8 +11,14 @@ const ORPHANS_MIN: u64 = 10;
 const ORPHAN_BYTES_MIN: u64 = 1 << 30;
 
 /// Why the `planned` collection needs confirmation, if it does. A registry of short-lived builds loses most of its
-/// content every day, so twice what was `confirmed` is plausible. Many orphans never are.
-pub(super) fn objection(planned: &Collection, all: Amounts, confirmed: Amounts) -> Option<String> {
+/// content every day, so twice what was `confirmed` is plausible. Many orphans never are. The `replaced` blobs, such
+/// as old indexes and advisories, say nothing about a loss.
+pub(super) fn objection(
+    planned: &Collection,
+    all: Amounts,
+    confirmed: Amounts,
+    replaced: u64,
+) -> Option<String> {
     let (report, bytes) = (&planned.report, planned.orphan_bytes);
     if report.orphans > all.blobs
         || (report.orphans >= ORPHANS_MIN && report.orphans > all.blobs / 10)
@@ -27,7 +33,7 @@ pub(super) fn objection(planned: &Collection, all: Amounts, confirmed: Amounts) 
     [
         ("tags", report.tags, all.tags, confirmed.tags),
         ("manifests", report.manifests, all.manifests, confirmed.manifests),
-        ("blobs", report.blobs, all.blobs, confirmed.blobs),
+        ("blobs", report.blobs.saturating_sub(replaced), all.blobs.saturating_sub(replaced), confirmed.blobs),
     ]
     .into_iter()
     .find(|&(_, count, all, confirmed)| count >= ITEMS_MIN && count > all / 2 && count / 2 > confirmed)

@@ -6,7 +6,7 @@ use tracing::info;
 use crate::retention::{Item, Removal};
 
 /// The maximum number of entries in each list of a report; further ones are only counted.
-pub(super) const LISTED_MAX: usize = 10_000;
+pub(crate) const LISTED_MAX: usize = 10_000;
 
 /// How one collection differs from a scheduled one.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -63,6 +63,9 @@ pub struct Collection {
     pub blobs_waiting_bytes: u64,
     #[doc(hidden)]
     pub grace_seconds: u64,
+    /// Of the blobs that stay in the store only so that deletions can be undone.
+    #[doc(hidden)]
+    pub undoable_bytes: u64,
     /// The blobs, orphans and uploads that were removed from the store.
     pub objects: Vec<StoreEntry>,
     /// The orphans that wait.
@@ -162,6 +165,7 @@ impl Collection {
             blobs_waiting: self.blobs_waiting,
             blobs_waiting_bytes: self.blobs_waiting_bytes,
             grace_seconds: self.grace_seconds,
+            undoable_bytes: self.undoable_bytes,
             ..Self::default()
         }
     }

@@ -3,27 +3,23 @@
 use std::io;
 use std::sync::{Arc, PoisonError};
 
-use gossamer_events::{Origin, owner_key};
 use gossamer_oci::{Digest, RepositoryName};
 use time::{Duration, OffsetDateTime};
-use tracing::{info, warn};
+use tracing::warn;
 
 use super::orphans::Orphans;
-use super::report::LISTED_MAX;
-use super::{BATCH, Collection, CollectionOptions, CollectionReport, UndoReport, plausibility};
+use super::{BATCH, Collection, CollectionOptions, CollectionReport, LISTED_MAX, plausibility};
 use crate::blobs::files;
-use crate::catalog::{Amounts, Change, CollectionChange, Expire, Slice, Stamp, StoredBlob, Undo};
-use crate::clean_up::{KeepRules, is_below};
+use crate::catalog::{Amounts, Change, CollectionChange, Expire, Horizon, Slice, Stamp, StoredBlob};
+use crate::clean_up::KeepRules;
+use crate::deleted::UNDO_MAX;
 use crate::retention::{CollectionPolicy, Item, Removal, Rules};
-use crate::{Author, Error, Registry, blocking};
+use crate::{Error, Registry, blocking};
 
 mod own_rules;
 
 /// How long an orphan waits: long enough for a wrong restore to be noticed after a long weekend.
 const ORPHAN_DAYS: u16 = 7;
-
-/// How long the catalog remembers what rules have removed.
-const UNDO_MAX: Duration = Duration::WEEK;
 
 /// What the dry run and the removals share, so that both decide alike.
 #[derive(Clone)]
@@ -34,6 +30,8 @@ struct Run<'r> {
     now: OffsetDateTime,
     /// The start of the grace period.
     before: OffsetDateTime,
+    /// The blobs of what users and rules have deleted since then stay.
+    deleted_before: OffsetDateTime,
 }
 
 // === impl Registry ===
@@ -63,28 +61,28 @@ impl Registry {
         if let Some(seconds) = options.grace_seconds {
             Arc::make_mut(&mut policy).grace_seconds = seconds.into();
         }
-        let now = OffsetDateTime::now_utc();
         let mut planned = Collection {
             warnings: policy.warnings(),
             grace_seconds: policy.grace_seconds,
             ..Collection::default()
         };
         let keep_rules = self.rules_to_collect_by(&mut planned.warnings).await?;
-        let run = Run { registry: self, before: now.saturating_sub(policy.grace()), policy, keep_rules, now };
+        let mut run = Run::new(self, policy, keep_rules);
+        if self.keeps_deleted() && options.grace_seconds != Some(0) {
+            run.deleted_before = run.before.min(run.now - UNDO_MAX);
+        }
         planned.report.dry_run = true;
         run.blobs(&mut planned).await?;
         run.waiting_blobs(&mut planned).await?;
         let wait = Duration::days(options.orphan_days.unwrap_or(ORPHAN_DAYS).into());
-        let orphans = self.find_orphans((now, run.before), wait, &mut planned).await?;
+        let orphans = self.find_orphans((run.now, run.before), wait, &mut planned).await?;
         let repositories = run.plan_repositories(&mut planned).await?;
         let is_short = self.inner.files.reserve().is_short();
         if is_short {
             run.uploads(&mut planned).await?;
         }
         let rules = run.policy.digest();
-        let (all, confirmed) =
-            self.query(move |catalog| Ok((catalog.amounts()?, catalog.confirmed(&rules)?))).await?;
-        let objection = plausibility::objection(&planned, all, confirmed);
+        let objection = run.objection(&planned).await?;
         planned.needs_force = objection.as_ref().filter(|_| !options.force).map(|objection| {
             format!(
                 "collection removes nothing, because {objection}; check `gossamer gc --dry-run`, then confirm with \
@@ -125,42 +123,28 @@ impl Registry {
         self.inner.collection.warnings().into_iter().chain(needs_force).collect()
     }
 
-    /// Restores the tags and manifests of the latest collection that removed any, as far as their content still exists.
-    /// The next call undoes the collection before that.
-    pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
-        self.undo_latest(self.query(|catalog| catalog.last_collected()).await?).await
-    }
-
-    /// Like [`Registry::undo_collection`], for one repository with its parts, or for a cache.
-    #[doc(hidden)]
-    pub async fn undo_in(&self, name: &RepositoryName) -> Result<UndoReport, Error> {
-        let name = name.as_str();
-        let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
-        let mut all = self.query(|catalog| catalog.last_collected()).await?;
-        all.retain(|(part, _)| owner_key(part) == name || (is_cache && is_below(part.as_str(), name)));
-        self.undo_latest(all).await
-    }
-
-    async fn undo_latest(&self, all: Vec<(RepositoryName, OffsetDateTime)>) -> Result<UndoReport, Error> {
-        let mut report = UndoReport::default();
-        let latest = all.iter().map(|(_, collected)| *collected).max();
-        for (repository, collected) in all {
-            if Some(collected) != latest {
-                continue;
-            }
-            let stamp = stamp(OffsetDateTime::now_utc());
-            // A cache has only the platforms and layers that were pulled.
-            let sparse =
-                self.inner.sparse || self.keep_rules().await?.cache_of(repository.as_str()).is_some();
-            let change = CollectionChange::Undo(Undo { repository, collected, sparse, stamp });
-            let applied = self.inner.catalog.apply(Change::Collection(change)).await?;
-            report.restored += applied.removals.len() as u64;
-            report.not_restored += applied.count;
-            report.removals.extend(applied.removals);
-            report.removals.truncate(LISTED_MAX);
+    /// Removes those of the blobs from the store that no push has claimed in the meantime, and returns them.
+    pub(crate) async fn remove_blobs(
+        &self,
+        digests: Vec<Digest>,
+        horizon: Horizon,
+    ) -> Result<Vec<(Digest, StoredBlob)>, Error> {
+        let inner = &self.inner;
+        let forget = |digests| inner.catalog.apply(Change::ForgetBlobs { digests, horizon });
+        if let Some(objects) = &inner.objects {
+            let forgotten = forget(digests).await?.forgotten;
+            let locations = forgotten.iter().filter_map(|(_, stored)| stored.location.as_deref());
+            objects.remove(locations.map(str::to_owned).collect()).await?;
+            return Ok(forgotten);
         }
-        info!(restored = report.restored, not_restored = report.not_restored, "Undid a collection");
-        Ok(report)
+        let guards: Vec<_> = digests.into_iter().filter_map(|digest| inner.guards.remove(digest)).collect();
+        let forgotten = forget(guards.iter().map(|guard| guard.digest).collect()).await?.forgotten;
+        let files = inner.files.clone();
+        blocking::run_under(guards, move || {
+            forgotten.iter().try_for_each(|(digest, _)| files.remove(digest))?;
+            Ok(forgotten)
+        })
+        .await
     }
 
     /// Tells operators what a collection keeps back.
@@ -181,7 +165,26 @@ impl Registry {
 
 // === impl Run ===
 
-impl Run<'_> {
+impl<'r> Run<'r> {
+    fn new(registry: &'r Registry, policy: Arc<CollectionPolicy>, keep_rules: KeepRules) -> Self {
+        let now = OffsetDateTime::now_utc();
+        let before = now.saturating_sub(policy.grace());
+        Self { registry, policy, keep_rules, now, before, deleted_before: before }
+    }
+
+    fn horizon(&self) -> Horizon {
+        Horizon { touched: self.before, upkeep: self.before, deleted: self.deleted_before }
+    }
+
+    async fn objection(&self, planned: &Collection) -> Result<Option<String>, Error> {
+        let (rules, horizon) = (self.policy.digest(), self.horizon());
+        let reading = self.registry.query(move |catalog| {
+            Ok((catalog.amounts()?, catalog.confirmed(&rules)?, catalog.count_replaced_blobs(horizon)?))
+        });
+        let (all, confirmed, replaced) = reading.await?;
+        Ok(plausibility::objection(planned, all, confirmed, replaced))
+    }
+
     fn policy_for(&self, repository: &RepositoryName) -> Arc<CollectionPolicy> {
         let keeps_tags =
             self.registry.inner.keeps_tags.get().is_some_and(|keeps_tags| keeps_tags(repository));
@@ -219,12 +222,11 @@ impl Run<'_> {
             let plan = |rules: &Rules| -> Result<Vec<_>, Error> {
                 let before = rules.policy.replaced_before(&name, now);
                 let replaced = catalog.replaced(&name, before)?;
-                let replaced_before = (!replaced.is_empty()).then_some(before);
-                let inventory = catalog.inventory(&name, rules.apply_to(&name), replaced_before)?;
-                let replaced = replaced.into_iter().map(|digest| Removal::of_replaced(&name, digest));
-                Ok(replaced
-                    .chain(inventory.iter().flat_map(|inventory| rules.plan(inventory, now)))
-                    .collect())
+                let Some(mut inventory) = catalog.inventory(&name, rules.apply_to(&name))? else {
+                    return Ok(replaced);
+                };
+                inventory.leave_out(&replaced);
+                Ok([replaced, rules.plan(&inventory, now)].concat())
             };
             // Most repositories have nothing to remove, and are read once.
             let at_last = plan(&rules.without_grace())?;
@@ -241,13 +243,10 @@ impl Run<'_> {
         repositories: Vec<RepositoryName>,
         done: &mut Collection,
     ) -> Result<(), Error> {
-        let catalog = &self.registry.inner.catalog;
         self.blobs(done).await?;
         self.registry.collect_orphans(orphans, done).await?;
+        self.registry.expire_deletions(self.before, self.deleted_before.min(self.now - UNDO_MAX)).await?;
         self.contents().await?;
-        catalog
-            .apply(Change::Collection(CollectionChange::ForgetCollected { before: self.now - UNDO_MAX }))
-            .await?;
         for repository in repositories {
             self.remove_from(repository, done).await?;
         }
@@ -260,13 +259,14 @@ impl Run<'_> {
             repository: repository.clone(),
             digests: digests.to_vec(),
             policy: Arc::clone(&self.policy),
-            stamp: stamp(self.now),
+            stamp: Stamp::of_collector(self.now),
         };
         let name = repository.clone();
         let before = self.policy.replaced_before(&repository, self.now);
-        for digests in
-            self.registry.query(move |catalog| catalog.replaced(&name, before)).await?.chunks(BATCH)
-        {
+        let replaced = self.registry.query(move |catalog| catalog.replaced(&name, before)).await?;
+        let manifest =
+            |removal: Removal| if let Item::Manifest(digest) = removal.item { Some(digest) } else { None };
+        for digests in replaced.into_iter().filter_map(manifest).collect::<Vec<_>>().chunks(BATCH) {
             self.apply(Change::Collection(CollectionChange::Replaced(slice(digests))), done).await?;
         }
         let rules = self.latest_rules_for(&repository).await?;
@@ -274,7 +274,7 @@ impl Run<'_> {
             self.expire(&repository, &rules, &mut |removal| done.add_removal(removal)).await?;
         }
         let name = repository.clone();
-        let inventory = self.registry.query(move |catalog| catalog.inventory(&name, false, None)).await?;
+        let inventory = self.registry.query(move |catalog| catalog.inventory(&name, false)).await?;
         let planned = inventory.into_iter().flat_map(|inventory| self.policy.plan(&inventory, self.now));
         let blob = |removal: Removal| if let Item::Blob(digest) = removal.item { Some(digest) } else { None };
         let blobs: Vec<_> = planned.filter_map(blob).collect();
@@ -297,7 +297,8 @@ impl Run<'_> {
         let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &planned, now)).await?;
         while let Some(expiry) = left {
             let rules = Rules { policy: self.policy_for(repository), own: rules.own.clone() };
-            let expire = Expire { repository: repository.clone(), expiry, rules, stamp: stamp(now) };
+            let expire =
+                Expire { repository: repository.clone(), expiry, rules, stamp: Stamp::of_collector(now) };
             let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));
             let applied = self.registry.inner.catalog.apply(change).await?;
             applied.removals.into_iter().for_each(&mut *removed);
@@ -314,14 +315,17 @@ impl Run<'_> {
 
     /// Counts the blobs that no repository has, and removes them unless this is the dry run.
     async fn blobs(&self, collection: &mut Collection) -> Result<(), Error> {
-        let (mut after, before) = (String::new(), self.before);
+        let (mut after, horizon) = (String::new(), self.horizon());
         loop {
             let mut found =
-                self.registry.query(move |catalog| catalog.unlinked_blobs(&after, before, BATCH)).await?;
+                self.registry.query(move |catalog| catalog.unlinked_blobs(&after, horizon, BATCH)).await?;
             let Some((last, _)) = found.last() else { return Ok(()) };
             after = last.to_string();
             if !collection.report.dry_run {
-                found = self.remove_blobs(found.into_iter().map(|(digest, _)| digest).collect()).await?;
+                found = self
+                    .registry
+                    .remove_blobs(found.into_iter().map(|(digest, _)| digest).collect(), horizon)
+                    .await?;
             }
             for (digest, StoredBlob { size, location }) in found {
                 collection.add_blob(
@@ -334,32 +338,22 @@ impl Run<'_> {
 
     /// Counts the blobs that no repository has, beyond those that the dry run has found.
     async fn waiting_blobs(&self, planned: &mut Collection) -> Result<(), Error> {
-        let mut all = Collection::default();
-        all.report.dry_run = true;
-        Run { before: self.now, ..self.clone() }.blobs(&mut all).await?;
-        planned.blobs_waiting = all.report.blobs.saturating_sub(planned.report.blobs);
-        planned.blobs_waiting_bytes = all.report.bytes.saturating_sub(planned.report.bytes);
+        let is_undoable = self.deleted_before < self.before;
+        let waiting = self.count_blobs(if is_undoable { self.deleted_before } else { self.now }).await?;
+        planned.blobs_waiting = waiting.blobs.saturating_sub(planned.report.blobs);
+        planned.blobs_waiting_bytes = waiting.bytes.saturating_sub(planned.report.bytes);
+        if is_undoable {
+            planned.undoable_bytes = self.count_blobs(self.now).await?.bytes.saturating_sub(waiting.bytes);
+        }
         Ok(())
     }
 
-    /// Returns those that no push has claimed in the meantime.
-    async fn remove_blobs(&self, digests: Vec<Digest>) -> Result<Vec<(Digest, StoredBlob)>, Error> {
-        let inner = &self.registry.inner;
-        let forget = |digests| inner.catalog.apply(Change::ForgetBlobs { digests, before: self.before });
-        if let Some(objects) = &inner.objects {
-            let forgotten = forget(digests).await?.forgotten;
-            let locations = forgotten.iter().filter_map(|(_, stored)| stored.location.as_deref());
-            objects.remove(locations.map(str::to_owned).collect()).await?;
-            return Ok(forgotten);
-        }
-        let guards: Vec<_> = digests.into_iter().filter_map(|digest| inner.guards.remove(digest)).collect();
-        let forgotten = forget(guards.iter().map(|guard| guard.digest).collect()).await?.forgotten;
-        let files = inner.files.clone();
-        blocking::run_under(guards, move || {
-            forgotten.iter().try_for_each(|(digest, _)| files.remove(digest))?;
-            Ok(forgotten)
-        })
-        .await
+    /// Those that could be removed without the grace period.
+    async fn count_blobs(&self, deleted_before: OffsetDateTime) -> Result<CollectionReport, Error> {
+        let mut all = Collection::default();
+        all.report.dry_run = true;
+        Run { before: self.now, deleted_before, ..self.clone() }.blobs(&mut all).await?;
+        Ok(all.report)
     }
 
     /// Counts the uploads into files that have paused for longer than a push may, and ends them unless this is the dry
@@ -391,9 +385,4 @@ impl Run<'_> {
             self.registry.inner.catalog.apply(Change::ForgetContents { digests }).await?;
         }
     }
-}
-
-fn stamp(at: OffsetDateTime) -> Stamp {
-    let origin = Origin::External { principal: gossamer_events::COLLECTOR.into() };
-    Stamp { author: Author { origin, traceparent: None, fence: None }, pusher: None, clean_up: None, at }
 }

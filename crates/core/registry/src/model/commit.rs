@@ -16,7 +16,7 @@ pub struct Transaction {
     /// At most one for each tag.
     pub writes: Vec<Write>,
     pub revisions: Vec<Precondition>,
-    /// Whether a collection may remove the manifests that lose a tag.
+    /// Whether the manifests that lose a tag may be removed.
     pub collects_replaced: bool,
     /// Whether the preconditions are waived if every write is in effect already.
     pub is_repeated: bool,

@@ -127,6 +127,10 @@ impl TeamShares {
         find(format!("{repository}/")).or_else(in_every_format)
     }
 
+    pub(super) fn has_quotas(&self) -> bool {
+        self.by_start.values().any(|share| share.quota_bytes.is_some())
+    }
+
     pub(super) fn limit(self: &Arc<Self>, repository: &RepositoryName) -> Option<Limit> {
         if self.by_start.is_empty() {
             return None;

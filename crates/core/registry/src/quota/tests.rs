@@ -111,7 +111,7 @@ async fn a_quota_reads_its_counter_and_sums_the_repositories_only_without_one() 
 pub(crate) async fn check_usage(fixture: &Fixture, repository: &str) {
     let (registry, repository) = (fixture.registry.clone(), name(repository));
     let counted = registry.query(move |catalog| {
-        let inventory = catalog.inventory(&repository, true, None)?.unwrap();
+        let inventory = catalog.inventory(&repository, true)?.unwrap();
         let mut bytes = 0;
         for (digest, ..) in &inventory.blobs {
             bytes += catalog.blob(&repository, digest)?.unwrap().size;

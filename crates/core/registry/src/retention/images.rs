@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gossamer_keep::{Ages, Entry, KeepRule, names_pre_release};
+use gossamer_keep::{Ages, Entry, KeepRule, Origin, names_pre_release};
 use gossamer_oci::{Digest, Tag};
 use time::OffsetDateTime;
 
@@ -13,16 +13,32 @@ use super::inventory::Inventory;
 use super::pattern::Pattern;
 
 /// The rule that a repository or its cache has in the catalog.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct OwnRule {
     pub(crate) keep: KeepRule,
     /// A cache can fetch `latest` again.
     pub(crate) is_cache: bool,
     /// The tags that the access policy and a cache let go. None before they were asked.
     pub(crate) deletable: Option<Arc<BTreeSet<Tag>>>,
+    /// The rule's `untagged_for`, unless that cannot apply here.
+    pub(crate) untagged_seconds: Option<u64>,
 }
 
+type Tagged = (Tag, Digest, OffsetDateTime);
+
 impl OwnRule {
+    /// The manifests that are old enough to go if they have no tag.
+    pub(super) fn abandoned(&self, inventory: &Inventory, now: OffsetDateTime) -> BTreeSet<Digest> {
+        let is_old = |digest: &Digest, pushed: OffsetDateTime| {
+            let untagged = inventory.untagged.get(digest).map_or(pushed, |untagged| pushed.max(*untagged));
+            self.untagged_seconds.is_some_and(|seconds| ages(untagged, None, now).stored >= seconds)
+                && !self.keep.is_young(ages(pushed, last_download(inventory, digest), now))
+                && !self.keep.protects_image(inventory.repository.as_str(), "")
+        };
+        let old = inventory.manifests.iter().filter(|(digest, pushed)| is_old(digest, **pushed));
+        old.map(|(digest, _)| *digest).collect()
+    }
+
     /// The tags that are not kept for their own sake. Attachments among them still stay with their image.
     pub(super) fn expired<'i>(
         &self,
@@ -30,7 +46,7 @@ impl OwnRule {
         attachments: &Attachments<'_>,
         kept_by_file: &[Pattern<'_>],
         now: OffsetDateTime,
-    ) -> Vec<&'i (Tag, Digest, OffsetDateTime)> {
+    ) -> Vec<&'i Tagged> {
         let is_protected = |tag: &Tag| {
             self.keep.protects_image(inventory.repository.as_str(), tag.as_str())
                 || kept_by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
@@ -47,22 +63,53 @@ impl OwnRule {
         });
         tags.sort_by_key(|(tag, _, moved)| (Reverse(*moved), tag));
         let pre_releases = pre_releases(inventory);
-        let entries = tags.into_iter().map(|tagged @ (tag, digest, moved)| {
-            // A client may pull one platform by its digest.
-            let parts = inventory.references.get(digest).into_iter().flatten().chain([digest]);
-            let downloaded = parts.filter_map(|part| inventory.downloaded.get(part)).max();
+        let entry = |tagged: &&'i Tagged| {
+            let (tag, digest, moved) = *tagged;
             let entry = Entry {
                 version: digest.to_string(),
                 is_pre_release: pre_releases.get(digest) == Some(&true),
                 is_protected: is_protected(tag),
                 is_pinned: is_pinned(tag),
-                ages: ages(*moved, downloaded.copied(), now),
+                ages: ages(*moved, last_download(inventory, digest), now),
                 ..Entry::default()
             };
-            (entry, tagged)
-        });
-        [self.keep.surplus(entries), attached].concat()
+            (entry, *tagged)
+        };
+        let origin = if self.is_cache { Origin::Fetched } else { Origin::Own };
+        if self.keep.only.is_some_and(|only| only != origin) {
+            return attached;
+        }
+        // A tagged platform belongs to the indexes that list it: it is not counted, and stays while one of them does.
+        let platforms = platforms(inventory, tags.iter().copied());
+        let versions = || tags.iter().filter(|(_, digest, _)| !platforms.contains(digest));
+        let expired = self.keep.surplus(versions().map(entry));
+        let gone: BTreeSet<_> = expired.iter().map(|(_, digest, _)| digest).collect();
+        let needed =
+            self::platforms(inventory, versions().copied().filter(|(_, digest, _)| !gone.contains(digest)));
+        // It also stays if the rule would keep it as a version of its own.
+        let mut unneeded = self.keep.surplus(tags.iter().map(entry));
+        unneeded.retain(|(_, digest, _)| platforms.contains(digest) && !needed.contains(digest));
+        [expired, unneeded, attached].concat()
     }
+}
+
+/// What these images list, at any depth.
+fn platforms<'i>(inventory: &Inventory, images: impl Iterator<Item = &'i Tagged>) -> BTreeSet<Digest> {
+    let mut open: Vec<_> = images.map(|(_, digest, _)| *digest).collect();
+    let mut listed = BTreeSet::new();
+    while let Some(digest) = open.pop() {
+        let targets = inventory.references.get(&digest).into_iter().flatten();
+        open.extend(
+            targets.filter(|child| inventory.manifests.contains_key(child) && listed.insert(**child)),
+        );
+    }
+    listed
+}
+
+/// A client may pull one platform by its digest.
+fn last_download(inventory: &Inventory, image: &Digest) -> Option<OffsetDateTime> {
+    let parts = inventory.references.get(image).into_iter().flatten().chain([image]);
+    parts.filter_map(|part| inventory.downloaded.get(part)).max().copied()
 }
 
 /// For each image whose tags have a version, whether all those are pre-releases. A tag such as `main` says nothing.

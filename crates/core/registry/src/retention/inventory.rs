@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
+use super::plan::{Item, Removal};
+
 /// The state of a repository at one moment. If no rule applies to it, only that of blobs that no manifest references:
 /// nothing else can be removed.
 #[derive(Clone, Debug)]
@@ -20,6 +22,8 @@ pub(crate) struct Inventory {
     pub(crate) manifests: BTreeMap<Digest, OffsetDateTime>,
     /// The manifests that were ever downloaded, with the last time.
     pub(crate) downloaded: BTreeMap<Digest, OffsetDateTime>,
+    /// The images that have ever lost a tag, with the last time.
+    pub(crate) untagged: BTreeMap<Digest, OffsetDateTime>,
     /// The manifests whose types begin with [`TYPES`](super::records::TYPES).
     pub(crate) of_own_types: BTreeSet<Digest>,
     /// For each manifest, the digests that it references.
@@ -28,4 +32,25 @@ pub(crate) struct Inventory {
     pub(crate) subjects: BTreeMap<Digest, Digest>,
     /// Each with the times when a push first and last needed it.
     pub(crate) blobs: Vec<(Digest, OffsetDateTime, OffsetDateTime)>,
+}
+
+impl Inventory {
+    /// Makes it what it will be after these removals, for a dry run.
+    pub(crate) fn leave_out(&mut self, removals: &[Removal]) {
+        let mut tags = BTreeSet::new();
+        let mut blobs = BTreeSet::new();
+        for Removal { item, .. } in removals {
+            match item {
+                Item::Tag(tag) => drop(tags.insert(tag)),
+                Item::Blob(blob) => drop(blobs.insert(blob)),
+                Item::Manifest(manifest) => {
+                    self.manifests.remove(manifest);
+                    self.references.remove(manifest);
+                    self.subjects.remove(manifest);
+                }
+            }
+        }
+        self.tags.retain(|(tag, ..)| !tags.contains(tag));
+        self.blobs.retain(|(blob, ..)| !blobs.contains(blob));
+    }
 }

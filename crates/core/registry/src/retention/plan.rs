@@ -6,7 +6,8 @@
 //!   as a referrer.
 //! - An untagged manifest that no other manifest needs is kept, too, unless the rule limits its age.
 //! - Recent tags and manifests are kept, because a push may be about to reference them.
-//! - A blob is kept if a kept manifest references it, or while a push may be about to do so.
+//! - A blob goes with the last manifest that references it. One that none has referenced is kept while a push may be
+//!   about to do so.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments};
+use super::cascade::Cascade;
 use super::images::OwnRule;
 use super::inventory::Inventory;
 use super::pattern::{Pattern, each_whole, whole};
@@ -25,6 +27,9 @@ use super::records::{self, PLUGINS};
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
 const LEASE_MAX: Duration = Duration::DAY;
+
+/// The reason of an image that `untagged_for` removes. Its platforms and attachments have another.
+pub(crate) const UNTAGGED: &str = "it has been without a tag for too long";
 
 /// Configuration of garbage collection.
 #[derive(Clone, Debug, Deserialize)]
@@ -114,6 +119,10 @@ impl CollectionPolicy {
         self.rule(repository).is_some_and(|rule| rule.keep_newest.is_some() || rule.keep_days.is_some())
     }
 
+    pub(crate) fn keeps_untagged(&self, repository: &RepositoryName) -> bool {
+        self.rule(repository).is_some_and(|rule| rule.untagged_days > Some(0))
+    }
+
     /// The time before which a file must have been replaced to be removed. A rule may keep untagged manifests longer.
     pub(crate) fn replaced_before(&self, repository: &RepositoryName, now: OffsetDateTime) -> OffsetDateTime {
         let days = self.rule(repository).and_then(|rule| rule.untagged_days).unwrap_or_default();
@@ -180,13 +189,16 @@ impl CollectionPolicy {
             (None, Some(rule)) => rule.expired(inventory, &attachments, &recent, grace),
             (None, None) => BTreeSet::new(),
         };
-        let untagged = rule.and_then(|rule| rule.untagged_days).map(|days| days_before(now, days));
-        let kept = inventory.kept(&goes, &attachments, untagged, &recent);
+        let abandoned =
+            match (own.filter(|own| own.untagged_seconds.is_some()), rule.and_then(|it| it.untagged_days)) {
+                (Some(own), _) => own.abandoned(inventory, now),
+                (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
+                (None, None) => BTreeSet::new(),
+            };
+        let kept = inventory.kept(&goes, &attachments, &abandoned, &recent);
         goes.retain(|tag| {
             !attachments.get(tag).copied().flatten().is_some_and(|image| kept.contains(&image))
         });
-        let named: BTreeSet<_> =
-            kept.iter().filter_map(|digest| inventory.references.get(digest)).flatten().collect();
         let removal = |item, reason| Removal { repository: inventory.repository.clone(), item, reason };
         let tags = goes.iter().map(|tag| {
             let reason = if attachments.contains_key(tag) {
@@ -196,13 +208,15 @@ impl CollectionPolicy {
             };
             removal(Item::Tag((*tag).clone()), reason)
         });
-        let manifests = inventory.manifests.keys().filter(|digest| !kept.contains(digest));
-        let manifests = manifests
-            .map(|digest| removal(Item::Manifest(*digest), "neither a tag nor a kept manifest needs it"));
-        let blobs = inventory.blobs.iter().filter(|(digest, linked, touched)| {
-            !named.contains(digest) && inventory.is_past_grace(*linked, *touched, grace)
+        let is_by_own_rule = own.is_some_and(|own| own.untagged_seconds.is_some());
+        let untagged = if is_by_own_rule { inventory.untagged_images() } else { BTreeSet::new() };
+        let manifests = inventory.manifests.keys().filter(|digest| !kept.contains(digest)).map(|digest| {
+            let is_untagged = untagged.contains(digest);
+            let reason = if is_untagged { UNTAGGED } else { "neither a tag nor a kept manifest needs it" };
+            removal(Item::Manifest(*digest), reason)
         });
-        let blobs = blobs.map(|(digest, ..)| removal(Item::Blob(*digest), "no manifest references it"));
+        let blobs = inventory.unneeded_blobs(&kept, grace);
+        let blobs = blobs.into_iter().map(|blob| Removal::of_blob(&inventory.repository, blob));
         tags.chain(manifests).chain(blobs).collect()
     }
 }
@@ -229,9 +243,20 @@ impl Rules {
 // === impl Removal ===
 
 impl Removal {
-    pub(crate) fn of_replaced(repository: &RepositoryName, manifest: Digest) -> Self {
-        let reason = "its file was replaced or deleted";
-        Self { repository: repository.clone(), item: Item::Manifest(manifest), reason }
+    pub(crate) fn of_replaced(repository: &RepositoryName, cascade: &Cascade) -> Vec<Self> {
+        let removal = |item, reason| Self { repository: repository.clone(), item, reason };
+        let tags = cascade.tags.keys().map(|tag| removal(Item::Tag(tag.clone()), "its file is removed"));
+        let manifests = cascade.manifests.iter().map(|(digest, with)| {
+            let reason =
+                if with.is_some() { "its file is removed" } else { "its file was replaced or deleted" };
+            removal(Item::Manifest(*digest), reason)
+        });
+        let blobs = cascade.blobs.iter().map(|(blob, ..)| Self::of_blob(repository, *blob));
+        tags.chain(manifests).chain(blobs).collect()
+    }
+
+    pub(crate) fn of_blob(repository: &RepositoryName, blob: Digest) -> Self {
+        Self { repository: repository.clone(), item: Item::Blob(blob), reason: "no manifest references it" }
     }
 }
 
@@ -302,28 +327,28 @@ impl Inventory {
         pushed.chain(tags.filter_map(|(tag, ..)| *attachments.get(tag)?)).collect()
     }
 
-    /// The manifests that are kept when these tags are removed.
+    /// The manifests that are kept when these tags are removed. The `abandoned` ones need a tag to stay.
     fn kept(
         &self,
         goes: &BTreeSet<&Tag>,
         attachments: &Attachments<'_>,
-        untagged: Option<OffsetDateTime>,
+        abandoned: &BTreeSet<Digest>,
         recent: &BTreeSet<Digest>,
     ) -> BTreeSet<Digest> {
         let (gone, stays): (Vec<_>, Vec<_>) = self.tags.iter().partition(|(tag, ..)| goes.contains(tag));
         let lost: BTreeSet<_> = gone.into_iter().map(|(_, digest, _)| *digest).collect();
         let tagged: BTreeSet<_> = stays.into_iter().map(|(_, digest, _)| *digest).collect();
         let children: BTreeSet<_> = self.references.values().flatten().copied().collect();
-        let is_root = |(digest, pushed): &(&Digest, &OffsetDateTime)| {
+        let is_root = |digest: &&Digest| {
             if tagged.contains(digest) || recent.contains(digest) {
                 return true;
             }
             // A manifest that belongs to another is removed with it.
             let belongs = children.contains(digest)
                 || self.subjects.get(digest).is_some_and(|subject| self.manifests.contains_key(subject));
-            !belongs && !lost.contains(digest) && untagged.is_none_or(|since| **pushed >= since)
+            !belongs && !lost.contains(digest) && !abandoned.contains(digest)
         };
-        let mut open: Vec<_> = self.manifests.iter().filter(is_root).map(|(digest, _)| *digest).collect();
+        let mut open: Vec<_> = self.manifests.keys().filter(is_root).copied().collect();
         let mut referrers: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
         for (referrer, subject) in &self.subjects {
             referrers.entry(*subject).or_default().push(*referrer);
@@ -341,6 +366,47 @@ impl Inventory {
             }
         }
         kept
+    }
+
+    fn pushed_before(&self, time: OffsetDateTime) -> BTreeSet<Digest> {
+        self.manifests.iter().filter(|(_, pushed)| **pushed < time).map(|(digest, _)| *digest).collect()
+    }
+
+    /// The manifests without a tag that belong to no other.
+    fn untagged_images(&self) -> BTreeSet<Digest> {
+        let tagged = self.tags.iter().map(|(_, digest, _)| digest);
+        let attached = self.subjects.iter().filter(|(_, subject)| self.manifests.contains_key(subject));
+        let others: BTreeSet<_> = tagged
+            .chain(self.references.values().flatten())
+            .chain(attached.map(|(digest, _)| digest))
+            .collect();
+        self.manifests.keys().filter(|digest| !others.contains(digest)).copied().collect()
+    }
+
+    /// How many images have no tag, and the blobs that only they need.
+    pub(crate) fn untagged_share(&self) -> (usize, BTreeSet<Digest>) {
+        let untagged = self.untagged_images();
+        let attachments = attachments::of(self);
+        let kept =
+            self.kept(&attachments.keys().copied().collect(), &attachments, &untagged, &BTreeSet::new());
+        let of_untagged = self.referenced_by(|manifest| !kept.contains(manifest));
+        (untagged.len(), &of_untagged - &self.referenced_by(|manifest| kept.contains(manifest)))
+    }
+
+    fn referenced_by(&self, is_meant: impl Fn(&Digest) -> bool) -> BTreeSet<Digest> {
+        let meant = self.references.iter().filter(|(manifest, _)| is_meant(manifest));
+        meant.flat_map(|(_, targets)| targets).copied().collect()
+    }
+
+    /// One that goes with a manifest needs no grace period, since a push in progress gets it back.
+    fn unneeded_blobs(&self, kept: &BTreeSet<Digest>, grace: GracePeriod) -> Vec<Digest> {
+        let needed = self.referenced_by(|manifest| kept.contains(manifest));
+        let freed = self.referenced_by(|manifest| !kept.contains(manifest));
+        let blobs = self.blobs.iter().filter(|(digest, linked, touched)| {
+            !needed.contains(digest)
+                && (freed.contains(digest) || self.is_past_grace(*linked, *touched, grace))
+        });
+        blobs.map(|(digest, ..)| *digest).collect()
     }
 
     /// Whether no push can be about to reference the blob.

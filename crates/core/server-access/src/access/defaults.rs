@@ -11,11 +11,20 @@ pub enum SafeDefault {
     EventLog,
     Metrics,
     Passwords,
+    Undo,
+    Scans,
 }
 
 impl SafeDefault {
-    pub const ALL: [Self; 5] =
-        [Self::Configure, Self::HidingUploads, Self::EventLog, Self::Metrics, Self::Passwords];
+    pub const ALL: [Self; 7] = [
+        Self::Configure,
+        Self::HidingUploads,
+        Self::EventLog,
+        Self::Metrics,
+        Self::Passwords,
+        Self::Undo,
+        Self::Scans,
+    ];
 
     /// None for one that only a later release knows.
     pub fn named(name: &str) -> Option<Self> {
@@ -29,6 +38,8 @@ impl SafeDefault {
             Self::EventLog => "event-log",
             Self::Metrics => "metrics",
             Self::Passwords => "passwords",
+            Self::Undo => "undo",
+            Self::Scans => "scans",
         }
     }
 
@@ -45,6 +56,12 @@ impl SafeDefault {
             }
             Self::Metrics => "Without a login, /metrics leaves out what names teams.",
             Self::Passwords => "A password that users choose for themselves has at least 8 characters.",
+            Self::Undo => {
+                "What is deleted can be brought back for seven days, and not only until it is collected."
+            }
+            Self::Scans => {
+                "A scan replaces the earlier ones with its key, and a scanner's pull counts as no download."
+            }
         }
     }
 }

@@ -7,6 +7,7 @@ mod images;
 mod inventory;
 mod memo;
 mod packages;
+mod scans;
 mod shared;
 mod sources;
 mod verdicts;
@@ -147,7 +148,11 @@ impl Guards {
                 continue;
             }
             let began = Instant::now();
-            let result = self.judge_stored().await;
+            // Without the advisories, a walk does not show which verdicts are needed.
+            let result = match state {
+                Some((_, Some(_))) => self.verdicts.prune_during(self.judge_stored()).await,
+                Some(_) | None => self.judge_stored().await,
+            };
             if let (Err(problem), None) = (&result, again) {
                 warn!(
                     reason = problem.detail(),
@@ -262,7 +267,7 @@ fn through(head: &Parts) -> Option<&RepositoryName> {
     head.extensions.get().map(|Through(repository)| repository)
 }
 
-fn is_scanner(principal: &Principal) -> bool {
+pub fn is_scanner(principal: &Principal) -> bool {
     principal.groups().iter().any(|group| group == SCANNERS)
 }
 

@@ -218,6 +218,15 @@ const OPERATIONS: &[Operation] = &[
     with::<ChosenLetters, Dropped>("post events/dead/drop 200", "Drops dead letters"),
     with::<Collect, Collection>("post gc 200", "Collects garbage"),
     with::<CleanUp, CleanedUp>("post clean-up 200", "Tries or applies `keep` of images. Needs `configure`"),
+    with::<DeletionsQuery, Deletions>("get deletions 200", "What can be brought back. Needs `delete`"),
+    with::<NamedDeletions, UndoneDeletions>(
+        "post deletions/undo 200",
+        "Brings deletions back. Needs `delete`",
+    ),
+    with::<NamedDeletions, DroppedDeletions>(
+        "post deletions/drop 200",
+        "Drops deletions for good. Needs `delete`",
+    ),
     plain::<Restored>("post gc/undo/{name} 200", "Restores what the last clean-up of one repository removed"),
     plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
     plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),

@@ -50,6 +50,7 @@ impl From<Collection> for api::Collection {
             blobs_waiting: collection.blobs_waiting,
             blobs_waiting_bytes: collection.blobs_waiting_bytes,
             grace_seconds: collection.grace_seconds,
+            undoable_bytes: collection.undoable_bytes,
             removals: each(&removals),
             objects: each(&collection.objects),
             waiting: each(&collection.waiting),

@@ -1,10 +1,13 @@
 //! Fetches blobs: once for all clients, who get them while they are stored.
 
-use futures::TryStreamExt as _;
+use std::os::unix::fs::FileExt as _;
+
+use bytes::Bytes;
 use futures::future::BoxFuture;
+use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use gossamer_egress::{Follower, Reporter, SendError, Spool};
 use gossamer_node::Chain;
-use gossamer_oci::Digest;
+use gossamer_oci::{Digest, Hasher};
 use gossamer_registry::{Blob, Error};
 use gossamer_server_base::warn;
 use http::Method;
@@ -65,12 +68,24 @@ impl Proxied {
             {
                 return Ok(Some(download));
             }
-            flight.end().await.filter(|end| !matches!(end, Ok(Some(_)))).ok_or_else(|| self.silent())?
+            match flight.end().await.ok_or_else(|| self.silent())? {
+                Ok(Some(download)) if !can_stream(download.size) => Err(Miss::Unavailable(format!(
+                    "{} has no room in its quota, and passes on only whole blobs",
+                    self.local
+                ))),
+                end => end,
+            }
         })
     }
 
     pub(super) async fn fetch_blob(&self, digest: Digest) -> Result<(), Miss> {
-        if self.has_blob(&digest).await? { Ok(()) } else { self.download(digest, &|_| false).await.map(drop) }
+        if self.has_blob(&digest).await? {
+            return Ok(());
+        }
+        // One that is only passed on can be fetched again, so a tag may move to its image.
+        let mut flight =
+            self.join(&self.cache.downloads, digest, |this, reporter| this.run_download(digest, reporter))?;
+        flight.end().await.ok_or_else(|| self.silent())?.map(drop)
     }
 
     /// Takes a blob from another repository of this cache. The upstream is asked first: it may be private to that one.
@@ -79,8 +94,13 @@ impl Proxied {
         let holders = registry.mount_candidates(&digest).await?;
         let holder = holders.iter().find(|holder| config.below(holder).is_some() && **holder != self.local);
         let Some(holder) = holder else { return Ok(false) };
-        Ok(self.ask(Method::HEAD, &digest).await.is_ok()
-            && registry.mount(&self.local, &digest, holder).await?)
+        if self.ask(Method::HEAD, &digest).await.is_err() {
+            return Ok(false);
+        }
+        match registry.mount(&self.local, &digest, holder).await {
+            Err(Error::QuotaExceeded { .. }) => Ok(false),
+            mounted => mounted,
+        }
     }
 
     async fn run_download(self, digest: Digest, reporter: Reporter<Outcome>) {
@@ -96,24 +116,35 @@ impl Proxied {
             warn!(repository = %self.local, %digest, error = %miss, "Cannot store a blob of an upstream");
         }
         let validity = self.record(BLOBS, stored.as_ref().err()).await;
-        reporter.finish(stored.map(|()| None), validity);
+        reporter.finish(stored, validity);
         self.cache.grown.notify_one();
     }
 
-    async fn store_blob(&self, digest: Digest, reporter: &Reporter<Outcome>) -> Result<(), Miss> {
+    /// Returns the blob if a quota has no room for it.
+    async fn store_blob(&self, digest: Digest, reporter: &Reporter<Outcome>) -> Outcome {
         if self.has_blob(&digest).await? || self.mount(digest).await? {
-            return Ok(());
+            return Ok(None);
         }
         let (cache, answer) = (&self.cache, self.ask(Method::GET, &digest).await?);
         let (spool, url) = (Spool::new(&cache.spools).map_err(Error::from)?, answer.url().clone());
         reporter.report(Ok(Some(Download { follower: spool.follower(), size: size(&answer) })));
         let content =
             answer.bytes_stream().map_err(|error| std::io::Error::other(SendError::lost(&url, &error)));
-        let content = content.and_then(|chunk| {
-            let spool = &spool;
-            async move { spool.write(chunk.clone()).await.map(|()| chunk) }
-        });
-        let size = match cache.registry.put_blob(&self.local, &cache.principal(), &digest, content).await {
+        let mut content = content
+            .and_then(|chunk| {
+                let spool = &spool;
+                async move { spool.write(chunk.clone()).await.map(|()| chunk) }
+            })
+            .boxed()
+            .fuse();
+        let mut stored =
+            cache.registry.put_blob(&self.local, &cache.principal(), &digest, &mut content).await;
+        let mut passed_on = None;
+        if matches!(stored, Err(Error::QuotaExceeded { .. })) {
+            stored = receive_rest(&spool, &mut content, digest).await;
+            passed_on = Some(Download { follower: spool.follower(), size: Some(spool.written()) });
+        }
+        let size = match stored {
             // For a push, these would be the client's fault.
             Err(error @ (Error::Body(_) | Error::DigestMismatch { .. })) => {
                 return Err(Miss::Unavailable(format!(
@@ -123,16 +154,42 @@ impl Proxied {
             }
             stored => stored?,
         };
+        drop(content);
         spool.finish();
         metrics::counter!("gossamer_cache_fetched_bytes_total", "cache" => cache.config.prefix.to_string())
             .increment(size);
-        Ok(())
+        Ok(passed_on)
     }
 
     async fn ask(&self, method: Method, digest: &Digest) -> Result<Response, Miss> {
         let path = format!("/v2/{}/blobs/{digest}", self.remote);
         self.checked(self.upstream.fetch(method, &path, |request| request).await?, digest)
     }
+}
+
+/// Fills the spool with a blob that is not stored, and verifies it. Returns its size.
+async fn receive_rest(
+    spool: &Spool,
+    content: impl Stream<Item = std::io::Result<Bytes>>,
+    expected: Digest,
+) -> Result<u64, Error> {
+    content.try_for_each(async |_| Ok(())).await.map_err(|error| Error::Body(error.into()))?;
+    let file = spool.file()?;
+    let hashing = tokio::task::spawn_blocking(move || {
+        let mut hasher = Hasher::new(expected.algorithm());
+        let mut buffer = vec![0; 256 << 10];
+        let mut position = 0;
+        while let read @ 1.. = file.read_at(&mut buffer, position)? {
+            hasher.update(buffer.get(..read).unwrap_or_default());
+            position += read as u64;
+        }
+        Ok::<_, std::io::Error>(hasher.finish())
+    });
+    let actual = hashing.await.map_err(std::io::Error::other)??;
+    if actual != expected {
+        return Err(Error::DigestMismatch { expected: Box::new(expected), actual: Box::new(actual) });
+    }
+    Ok(spool.written())
 }
 
 /// A stored document. None if it cannot be read, or is not a `T`.

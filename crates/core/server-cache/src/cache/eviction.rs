@@ -1,4 +1,4 @@
-//! Deletes the manifests that were pulled longest ago. Garbage collection then frees their blobs.
+//! Deletes the manifests that were pulled longest ago. Garbage collection then removes their blobs from the store.
 
 mod plan;
 

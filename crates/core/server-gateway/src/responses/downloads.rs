@@ -9,6 +9,7 @@ use http::{Method, StatusCode};
 
 use super::content::etag;
 use super::ranges::{Wanted, wanted};
+use crate::admission::guards::is_scanner;
 
 /// A request for content, and the status of its answer.
 #[derive(Clone, Copy)]
@@ -22,7 +23,7 @@ pub struct Answered<'a> {
 impl Answered<'_> {
     /// Counts it if it is a download.
     pub fn count(self, registry: &Registry, repository: &RepositoryName, served: Served<&Tag>) {
-        if self.is_download(served) {
+        if self.is_download(served) && !(is_scanner(self.user) && registry.replaces_scans()) {
             registry.count_download(repository, served);
         }
     }

@@ -8,6 +8,7 @@ mod ca;
 mod certificate;
 mod clean_up;
 mod content;
+mod deletions;
 mod detours;
 pub(super) mod doctor;
 mod dry_run;
@@ -120,6 +121,9 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
         .route("/api/v1/content/entries", get(boxed(&admin, content::entries)))
         .route("/api/v1/clean-up", post(boxed(&admin, clean_up::run)))
+        .route("/api/v1/deletions", get(boxed(&admin, deletions::list)))
+        .route("/api/v1/deletions/undo", post(boxed(&admin, deletions::undo)))
+        .route("/api/v1/deletions/drop", post(boxed(&admin, deletions::drop_for_good)))
         .route("/api/v1/last-sync", get(boxed(&admin, last_sync::show)))
         .route("/api/v1/search", get(boxed(search, search::answer)))
         .route("/api/{*rest}", any(boxed(&admin, unknown)))

@@ -58,6 +58,8 @@ pub(super) fn requester(request: &Request, delegation: Option<&Delegation>) -> O
         client: delegation.map_or(client(request.extensions()), Delegation::client),
         method: request.method().to_string(),
         path: request.uri().path().to_owned(),
+        adds_no_content: matches!(principal, Principal::Plugin(_))
+            && request.headers().contains_key(gossamer_registry::clean_up::calls::NO_CONTENT_HEADER),
     })
 }
 

@@ -37,6 +37,7 @@ mod query;
 mod referrers;
 pub(super) mod repositories;
 mod route;
+mod scans;
 mod settings;
 mod uploads;
 

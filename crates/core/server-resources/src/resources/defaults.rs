@@ -78,7 +78,11 @@ impl Resources {
                 self.access.settings().update_includes_configure.map(|_| "access.update_includes_configure")
             }
             SafeDefault::EventLog => self.in_force().0.defined.limits_event_log.then_some("[retention]"),
-            SafeDefault::HidingUploads | SafeDefault::Metrics | SafeDefault::Passwords => None,
+            SafeDefault::HidingUploads
+            | SafeDefault::Metrics
+            | SafeDefault::Passwords
+            | SafeDefault::Undo
+            | SafeDefault::Scans => None,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_oci::PLUGIN_ARCHIVES;
+use gossamer_registry::clean_up::is_wide;
 use gossamer_registry::management::ResourceWrite;
 use gossamer_server_access::access::managed::Files;
 use gossamer_server_access::access::teams::Role;
@@ -179,6 +180,9 @@ impl<'a> Draft<'a> {
     ) -> Result<(), Error> {
         let kind = wanted.kind();
         let name = wanted.name();
+        if let Some(wide) = wanted.as_repository().filter(|_| is_wide(name)) {
+            return self.put_wide_rule(caller, wide, wanted.revision());
+        }
         caller.require_writer(kind, name)?;
         self.check_revision(kind, name, wanted.revision())?;
         let put = match wanted {
@@ -216,7 +220,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// A person's name is released. A team's webhooks and its guard go with it, and its repositories stay.
+    /// A person's name is released. A team's webhooks, its guard and its clean-up go with it, and its repositories stay.
     pub(super) fn delete(&mut self, caller: &Caller<'_>, kind: Kind, name: &str) -> Result<(), Error> {
         if matches!(kind, Kind::Webhook | Kind::Plugin) {
             caller.require_writer(kind, name)?;
@@ -233,7 +237,9 @@ impl<'a> Draft<'a> {
         self.remove(kind, name)?;
         if kind == Kind::Team {
             self.remove_webhooks_of(name);
-            self.set(Kind::Guard, &gossamer_guards::Scope::Team(name).name(), None);
+            for kind in [Kind::Guard, Kind::Repository] {
+                self.set(kind, &gossamer_guards::Scope::Team(name).name(), None);
+            }
         }
         Ok(())
     }

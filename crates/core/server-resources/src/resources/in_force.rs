@@ -27,11 +27,21 @@ impl InForce {
         self.0.caches()
     }
 
-    /// The clean-up of repositories of images, and of caches by their prefixes.
+    /// The clean-up of repositories of images, of caches by their prefixes, and of patterns and teams.
     pub fn keep_rules(&self) -> KeepRules {
-        let rules = self.0.repositories().filter_map(|(name, it)| Some((name.to_owned(), it.keep.clone()?)));
         let caches = self.caches().into_iter().chain(self.0.defined.caches.clone());
-        KeepRules { by_name: rules.collect(), caches: caches.map(|cache| cache.name).collect() }
+        let mut rules = KeepRules {
+            caches: caches.map(|cache| cache.name).collect(),
+            forbids_deletes: self.0.defined.forbids_deletes,
+            ..KeepRules::default()
+        };
+        for (name, repository) in self.0.repositories() {
+            repository.keep.iter().for_each(|keep| rules.set(name, keep.clone()));
+        }
+        if !rules.wide.is_empty() {
+            rules.teams = Arc::new(self.0.shares());
+        }
+        rules
     }
 
     /// One sentence for each login, signature or plugin that lacks its secret.

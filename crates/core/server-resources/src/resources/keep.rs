@@ -1,37 +1,41 @@
-//! Tries the clean-up of images, on every way by which it is saved.
+//! The clean-up of images, patterns and teams: who may set it, and its trial on every way by which it is saved.
+
+use std::sync::Arc;
 
 use gossamer_events::snapshot_marks_of_any;
+use gossamer_guards::Scope;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::clean_up::{Cleaned, KeepRules};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
 
-use super::repositories::parse_name;
-use super::{Error, Resources};
+use super::draft::{Caller, Draft};
+use super::repositories::Repository;
+use super::{Error, Kind, Request, Resources};
 
 impl Resources {
     /// What the rule with this name would delete. Fails if it cannot work, or would delete what `by` may not.
-    pub async fn try_keep(
-        &self,
-        by: &Principal,
-        name: &RepositoryName,
-        rules: KeepRules,
-    ) -> Result<Cleaned, Error> {
-        let deletes = rules.by_name.get(name.as_str()).is_some_and(|rule| !rule.keeps_all());
-        if deletes && self.in_force().0.defined.forbids_deletes {
+    pub async fn try_keep(&self, by: &Principal, name: &str, mut rules: KeepRules) -> Result<Cleaned, Error> {
+        let deletes = rules.named(name).is_some_and(|rule| !rule.keeps_all());
+        if deletes && rules.forbids_deletes {
             return Err(Error::Conflict("deletes are turned off: see `registry.deletes`".to_owned()));
         } else if deletes && self.is_snapshot(name).await? {
             return Err(Error::Conflict(format!("{name} is a snapshot, and keeps all that it has")));
         }
+        rules.teams = Arc::new(self.in_force().0.shares());
         let cleaned = self.registry.clean_up(name, rules, true).await?;
         if self.access.may_everywhere(by, Action::Administer).await {
             return Ok(cleaned);
         }
-        // Only administrators have rules that reach below their name.
-        for image in cleaned.deleted.iter().chain(&cleaned.waiting) {
-            let tag = image.rsplit(':').next().unwrap_or_default().parse().map_err(Error::invalid)?;
-            if !self.access.may_tag(by, Action::Delete, name, &tag).await {
+        for image in cleaned.deleted.iter().chain(&cleaned.waiting).filter(|image| !image.contains('@')) {
+            let (repository, tag) = image.rsplit_once(':').unwrap_or_default();
+            let repository = repository.parse().map_err(Error::invalid)?;
+            if !self
+                .access
+                .may_tag(by, Action::Delete, &repository, &tag.parse().map_err(Error::invalid)?)
+                .await
+            {
                 return Err(Error::Forbidden(format!(
                     "{} may not delete {image}: protect it in the rule",
                     by.name()
@@ -41,26 +45,75 @@ impl Resources {
         Ok(cleaned)
     }
 
-    /// A sentence for the plan of a change, if its rule deletes anything.
-    pub(super) async fn note_on_keep(
+    /// Fails unless `by` may set the rule of this pattern or team.
+    pub async fn require_wide_keeper(&self, by: &Principal, name: &str) -> Result<(), Error> {
+        self.check_repository_name(name)?;
+        let request = Request { is_dry_run: true, ..Request::of(by) };
+        self.change(request, &|draft, caller| draft.require_wide_keeper(caller, name)).await.map(drop)
+    }
+
+    /// Sentences for the plan of a change, if its rule deletes anything.
+    pub(super) async fn notes_on_keep(
         &self,
         by: &Principal,
         wanted: &api::RepositoryResource,
-    ) -> Result<Option<String>, Error> {
-        let name = parse_name(&wanted.name)?;
+    ) -> Result<Vec<String>, Error> {
+        let name = wanted.name.as_str();
         let mut rules = self.in_force().keep_rules();
-        rules.by_name.insert(wanted.name.clone(), wanted.keep.clone().unwrap_or_default());
+        rules.set(name, wanted.keep.clone().unwrap_or_default());
         rules.caches.extend(wanted.upstream.as_ref().map(|_| wanted.name.clone()));
-        let Cleaned { deleted, waiting, unlisted, .. } = self.try_keep(by, &name, rules).await?;
+        let Cleaned { deleted, waiting, unlisted, of_formats, .. } = self.try_keep(by, name, rules).await?;
         let count = (deleted.len() + waiting.len()) as u64 + unlisted;
-        Ok((count > 0).then(|| format!("the clean-up of {name} deletes {count} tags")))
+        let mut notes =
+            Vec::from_iter((count > 0).then(|| format!("the clean-up of {name} deletes {count} tags")));
+        notes.extend((!of_formats.is_empty()).then(|| {
+            let count = of_formats.len();
+            format!("the clean-up of {name} also deletes in {count} repositories of formats, unless they have their own")
+        }));
+        Ok(notes)
     }
 
-    async fn is_snapshot(&self, name: &RepositoryName) -> Result<bool, Error> {
-        let Some(marks) = snapshot_marks_of_any(name) else { return Ok(false) };
+    async fn is_snapshot(&self, name: &str) -> Result<bool, Error> {
+        let marks = name.parse::<RepositoryName>().ok().and_then(|name| snapshot_marks_of_any(&name));
+        let Some(marks) = marks else { return Ok(false) };
         match self.registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await {
             Err(gossamer_registry::Error::NameUnknown(_)) => Ok(false),
             tags => Ok(!tags?.is_empty()),
+        }
+    }
+}
+
+impl Draft<'_> {
+    /// The settings of a pattern or a team are only a rule.
+    pub(super) fn put_wide_rule(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &api::RepositoryResource,
+        revision: Option<&str>,
+    ) -> Result<(), Error> {
+        let name = wanted.name.as_str();
+        self.require_wide_keeper(caller, name)?;
+        self.check_revision(Kind::Repository, name, revision)?;
+        let invalid = |reason| Error::invalid(reason).about(Kind::Repository, name);
+        if !wanted.readers.is_empty() || wanted.upstream.is_some() || !wanted.settings.is_empty() {
+            return Err(invalid("a pattern or a team has no setting but keep".to_owned()));
+        }
+        wanted.keep.iter().try_for_each(|rule| rule.check(false)).map_err(invalid)?;
+        self.set(Kind::Repository, name, Repository::of_rule(wanted.keep.clone()).into_record());
+        self.grown.extend((!caller.is_administrator && wanted.keep.is_some()).then(|| name.to_owned()));
+        Ok(())
+    }
+
+    /// An owner sets the rule of the team, and those of patterns within its repositories.
+    fn require_wide_keeper(&self, caller: &Caller<'_>, name: &str) -> Result<(), Error> {
+        let state = self.view().state;
+        match Kind::Repository.team(name, &state.shares()) {
+            Some(team) => caller.require_owner(&team)?,
+            None => caller.require_administrator("set a clean-up for more than one team's repositories")?,
+        }
+        match Scope::of(name) {
+            Scope::Team(team) if state.team(team).is_none() => Err(Error::unknown(Kind::Team, team)),
+            Scope::Team(_) | Scope::Pattern(_) | Scope::Repository(_) => Ok(()),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gossamer_registry::clean_up::is_wide;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::api;
@@ -56,6 +57,13 @@ impl Resources {
         }
         self.check_repository_name(name)?;
         if !self.may_see(principal, kind, name).await {
+            if is_wide(name) {
+                return Err(Error::Forbidden(format!(
+                    "{} may not see the clean-up of {}: name your team, or a pattern within it",
+                    principal.name(),
+                    gossamer_guards::Scope::of(name)
+                )));
+            }
             // Whoever imports or restores images must know their clean-up. A format tells its readers too.
             let mut shown = api::RepositoryResource::default();
             shown.name = name.to_owned();
@@ -176,6 +184,16 @@ impl Resources {
             }
             Kind::Plugin => self.access.may_everywhere(principal, Action::Administer).await,
             Kind::Team if role_in(name).is_some() => true,
+            Kind::Repository
+                if is_wide(name)
+                    && self
+                        .registry
+                        .team_shares()
+                        .owner(name)
+                        .is_some_and(|it| self.access.role_in(principal, it.team.as_str()).is_some()) =>
+            {
+                true
+            }
             Kind::Repository if self.rights_in(principal, name).await.may_configure => true,
             Kind::User | Kind::Rule | Kind::Team | Kind::Repository | Kind::Guard => {
                 self.access.may_observe(principal).await
@@ -195,7 +213,9 @@ impl Resources {
 
     /// Settings for images called `npm/shop` would be a misunderstanding, unless they are older than that format.
     pub(super) fn check_repository_name(&self, name: &str) -> Result<(), Error> {
-        parse_name(name).map_err(|error| error.about(Kind::Repository, name))?;
+        // A pattern or a team is checked as the name of a repository that it could mean.
+        let example = name.strip_prefix("team:").unwrap_or(name).replace("**", "a/a").replace('*', "a");
+        parse_name(&example).map_err(|error| error.about(Kind::Repository, name))?;
         let formats = self.formats();
         let mut components = name.split('/');
         let first = components.next().unwrap_or_default();
@@ -208,7 +228,9 @@ impl Resources {
             Err(Error::invalid(format!(
                 "{name} is a format: name one of its repositories, such as {name}/shop"
             )))
-        } else if let Some(format) = second.filter(|it| is_of_format(name) && !formats.contains(*it)) {
+        } else if let Some(format) =
+            second.filter(|it| first == "artifacts" && !it.contains('*') && !formats.contains(*it))
+        {
             Err(Error::Unknown(format!("there is no format {format}: see `gossamer mesh plugins`")))
         } else {
             Ok(())

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
+use gossamer_registry::clean_up::is_wide;
 use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
@@ -43,7 +44,7 @@ pub(super) struct Rights {
 }
 
 pub(super) fn is_of_format(name: &str) -> bool {
-    name.starts_with("artifacts/")
+    name.starts_with("artifacts/") && !is_wide(name)
 }
 
 pub(super) fn parse_name(name: &str) -> Result<RepositoryName, Error> {
@@ -63,12 +64,16 @@ pub fn repository_of_record(name: &str, record: &str) -> serde_json::Result<api:
 // === impl Repository ===
 
 impl Repository {
+    pub(super) fn of_rule(keep: Option<api::KeepRule>) -> Self {
+        Self { keep: keep.filter(|keep| *keep != api::KeepRule::default()), ..Self::default() }
+    }
+
     pub(super) fn unset(name: &str) -> Document {
         Document::Repository(Box::new(Self::default().document(name, None)))
     }
 
     /// Settings that say nothing are not stored.
-    fn into_record(self) -> Option<Record> {
+    pub(super) fn into_record(self) -> Option<Record> {
         (self != Self::default()).then(|| Record::Repository(Box::new(self)))
     }
 

@@ -100,10 +100,10 @@ impl Kind {
         if self == Self::Repository { "repositories".to_owned() } else { format!("{}s", self.word()) }
     }
 
-    /// The resource whose rights apply: a guard has those of its team or its repository.
+    /// The resource whose rights apply: a guard or a team's clean-up has those of its team or its repository.
     pub(super) fn owner(self, name: &str) -> (Self, &str) {
         match (self, Scope::of(name)) {
-            (Self::Guard, Scope::Team(team)) => (Self::Team, team),
+            (Self::Guard | Self::Repository, Scope::Team(team)) => (Self::Team, team),
             (Self::Guard, Scope::Repository(repository)) => (Self::Repository, repository),
             (kind, _) => (kind, name),
         }

@@ -103,7 +103,7 @@ impl Resources {
                 self.check_new_cache(&wanted.name).await?;
             }
             if wanted.keep != stored.keep || wanted.upstream.is_some() != stored.upstream.is_some() {
-                notes.extend(self.note_on_keep(client.principal(), wanted).await?);
+                notes.extend(self.notes_on_keep(client.principal(), wanted).await?);
             }
             return Ok(None);
         }

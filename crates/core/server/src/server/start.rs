@@ -205,6 +205,7 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     tasks.spawn(http::metrics::count(background.closing()));
     tasks.spawn(maintenance::end_idle_uploads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::finish_deferred(registry.clone(), background.closing()));
+    tasks.spawn(maintenance::limit_deleted(registry.clone(), background.closing()));
     tasks.spawn(maintenance::flush_downloads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::check_presence(registry.clone(), background.closing()));
     maintenance::warn_of_rules(registry);

@@ -129,11 +129,11 @@ impl Group {
             File { facts: Facts::new(&mark(owner, package))?, ..File::new(record_name(package), "", "") };
         let mut put = row::put(&row::of_content(record, b""))?;
         put.expected = Some(old.map_or(Expected::Absent, |old| Expected::Manifest(old.manifest)));
-        match self
-            .host
-            .as_plugin
-            .commit_files(self.repository.metadata(), &self.host.commit("index")?.with(put))
-            .await
+        let commit = self.host.commit("index")?.with(put);
+        match gossamer_sdk::without_quota(
+            self.host.as_plugin.commit_files(self.repository.metadata(), &commit),
+        )
+        .await
         {
             Err(error) if error.unmet().is_none() => Err(error.into()),
             Ok(_) | Err(_) => Ok(()),

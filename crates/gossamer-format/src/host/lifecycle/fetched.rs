@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use gossamer_sdk::lifecycle::{Entry, Item, Newest, names_pre_release};
+use gossamer_sdk::lifecycle::{Entry, Item, Newest, Origin, names_pre_release};
 use tracing::info;
 
+use super::retention::order_for;
 use crate::host::proxy::FETCHED;
 use crate::host::row::Row;
 use crate::host::store::{Repository, part, query};
@@ -17,13 +18,13 @@ fn without_suffix(version: &str) -> &str {
 }
 
 impl Shared {
-    /// A count alone has always been for published versions. Indexes have no version, and stay for an outage.
+    /// Indexes have no version, and stay for an outage.
     pub(super) async fn count_fetched(
         &self,
         repository: &Repository,
         newest: &mut Newest<usize>,
     ) -> Result<()> {
-        if !newest.rule().has_time() {
+        if !newest.rule().covers(Origin::Fetched) {
             return Ok(());
         }
         let part = part(repository, FETCHED)?;
@@ -50,9 +51,13 @@ impl Shared {
             .map(str::to_owned)
             .collect();
         let rank = move |format: &dyn Format| {
-            functions::ranks(format, versions.iter().map(String::as_str).collect())
+            let order = order_for(format, &rule, versions.iter())?;
+            for (entry, _) in &mut found {
+                entry.is_protected |= rule.protects_by_range(&entry.package, &entry.version, &*order);
+            }
+            Ok((functions::ranks(format, versions.iter().map(String::as_str).collect())?, found))
         };
-        let ranks = self.call_in(repository, rank).await?;
+        let (ranks, found) = self.call_in(repository, rank).await?;
         for (mut entry, item) in found {
             if let Some(rank) = ranks.get(&entry.version) {
                 entry.is_pre_release = names_pre_release(&entry.version)

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use gossamer_sdk::Code;
+use gossamer_guards::Order;
 use gossamer_sdk::Digest;
-use gossamer_sdk::lifecycle::{Ages, Entry, Item, KeepRule, Newest, keep_rule};
+use gossamer_sdk::lifecycle::{Ages, Entry, Item, KeepRule, Newest, Origin, keep_rule};
 use tracing::info;
 
 use crate::host::changes::{self, Plan};
@@ -56,8 +56,10 @@ impl Shared {
     /// The stored rule, without ages.
     pub(super) async fn keeping(&self, repository: &Repository) -> Result<Keeping> {
         let rule = keep_rule(&self.as_plugin, repository).await.map_err(|error| Error::new(503, error))?;
+        // Such a rule can only be inherited, and does not apply here.
+        let is_refused = rule.pre_releases.is_some() && self.description.pre_release_groups.is_empty();
         Ok(Keeping {
-            rule,
+            rule: if is_refused { KeepRule::default() } else { rule },
             pre_release_groups: self.description.pre_release_groups.clone(),
             ages: Arc::default(),
         })
@@ -148,14 +150,7 @@ impl Shared {
                 self.description.forgotten_groups.iter().any(|group| rules::matches(group, &row.file.group));
             plan.steps.extend(changes::of_deletion(vec![row], forgets)?.steps);
         }
-        let is_done = match self.apply(repository, (package, rows.revision), plan).await {
-            // Or a full repository would stay full.
-            Err(error) if error.code() == Code::Quota => {
-                self.apply(repository, (package, rows.revision), changes::of_deletion(old.clone(), true)?)
-                    .await?
-            }
-            result => result?,
-        };
+        let is_done = self.apply(repository, (package, rows.revision), plan).await?;
         is_done.then_some(()).ok_or_else(|| busy(package))?;
         for row in old {
             info!(%repository, name = row.file.name, "Deleted an old version");
@@ -164,10 +159,24 @@ impl Shared {
     }
 }
 
+/// The order of these versions and of those in the rule's ranges.
+pub(super) fn order_for<'a>(
+    format: &dyn Format,
+    rule: &KeepRule,
+    versions: impl Iterator<Item = &'a String>,
+) -> Result<Box<Order>> {
+    let bounds = rule.bounds();
+    if bounds.is_empty() {
+        return Ok(Box::new(|_, _| None));
+    }
+    let all: BTreeSet<_> = versions.cloned().chain(bounds).collect();
+    format.order(all.into_iter().collect())
+}
+
 impl Keeping {
     /// The names of a package's files that go, once the new ones have joined them. Pure.
     pub(super) fn surplus(&self, format: &dyn Format, rows: &Rows, new: &[File]) -> Result<BTreeSet<String>> {
-        if self.rule.keeps_all() {
+        if self.rule.keeps_all_versions() || !self.rule.covers(Origin::Own) {
             return Ok(BTreeSet::new());
         }
         let replaced: BTreeSet<_> = new.iter().map(|file| &file.name).collect();
@@ -176,6 +185,7 @@ impl Keeping {
             stored.clone().filter_map(|row| Some((&row.file.name, *self.ages.get(&row.manifest)?))).collect();
         let mut files: Vec<_> = stored.map(|row| &row.file).chain(new).cloned().collect();
         functions::sort(format, &mut files)?;
+        let order = order_for(format, &self.rule, files.iter().map(|file| &file.version))?;
         let unusable = BTreeSet::from_iter(format.unusable(&files)?);
         let (pointers, files): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.kind == Kind::Pointer);
         let tagged: BTreeSet<_> = pointers.iter().map(|file| &file.version).collect();
@@ -187,7 +197,8 @@ impl Keeping {
                 version: version.clone(),
                 group: group.clone(),
                 is_pre_release: self.is_pre_release(file),
-                is_protected: self.rule.protects(package, &[version, alias, name]),
+                is_protected: self.rule.protects(package, &[version, alias, name])
+                    || self.rule.protects_by_range(package, version, &*order),
                 is_pinned: tagged.contains(version),
                 is_unusable: unusable.contains(version),
                 ages: ages.get(name).copied().unwrap_or_default(),

@@ -157,7 +157,7 @@ impl Remote {
         let now = OffsetDateTime::now_utc().truncate_to_second();
         let record =
             File { published: Some(now), group: SIGHTING.into(), ..File::new(name, &file.package, "") };
-        self.put_record(record, "".into()).await.map(|()| now)
+        gossamer_sdk::without_quota(self.put_record(record, "".into())).await.map(|()| now)
     }
 
     /// Dates a file that was stored when nothing needed that. Without an answer, the time of its download counts.

@@ -224,9 +224,11 @@ impl Pull<'_> {
             arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !is_judged());
         match (self.store(verified).await, arriving) {
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
-            // A full disk stops only writes.
+            // A full disk or a full quota stops only writes.
             (Err(error), Some(arriving))
-                if matches!(error.status(), 503 | 507) || remote.host.is_embedded() =>
+                if matches!(error.status(), 503 | 507)
+                    || error.code() == Code::Quota
+                    || remote.host.is_embedded() =>
             {
                 Ok((Some(arriving), Duration::ZERO))
             }
@@ -325,7 +327,8 @@ impl Pull<'_> {
             let edition = remote.complete_edition(verified).await;
             let edition =
                 edition.inspect_err(|error| remote.record(Topic::Files, &file.name, Some(error)))?;
-            remote.store_edition(edition).await
+            // Indexes that must agree cannot be passed on one by one.
+            gossamer_sdk::without_quota(remote.store_edition(edition)).await
         } else {
             let expected =
                 (self.stored.is_none() && file.kind != Kind::Mutable).then_some(Expected::AbsentOrSame);

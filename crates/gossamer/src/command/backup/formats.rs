@@ -16,7 +16,7 @@ use crate::command::transfer::resolve;
 
 pub(super) async fn check(api: &Api, entries: &[SnapshotEntry]) -> anyhow::Result<()> {
     for repository in entries.iter().map(|entry| &entry.repository).collect::<BTreeSet<_>>() {
-        check_for_old_images(api, repository).await?;
+        check_for_old_images(api, repository, true).await?;
     }
     let parts: BTreeSet<_> = entries.iter().filter_map(|entry| entry.repository.rsplit_once('/')).collect();
     for (owner, part) in parts {

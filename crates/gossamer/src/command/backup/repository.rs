@@ -10,11 +10,13 @@ use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Digest, RepositoryName};
+use gossamer_server::api::PUSHED_HEADER;
 use gossamer_server::api::RepositoryResource;
 use gossamer_server::backup::{Progress, ProgressCallback, Snapshot, SnapshotEntry, Target};
 use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, RequestBuilder};
 use serde::Serialize;
+use time::format_description::well_known::Rfc3339;
 use tokio::runtime::Handle;
 
 use super::order::{Phase, phases};
@@ -241,7 +243,7 @@ impl Restorer {
         }
     }
 
-    /// Leaves the request for the tag of an image to the caller. Those must arrive in order, since a clean-up goes by it.
+    /// Leaves the request for the tag of an image to the caller. An older core takes no date, so they must arrive in order.
     async fn push(&self, Item { entry, found }: &Item) -> anyhow::Result<Option<RequestBuilder>> {
         if self.options.dry_run {
             return Ok(None);
@@ -260,7 +262,7 @@ impl Restorer {
             None => request.header(IF_NONE_MATCH, "*"),
         };
         if entry.tag.is_some() && !entry.repository.starts_with("artifacts/") {
-            return Ok(Some(request));
+            return Ok(Some(request.header(PUSHED_HEADER, entry.pushed.format(&Rfc3339)?)));
         }
         self.api.send(request).await.map(|_| None)
     }

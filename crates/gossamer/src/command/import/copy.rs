@@ -11,9 +11,12 @@ use futures::TryStreamExt as _;
 use gossamer_egress::{MANIFEST_TYPES, RemoteRegistry, SendError, Status, is_manifest_type, read_manifest};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Descriptor, Digest, Manifest};
+use gossamer_server::api::PUSHED_HEADER;
 use reqwest::header::{ACCEPT, IF_MATCH, IF_NONE_MATCH};
-use reqwest::{Body, Method, Response, StatusCode};
+use reqwest::{Body, Method, RequestBuilder, Response, StatusCode};
+use time::OffsetDateTime;
 
+use super::dates;
 use crate::api::Api;
 use crate::command::transfer::{self, digest};
 
@@ -43,6 +46,8 @@ pub(super) struct Fetched {
     digest: Digest,
     content: Vec<u8>,
     pub(super) manifest: Manifest,
+    /// When it was pushed, if the source says that.
+    pushed: Option<OffsetDateTime>,
 }
 
 /// The way through the manifests that one tag leads to.
@@ -93,7 +98,9 @@ impl<'a> Copier<'a> {
         reference: &str,
     ) -> Result<Response, SendError> {
         let path = self.there(repository, format_args!("manifests/{reference}"));
-        self.source.fetch(method, &path, |request| request.header(ACCEPT, MANIFEST_TYPES)).await
+        self.source
+            .fetch(method, &path, |request| request.header(ACCEPT, MANIFEST_TYPES).header(PUSHED_HEADER, "?"))
+            .await
     }
 
     /// Also returns what the tag names at the source. If it names `earlier` here, this command may move it.
@@ -165,6 +172,18 @@ impl<'a> Copier<'a> {
         media_type: &str,
         content: Vec<u8>,
     ) -> anyhow::Result<()> {
+        self.target
+            .send(self.put_request(repository, (reference, here), media_type).body(content))
+            .await
+            .map(drop)
+    }
+
+    fn put_request(
+        &self,
+        repository: &str,
+        (reference, here): (&str, Option<Digest>),
+        media_type: &str,
+    ) -> RequestBuilder {
         let request = self.target.request_for(&Step::put_manifest(repository, reference, media_type));
         let request = match here {
             _ if self.overwrite || reference.contains(':') => request,
@@ -172,7 +191,7 @@ impl<'a> Copier<'a> {
             None => request.header(IF_NONE_MATCH, "*"),
         };
         self.changed.set(Some(repository.to_owned()));
-        self.target.send(request.body(content)).await.map(drop)
+        request
     }
 
     /// Streams a blob from the source, unless the target has it.
@@ -216,7 +235,7 @@ impl Walk<'_> {
         name: Option<(&str, Option<Digest>)>,
         depth: u8,
     ) -> anyhow::Result<()> {
-        let Fetched { digest, content, manifest } = fetched;
+        let Fetched { digest, content, manifest, pushed } = fetched;
         let mut lacking = Vec::new();
         let blobs = manifest.config().into_iter().chain(manifest.layers()).map(|blob| (blob, false));
         for (part, is_child) in blobs.chain(manifest.children().iter().map(|child| (child, true))) {
@@ -233,14 +252,16 @@ impl Walk<'_> {
             }
         }
         if let Some((name, here)) = name {
+            let date =
+                dates::of_image(self.copier.target, (self.repository, name), &manifest, pushed).await?;
             // By its tag alone, it would get another digest, and lose its referrers.
             let is_plain = digest.algorithm() == Algorithm::Sha256 || name.contains(':');
             let name = if is_plain { name.to_owned() } else { format!("{digest}?tag={name}") };
             // A core may be set to take an index without all its platforms.
-            let put = self
-                .copier
-                .put(self.repository, (&name, here), manifest.media_type().as_str(), content)
-                .await;
+            let request =
+                self.copier.put_request(self.repository, (&name, here), manifest.media_type().as_str());
+            let request = date.into_iter().fold(request, |request, date| request.header(PUSHED_HEADER, date));
+            let put = self.copier.target.send(request.body(content)).await.map(drop);
             if lacking.is_empty() {
                 put
             } else {
@@ -294,6 +315,7 @@ impl Walk<'_> {
 
 async fn parse(answer: Response, reference: &str) -> anyhow::Result<Fetched> {
     let expected = reference.parse().ok().or_else(|| digest(&answer));
+    let pushed = dates::stated(answer.headers());
     let (content, media_type) = read_manifest(answer, Manifest::SIZE_MAX).await?;
     let manifest = Manifest::parse(&content, media_type.parse().ok().as_ref())
         .context("the source's manifest cannot be stored")?;
@@ -302,7 +324,7 @@ async fn parse(answer: Response, reference: &str) -> anyhow::Result<Fetched> {
         expected.is_none_or(|expected| expected == digest),
         "the source's manifest does not match its digest"
     );
-    Ok(Fetched { digest, content: content.into(), manifest })
+    Ok(Fetched { digest, content: content.into(), manifest, pushed })
 }
 
 /// False if the source does not have the very thing that was to be copied.

@@ -18,7 +18,7 @@ const TAG: &str = "retention";
 
 /// A warning, if `part` has a setting that must not be copied.
 pub(super) async fn objection(copier: &Copier<'_>, part: &str) -> anyhow::Result<Option<String>> {
-    check_for_old_images(copier.target, part).await?;
+    check_for_old_images(copier.target, part, true).await?;
     let Some(repository) = part.strip_suffix(PART).and_then(|owner| managed(copier, owner)) else {
         return Ok(None);
     };

@@ -149,7 +149,10 @@ async fn finish(api: &Api, name: &str) -> anyhow::Result<()> {
 }
 
 pub(in crate::command) fn confirm(name: &str, question: &str) -> anyhow::Result<()> {
-    ensure!(std::io::stdin().is_terminal(), "deleting {name} cannot be undone: confirm it with --yes");
+    ensure!(
+        std::io::stdin().is_terminal(),
+        "deleting {name} needs a confirmation: repeat the command with --yes"
+    );
     eprint!("{question} [y/N] ");
     let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
     ensure!(["y", "yes"].contains(&&*answer.trim().to_lowercase()), "nothing was deleted");

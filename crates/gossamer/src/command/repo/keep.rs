@@ -1,23 +1,26 @@
 //! `gossamer repo keep`: shows, tries and sets the clean-up of images, packages and files.
 
+mod answer;
+mod wide;
+
 use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::refusal::released;
 use gossamer_policy::Verb;
-use gossamer_server::api::KeepRule;
+use gossamer_server::api::{KeepRule, Version};
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use self::answer::{lines, sentences};
 use super::catalog::confirm;
 use crate::api::Api;
 use crate::cli::RepoKeep;
-use crate::command::answer::items;
 use crate::command::managed::Managed;
 use crate::command::ostree::show_warning;
 use crate::command::resource::{self, Resource};
 use crate::exit::Failure;
-use crate::{names, print};
+use crate::names;
 
 const OLDER_PLUGIN: &str = "the plugin is older than 0.3.0, and knows only a number of versions: upgrade it";
 
@@ -25,12 +28,18 @@ const OLDER_PLUGIN: &str = "the plugin is older than 0.3.0, and knows only a num
 enum Keeper<'a> {
     Core(&'a Api, &'a str),
     Plugin(Managed<'a>),
+    /// The core stores the rule of a pattern or a team, and the formats apply it too.
+    Wide(&'a Api, String),
 }
 
 /// Returns the answer, and its text.
 pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value, String)> {
     let given = options.repository.trim_matches('/');
-    let (name, keeper) = if names::is_image(api, given).await? {
+    let (name, keeper) = if given.starts_with("team:") {
+        (given.to_owned(), Keeper::Wide(api, given.to_owned()))
+    } else if given.contains('*') {
+        (given.to_owned(), Keeper::Wide(api, crate::command::guard::name_of(api, given).await?))
+    } else if names::is_image(api, given).await? {
         (given.to_owned(), Keeper::Core(api, given))
     } else {
         if wanted(options).is_some_and(|rule| !rule.keeps_all()) {
@@ -41,6 +50,7 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     };
     match &keeper {
         Keeper::Plugin(repository) => names::warn_if_absent(api, &repository.name).await,
+        Keeper::Wide(..) => {}
         // With a rule, the core warns. The prefix of a cache is no repository.
         Keeper::Core(..) if wanted(options).is_some() => {}
         Keeper::Core(..)
@@ -52,14 +62,13 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     let Some(rule) = wanted(options) else {
         let answer = keeper.read().await?;
         let rule = rule_in(&answer)?;
-        let mut others = Value::Null;
-        if rule.keeps_all() && matches!(keeper, Keeper::Core(..)) {
+        let mut others = answer.clone();
+        if matches!(keeper, Keeper::Core(..)) {
             // An observer may read the rule, but not try it.
             others = keeper.preview(&rule).await.unwrap_or_default();
             show_warning(&others);
         }
-        let sentence = format!("{name} keeps {}.", keeper.kept(&rule, &others));
-        return Ok((answer, sentence));
+        return Ok((answer, keeper.sentences(&format!("{name} keeps"), &rule, &others)));
     };
     if !options.dry_run && !options.yes && keeper.needs_consent(&rule).await {
         let losses = lines(&keeper.preview(&rule).await?, true);
@@ -75,16 +84,36 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     let answer = if options.dry_run { keeper.preview(&rule).await? } else { keeper.set(&rule).await? };
     show_warning(&answer);
     let keeps = if options.dry_run { "would keep" } else { "keeps" };
-    let text = format!("{}{name} {keeps} {}.", lines(&answer, options.dry_run), keeper.kept(&rule, &answer));
+    let sentences = keeper.sentences(&format!("{name} {keeps}"), &rule, &answer);
+    let text = format!("{}{sentences}", lines(&answer, options.dry_run));
     Ok((answer, text))
 }
 
-/// For an import or a restore. Its images would count as the newest, and a rule with a number would delete the others.
-pub(in crate::command) async fn check_for_old_images(api: &Api, name: &str) -> anyhow::Result<()> {
+/// For an import or a restore, whose images keep their dates unless the core is older or `are_dated` is false. They would
+/// then count as the newest, and a rule with a number would delete the others.
+pub(in crate::command) async fn check_for_old_images(
+    api: &Api,
+    name: &str,
+    are_dated: bool,
+) -> anyhow::Result<()> {
     if name.starts_with("artifacts/") {
         return Ok(());
     }
-    let rule = rule_in(&json!(super::settings::find_resource(api, name).await?))?;
+    let mut rule = rule_in(&json!(super::settings::find_resource(api, name).await?))?;
+    if rule == KeepRule::default() {
+        // Only who may set a rule is told of an inherited one.
+        let tried = Keeper::Core(api, name).preview(&rule).await.unwrap_or_default();
+        rule = answer::inherited(&tried).map_or(rule, |(_, rule)| rule);
+    }
+    if rule.keeps_all_versions() {
+        return Ok(());
+    }
+    if are_dated && takes_dates(api).await? {
+        eprintln!(
+            "Warning: {name} keeps {rule}. These images keep their dates, so its clean-up may delete some."
+        );
+        return Ok(());
+    }
     ensure!(
         rule.versions.is_none() && rule.pre_releases.is_none(),
         "{name} keeps only {rule}, and these images would count as the newest: first run `gossamer repo keep {name} 0`"
@@ -92,10 +121,16 @@ pub(in crate::command) async fn check_for_old_images(api: &Api, name: &str) -> a
     Ok(())
 }
 
+async fn takes_dates(api: &Api) -> anyhow::Result<bool> {
+    let version = api.read::<Version>("/api/v1/version").await?.typed.version;
+    Ok(!["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older)))
+}
+
 /// None if the rule is only asked for.
 fn wanted(options: &RepoKeep) -> Option<KeepRule> {
-    let RepoKeep { versions, pre_releases, older_than, unused_for, protect, .. } = options.clone();
-    let rest = KeepRule { versions: None, pre_releases, older_than, unused_for, protect };
+    let RepoKeep { versions, pre_releases, older_than, unused_for, protect, untagged_for, only, .. } =
+        options.clone();
+    let rest = KeepRule { versions: None, pre_releases, older_than, unused_for, protect, untagged_for, only };
     if rest == KeepRule::default() {
         versions.map(KeepRule::of_count)
     } else {
@@ -114,26 +149,28 @@ fn rule_in(answer: &Value) -> anyhow::Result<KeepRule> {
     }
 }
 
-fn lines(answer: &Value, is_preview: bool) -> String {
-    let (now, later) = if is_preview { ("Would delete", "Would delete") } else { ("Deleted", "Will delete") };
-    let names = |key| items(answer, key).filter_map(Value::as_str).map(print::visible);
-    let deleted = names("deleted").map(|name| format!("{now} {name}\n"));
-    deleted.chain(names("waiting").map(|name| format!("{later} {name} after the grace period\n"))).collect()
-}
-
 impl Keeper<'_> {
     /// Where a rule deletes nothing, the core warns of other settings that do.
-    fn kept(&self, rule: &KeepRule, answer: &Value) -> String {
+    fn sentences(&self, beginning: &str, rule: &KeepRule, answer: &Value) -> String {
         let has_warning = answer.get("warning").is_some_and(Value::is_string);
-        if *rule == KeepRule::default() && has_warning && matches!(self, Self::Core(..)) {
-            return "what its other settings keep".to_owned();
+        match self {
+            Self::Core(..) if *rule == KeepRule::default() && has_warning => {
+                format!("{beginning} what its other settings keep.")
+            }
+            Self::Wide(_, name) if *rule == KeepRule::default() => {
+                format!(
+                    "{} has no rule. Its repositories keep what their other rules keep.",
+                    names::short(name)
+                )
+            }
+            Self::Core(..) | Self::Plugin(_) | Self::Wide(..) => sentences(beginning, rule, answer),
         }
-        print::visible(&rule.to_string()).to_string()
     }
 
-    /// Released scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule.
+    /// Released scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule, or
+    /// leave the repository to an inherited one.
     async fn needs_consent(&self, rule: &KeepRule) -> bool {
-        if matches!(self, Self::Core(..)) || rule.as_count().is_none() {
+        if !matches!(self, Self::Plugin(_)) || rule.as_count().is_none_or(|count| count == 0) {
             return true;
         }
         match self.read().await {
@@ -145,10 +182,8 @@ impl Keeper<'_> {
     async fn read(&self) -> anyhow::Result<Value> {
         match self {
             Self::Plugin(repository) => repository.read("/retention").await,
-            Self::Core(api, name) => {
-                let settings = Resource::new(api, "repository", name).read::<Value>().await?.typed;
-                Ok(json!({ "keep": rule_in(&settings)? }))
-            }
+            Self::Core(api, name) => read(api, name).await,
+            Self::Wide(api, name) => read(api, name).await,
         }
     }
 
@@ -156,23 +191,36 @@ impl Keeper<'_> {
         match self {
             Self::Plugin(repository) => put(repository, rule, true).await,
             Self::Core(api, name) => clean_up(api, json!({ "repository": name, "preview": rule })).await,
+            Self::Wide(api, name) => {
+                let answer = clean_up(api, json!({ "repository": name, "preview": rule })).await?;
+                wide::with_formats(api, answer, Some(rule)).await
+            }
         }
     }
 
     async fn set(&self, rule: &KeepRule) -> anyhow::Result<Value> {
-        let (api, name) = match self {
-            Self::Plugin(repository) => return put(repository, rule, false).await,
-            Self::Core(api, name) => (api, name),
-        };
-        let resource = Resource::new(api, "repository", name);
-        let saving = resource.change(|fields| {
-            fields.insert("keep".to_owned(), json!(rule));
-            Ok(())
-        });
-        saving.await?;
-        let applied = clean_up(api, json!({ "repository": name })).await;
-        applied.context("the rule is saved, but only the next collection will apply it")
+        match self {
+            Self::Plugin(repository) => put(repository, rule, false).await,
+            Self::Core(api, name) => set(api, name, rule).await,
+            Self::Wide(api, name) => wide::with_formats(api, set(api, name, rule).await?, None).await,
+        }
     }
+}
+
+async fn read(api: &Api, name: &str) -> anyhow::Result<Value> {
+    let settings = Resource::new(api, "repository", name).read::<Value>().await?.typed;
+    Ok(json!({ "keep": rule_in(&settings)? }))
+}
+
+async fn set(api: &Api, name: &str, rule: &KeepRule) -> anyhow::Result<Value> {
+    let resource = Resource::new(api, "repository", name);
+    let saving = resource.change(|fields| {
+        fields.insert("keep".to_owned(), json!(rule));
+        Ok(())
+    });
+    saving.await?;
+    let applied = clean_up(api, json!({ "repository": name })).await;
+    applied.context("the rule is saved, but only the next collection will apply it")
 }
 
 async fn clean_up(api: &Api, body: Value) -> anyhow::Result<Value> {

@@ -1,13 +1,16 @@
-//! `gossamer repo delete NAME:TAG`: deletes one tag of an image, and says what remains.
+//! `gossamer repo delete NAME:TAG` and `NAME@DIGEST`: deletes one tag or one image, and says what remains.
+
+use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use gossamer_events::repository_name;
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::{Reference, RepositoryName, media_type};
 use gossamer_server::api::ArtifactDetails;
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::catalog::confirm;
+use super::undo;
 use crate::api::Api;
 use crate::exit::{Class, Failure};
 
@@ -19,12 +22,26 @@ pub(in crate::command) async fn delete(
     api: &Api,
     name: &str,
     is_confirmed: bool,
+    is_forever: bool,
 ) -> anyhow::Result<(Value, String)> {
-    let (repository, tag) = parse(name)?;
-    let mut image = find(api, &repository, &tag).await?;
-    if !is_confirmed {
-        confirm(name, &format!("Delete the tag {name}?"))?;
+    let (repository, reference) = parse(name)?;
+    let ask = |what: &str| if is_confirmed { Ok(()) } else { confirm(name, &format!("Delete {what}?")) };
+    if is_forever {
+        ask(&format!("the image {name} for good"))?;
+        let deleting = delete_for_good(api, &repository, &reference);
+        return undo::forever(api, repository.as_str(), &reference.to_string(), deleting).await;
     }
+    let mut image = find(api, &repository, &reference).await?;
+    let Reference::Tag(tag) = reference else {
+        let tags = if image.tags.is_empty() {
+            String::new()
+        } else {
+            format!(" with the tags {}", image.tags.join(", "))
+        };
+        ask(&format!("the image {name}{tags}"))?;
+        return delete_image(api, &repository, image).await;
+    };
+    ask(&format!("the tag {name}"))?;
     let deletion = api.request(Method::DELETE, &format!("/v2/{repository}/manifests/{tag}"));
     api.send(deletion).await.with_context(|| format!("cannot delete {name}"))?;
     image.tags.retain(|other| other != tag.as_str());
@@ -32,10 +49,87 @@ pub(in crate::command) async fn delete(
     Ok((json!({ "deleted": name, "digest": image.digest, "remaining_tags": image.tags }), sentence))
 }
 
-fn parse(name: &str) -> anyhow::Result<(RepositoryName, Tag)> {
+/// Also the image of a tag that was deleted before, which is still there.
+async fn delete_for_good(
+    api: &Api,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> anyhow::Result<(Value, String)> {
+    let image = match find(api, repository, reference).await {
+        Err(error) if Failure::is_not_found(&error) => {
+            let digest =
+                undo::image_of(api, repository.as_str(), &reference.to_string()).await?.ok_or(error)?;
+            find(api, repository, &Reference::Digest(digest)).await?
+        }
+        found => found?,
+    };
+    let others: Vec<_> =
+        image.tags.iter().filter(|tag| reference.tag().is_some_and(|it| it.as_str() != *tag)).collect();
+    ensure!(
+        others.is_empty(),
+        "the image also has the tags {}: to delete it with them, name it {repository}@{}",
+        others.into_iter().map(String::as_str).collect::<Vec<_>>().join(", "),
+        image.digest
+    );
+    delete_image(api, repository, image).await
+}
+
+/// The core takes its attachments along. Its platforms go unless they have a tag or are in another index.
+async fn delete_image(
+    api: &Api,
+    repository: &RepositoryName,
+    image: ArtifactDetails,
+) -> anyhow::Result<(Value, String)> {
+    let name = format!("{repository}@{}", image.digest);
+    if let Some(index) = image.indexes.first() {
+        anyhow::bail!("{name} is a part of {repository}@{index}: delete that first");
+    }
+    let tags = image.tags.clone();
+    let mut open = vec![image];
+    let mut kept = Vec::new();
+    while let Some(image) = open.pop() {
+        let platforms = platforms(&image)?;
+        let deletion = api.request(Method::DELETE, &format!("/v2/{repository}/manifests/{}", image.digest));
+        api.send(deletion).await.with_context(|| format!("cannot delete {repository}@{}", image.digest))?;
+        for platform in platforms {
+            match find(api, repository, &platform).await {
+                Ok(platform) if platform.tags.is_empty() && platform.indexes.is_empty() => {
+                    open.push(platform)
+                }
+                Ok(platform) => kept.extend(platform.tags),
+                Err(error) if Failure::is_not_found(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    let mut sentence = format!("Deleted the image {name}.");
+    if !kept.is_empty() {
+        sentence += &format!(" Its platforms with tags of their own stay: {}.", kept.join(", "));
+    }
+    Ok((json!({ "deleted": name, "tags": tags, "remaining_platforms": kept }), sentence))
+}
+
+/// Fails for an index that a guard or a policy withholds. Deleting it alone would leave its platforms in silence.
+fn platforms(image: &ArtifactDetails) -> anyhow::Result<Vec<Reference>> {
+    let is_index =
+        [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&image.media_type.as_str());
+    let Some(content) = &image.content else {
+        ensure!(
+            !is_index,
+            "the platforms of {} are withheld: delete its tags, and use --untagged-for",
+            image.digest
+        );
+        return Ok(Vec::new());
+    };
+    let digests: BTreeSet<_> = content.manifests.iter().map(|platform| &platform.digest).collect();
+    Ok(digests.into_iter().map(|digest| digest.parse()).collect::<Result<_, _>>()?)
+}
+
+fn parse(name: &str) -> anyhow::Result<(RepositoryName, Reference)> {
     let invalid =
-        || format!("{name:?} is no tag of an image: write it like team/app:1, without a host or a digest");
-    let (repository, tag) = name.rsplit_once(':').with_context(invalid)?;
+        || format!("{name:?} is no image: write it like team/app:1 or team/app@sha256:..., without a host");
+    let (repository, reference) =
+        name.split_once('@').or_else(|| name.rsplit_once(':')).with_context(invalid)?;
     let repository: RepositoryName = repository.trim_matches('/').parse().with_context(invalid)?;
     // A format must see its own deletions, or it could not keep the name of a deleted version taken.
     ensure!(
@@ -43,15 +137,20 @@ fn parse(name: &str) -> anyhow::Result<(RepositoryName, Tag)> {
         "{repository} is a part of {}, whose tags are files: delete those with `gossamer package delete`, or in the console",
         repository_name(&repository)
     );
-    Ok((repository, tag.parse().with_context(invalid)?))
+    Ok((repository, reference.parse().with_context(invalid)?))
 }
 
 /// Unlike `/v2`, this call also answers for an image that the admission policy lets nobody pull.
-async fn find(api: &Api, repository: &RepositoryName, tag: &Tag) -> anyhow::Result<ArtifactDetails> {
-    let query = [("stored", repository.as_str()), ("tag", tag.as_str())];
+async fn find(
+    api: &Api,
+    repository: &RepositoryName,
+    reference: &Reference,
+) -> anyhow::Result<ArtifactDetails> {
+    let kind = if reference.tag().is_some() { "tag" } else { "digest" };
+    let query = [("stored", repository.as_str()), (kind, &reference.to_string())];
     let request = api.request(Method::GET, "/api/v1/content/artifact").query(&query);
     let Some(answer) = api.find(request).await? else {
-        let unknown = Failure::new(Class::NotFound, format!("{repository} has no tag {tag}"));
+        let unknown = Failure::new(Class::NotFound, format!("{repository} has no {kind} {reference}"));
         return Err(unknown.advise(format!("See `gossamer ls {repository}`.")).into());
     };
     answer.json().await.context("cannot read the core's answer")
@@ -62,7 +161,7 @@ fn remainder(repository: &RepositoryName, image: &ArtifactDetails) -> String {
     let by_digest = format!("{repository}@{}", image.digest);
     if image.tags.is_empty() && image.indexes.is_empty() {
         return format!(
-            "The image has no tag now. It stays as {by_digest} until a retention rule removes it."
+            "The image has no tag now, and still takes its space. `gossamer repo delete {by_digest}` deletes it."
         );
     }
     if image.tags.is_empty() {
@@ -80,9 +179,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_tag_of_an_image_is_accepted() {
+    fn only_the_tag_or_the_digest_of_an_image_is_accepted() {
         let (repository, tag) = parse("npm/shop:v1").unwrap();
-        assert_eq!((repository.as_str(), tag.as_str()), ("npm/shop", "v1"));
+        assert_eq!((repository.as_str(), tag.to_string().as_str()), ("npm/shop", "v1"));
+        let digest = gossamer_oci::Digest::sha256(b"");
+        assert_eq!(parse(&format!("shop/web@{digest}")).unwrap().1, Reference::Digest(digest));
         for name in
             ["shop/web:", ":v1", "shop/web@sha256:00", "localhost:5000/web", "artifacts/npm/shop/files:a"]
         {
@@ -95,7 +196,7 @@ mod tests {
         let repository = "shop/web".parse().unwrap();
         let mut image = ArtifactDetails::default();
         image.digest = "sha256:1".to_owned();
-        assert!(remainder(&repository, &image).contains("shop/web@sha256:1 until a retention rule"));
+        assert!(remainder(&repository, &image).contains("`gossamer repo delete shop/web@sha256:1`"));
         image.indexes.push("sha256:2".to_owned());
         assert!(remainder(&repository, &image).ends_with("a part of an index."));
         image.tags = (1..=12).map(|number| format!("v{number}")).collect();

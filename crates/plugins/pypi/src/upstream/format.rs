@@ -49,12 +49,7 @@ impl Format for Simple {
     }
 
     fn order(&self, _: Vec<String>) -> Result<Box<Order>> {
-        Ok(Box::new(|version, bound| {
-            let version: Version = version.parse().ok()?;
-            let bound: Version = bound.parse().ok()?;
-            // As in a requirement, `2.0` also means `2.0+cpu`.
-            Some(if bound.is_local() { version } else { version.without_local() }.cmp(&bound))
-        }))
+        Ok(Box::new(super::compare_with_bound))
     }
 
     fn describing_files(&self) -> &'static [&'static str] {

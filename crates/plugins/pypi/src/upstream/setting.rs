@@ -7,7 +7,7 @@ use axum::body::to_bytes;
 use bytes::Bytes;
 use gossamer_sdk::{
     ClientError, Deleted, Descriptor, Digest, Format, Image, Manifest, Precondition, Reference,
-    RegistryClient, Tag,
+    RegistryClient, Tag, without_quota,
 };
 use gossamer_settings::pypi::{self, MERGED_TYPE, RESTRICTED_TYPE, RULES_TYPE, SETTING_TYPE, document_layer};
 use gossamer_settings::{Invalid, Settings};
@@ -209,7 +209,7 @@ async fn write(
             image = image.annotated(PREVIOUS, previous);
         }
     }
-    let tagged = writer.put_image_if(repository.content(), &tag()?, &image, expected).await?;
+    let tagged = without_quota(writer.put_image_if(repository.content(), &tag()?, &image, expected)).await?;
     Ok(tagged.map(|tagged| {
         let url = upstream.as_ref().map(|document| document.url.as_str());
         info!(%repository, upstream = url, "The upstream index of a repository was set");
@@ -225,7 +225,7 @@ async fn write_layer(
 ) -> Result<Descriptor, ApiError> {
     let content = serde_json::to_vec(content).map_err(ApiError::internal)?;
     let size = content.len() as u64;
-    let digest = writer.put_blob(repository.content(), content.into()).await?;
+    let digest = without_quota(writer.put_blob(repository.content(), content.into())).await?;
     let media_type = kind.parse().map_err(ApiError::internal)?;
     Ok(Descriptor { media_type, digest, size, artifact_type: None, annotations: BTreeMap::new() })
 }

@@ -6,7 +6,7 @@ use crate::catalog::binding;
 use crate::catalog::fault::Fault;
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 15] = [
+const STEPS: [&str; 16] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -22,6 +22,7 @@ const STEPS: [&str; 15] = [
     include_str!("resources.sql"),
     include_str!("../verdicts.sql"),
     include_str!("identities.sql"),
+    include_str!("deleted.sql"),
 ];
 
 /// The version that this program requires.

@@ -14,24 +14,26 @@ use crate::index::{Key, Value};
 
 mod backlogs;
 mod blobs;
-mod clean_up;
 mod collect;
 mod cursors;
+mod deletion;
 mod edit;
 mod events;
 mod file_list;
 mod files;
+mod forget;
 mod known;
 mod letters;
 mod log;
 mod manifests;
 mod owners;
+mod record;
 mod repositories;
 mod undo;
 mod uploads;
 mod usage;
 
-pub(super) use blobs::find as blob;
+pub(super) use blobs::{find as blob, replaced as replaced_blob};
 pub(super) use usage::total;
 
 /// What follows from a change once it is committed.
@@ -65,7 +67,8 @@ pub(super) fn apply(
         Change::MountBlob(mount) => blobs::mount(connection, effects, mount),
         Change::TouchBlob { repository, digest, at } => blobs::touch(connection, repository, digest, *at),
         Change::Collection(change) => collect::apply(connection, effects, change),
-        Change::ForgetBlobs { digests, before } => collect::forget(connection, digests, *before),
+        Change::Deleted(change) => forget::apply(connection, effects, change),
+        Change::ForgetBlobs { digests, horizon } => collect::forget(connection, digests, *horizon),
         Change::ForgetContents { digests } => collect::forget_contents(connection, digests),
         Change::ForgetObject { object, at } => collect::forget_object(connection, object, *at),
         Change::Lease { name, holder, ttl } => collect::lease(connection, name, holder, *ttl),
@@ -82,20 +85,20 @@ pub(super) fn apply(
                 file: None,
                 event: None,
             });
-            blobs::unlink(connection, effects, (repository, digest), *at)
+            blobs::delete(connection, effects, (repository, digest), *at)
         }
         Change::PutManifest(put) => manifests::put(connection, effects, put),
         Change::DeleteManifest { repository, digest, stamp } => {
-            clean_up::delete_manifest(connection, effects, repository, digest, stamp)
+            deletion::manifest(connection, effects, repository, digest, stamp)
         }
         Change::DeleteTag { repository, tag, stamp } => {
-            manifests::delete_tag(connection, effects, repository, tag, stamp)
+            deletion::tag(connection, effects, repository, tag, stamp)
         }
         Change::DeleteRepository { repository, stamp } => {
             repositories::delete(connection, effects, repository, stamp)
         }
         Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
-        Change::CommitFiles(new) => clean_up::commit(connection, effects, new),
+        Change::CommitFiles(new) => files::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
         Change::Identify { repository, identities } => {
             Ok(identities::put(connection, repository, identities)?)
@@ -103,6 +106,7 @@ pub(super) fn apply(
         Change::Credential(change) => Ok(credentials::apply(connection, change)?),
         Change::Resources(change) => Ok(resources::apply(connection, change)?),
         Change::PutVerdicts { key, record } => Ok(verdicts::put(connection, key, record)?),
+        Change::ForgetVerdicts(keys) => Ok(verdicts::forget(connection, keys)?),
         Change::RecordEvents(recorded) => Ok(history::record(connection, recorded)?),
         Change::AddDownloads(batch) => {
             activity::add_downloads(connection, batch)?;

@@ -17,21 +17,8 @@ use crate::retention::{Inventory, Rules};
 // === impl SqlCatalog ===
 
 impl CollectionCatalog for SqlCatalog {
-    fn inventory(
-        &self,
-        repository: &RepositoryName,
-        ruled: bool,
-        replaced_before: Option<OffsetDateTime>,
-    ) -> Result<Option<Inventory>, Error> {
-        self.readers.with(|connection| -> sql::Result<_> {
-            let Some(mut inventory) = read::inventory(connection, repository, ruled)? else {
-                return Ok(None);
-            };
-            if let Some(before) = replaced_before {
-                read::leave_out_replaced(connection, &mut inventory, before)?;
-            }
-            Ok(Some(inventory))
-        })
+    fn inventory(&self, repository: &RepositoryName, ruled: bool) -> Result<Option<Inventory>, Error> {
+        self.readers.with(|connection| read::inventory(connection, repository, ruled))
     }
 
     fn expiry(
@@ -68,15 +55,18 @@ impl CollectionCatalog for SqlCatalog {
     }
 
     fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
-        let sql = "SELECT r.name, max(c.at) AS at FROM collected c JOIN repositories r ON r.id = c.repository
-            WHERE r.name <> '' GROUP BY r.name ORDER BY r.name";
-        self.select(sql, params![], |row| Ok((parsed(row, "name")?, time(row, "at")?)))
+        let sql = "SELECT repository, max(at) AS at FROM (
+                SELECT repository, at FROM deleted_manifests WHERE deleted_by = 'rule'
+                UNION ALL SELECT repository, at FROM deleted_tags WHERE deleted_by = 'rule') d
+            GROUP BY repository ORDER BY repository";
+        self.select(sql, params![], |row| Ok((parsed(row, "repository")?, time(row, "at")?)))
     }
 
     fn is_restorable(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error> {
-        let sql = "SELECT 1 FROM repositories r JOIN collected c ON c.repository = r.id
-            WHERE r.name = ?1 AND c.digest = ?2
-                AND NOT EXISTS (SELECT 1 FROM manifests m WHERE m.repository = r.id AND m.digest = ?2) LIMIT 1";
+        let sql =
+            "SELECT 1 FROM deleted_manifests WHERE repository = ?1 AND digest = ?2 AND deleted_by <> 'upkeep'
+            AND NOT EXISTS (SELECT 1 FROM repositories r JOIN manifests m ON m.repository = r.id
+                WHERE r.name = ?1 AND m.digest = ?2)";
         Ok(!self.select(sql, params![repository.as_str(), manifest.to_string()], |_| Ok(()))?.is_empty())
     }
 
@@ -170,7 +160,7 @@ impl CollectionCatalog for SqlCatalog {
 }
 
 impl SqlCatalog {
-    fn select<T>(
+    pub(super) fn select<T>(
         &self,
         sql: &str,
         parameters: impl Parameters,

@@ -55,7 +55,11 @@ impl FileCatalog for SqlCatalog {
         Ok(self.readers.with(read::deleted)?.is_some())
     }
 
-    fn replaced(&self, repository: &RepositoryName, before: OffsetDateTime) -> Result<Vec<Digest>, Error> {
+    fn replaced(
+        &self,
+        repository: &RepositoryName,
+        before: OffsetDateTime,
+    ) -> Result<Vec<crate::Removal>, Error> {
         self.readers.with(|connection| read::replaced(connection, repository, before))
     }
 }

@@ -33,6 +33,10 @@ impl ManagementCatalog for SqlCatalog {
         self.readers.with(|connection| verdicts::read(connection, key))
     }
 
+    fn verdict_keys(&self, after: &str) -> Result<Vec<String>, Error> {
+        self.readers.with(|connection| verdicts::keys(connection, after))
+    }
+
     fn history_cursor(&self) -> Result<Option<Sequence>, Error> {
         self.readers.with(history::cursor)
     }

@@ -13,6 +13,7 @@ use crate::catalog::{DELETED, ManifestRow, Part, ReferrersQuery, StoredBlob, Upl
 use crate::model::{TaggedManifest, Upload, UploadId};
 use crate::quota::Usage;
 
+mod cascade;
 pub(super) mod clean_up;
 mod collect;
 mod events;
@@ -21,8 +22,9 @@ mod letters;
 mod replaced;
 mod timelines;
 
+pub(super) use cascade::cascade;
 pub(super) use collect::{
-    UNREFERENCED, expiry, fingerprint, inventory, inventory_of_blobs, is_needed, unlinked_blobs,
+    UNHELD, UNREFERENCED, expiry, fingerprint, inventory, inventory_of_blobs, is_needed, unlinked_blobs,
     unreferenced_contents,
 };
 pub(super) use events::{
@@ -32,7 +34,7 @@ pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner,
     owners, selection,
 };
-pub(super) use replaced::{is_replaced, leave_out_replaced, replaced};
+pub(super) use replaced::{is_replaced, replaced};
 pub(super) use timelines::{
     backlogs, has_reported_no_backlog, history, is_succeeded, lane_starts, receipt, timeline,
 };

@@ -165,7 +165,8 @@ impl Writer {
         let mut audit = Vec::new();
         for (change, requester) in changes {
             step("commit.change")?;
-            results.push(self.attempt(change)?.map(|(applied, own)| {
+            let has_quotas = requester.as_ref().is_none_or(|requester| !requester.adds_no_content);
+            results.push(self.attempt(change, has_quotas)?.map(|(applied, own)| {
                 effects.extend(own.index);
                 audit.extend(own.audit.into_iter().map(|entry| (entry, requester.as_deref())));
                 applied
@@ -205,10 +206,14 @@ impl Writer {
     }
 
     /// Applies one change, or rolls it back completely. An error means that the transaction is lost.
-    fn attempt(&mut self, change: &Change) -> sql::Result<Result<(Applied, Effects), Error>> {
+    fn attempt(
+        &mut self,
+        change: &Change,
+        has_quotas: bool,
+    ) -> sql::Result<Result<(Applied, Effects), Error>> {
         let mut own = Effects::default();
         self.connection.execute("SAVEPOINT change")?;
-        match self.apply(change, &mut own) {
+        match self.apply(change, has_quotas, &mut own) {
             Ok(applied) => {
                 self.connection.execute("RELEASE change")?;
                 Ok(Ok((applied, own)))
@@ -224,7 +229,7 @@ impl Writer {
     }
 
     /// Applies the change, unless it exceeds a quota.
-    fn apply(&self, change: &Change, effects: &mut Effects) -> Result<Applied, Fault> {
+    fn apply(&self, change: &Change, has_quotas: bool, effects: &mut Effects) -> Result<Applied, Fault> {
         self.continuity.admit(change)?;
         let connection = &*self.connection;
         let usage = |limit: &Limit| match &limit.team {
@@ -232,7 +237,12 @@ impl Writer {
             None => total(connection, limit.quota.below.as_ref()),
         };
         let mut used = Vec::new();
-        for limit in change.grows().map(|repository| self.quotas.of(repository)).unwrap_or_default() {
+        for limit in change
+            .grows()
+            .filter(|_| has_quotas)
+            .map(|repository| self.quotas.of(repository))
+            .unwrap_or_default()
+        {
             used.push((usage(&limit)?, limit));
         }
         let applied = apply(connection, change, effects)?;

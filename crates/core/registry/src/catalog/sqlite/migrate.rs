@@ -9,7 +9,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::{binding, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 18] = [
+const STEPS: [&str; 19] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -28,6 +28,7 @@ const STEPS: [&str; 18] = [
     include_str!("resources.sql"),
     include_str!("../verdicts.sql"),
     include_str!("identities.sql"),
+    include_str!("deleted.sql"),
 ];
 
 /// The version that this program requires.

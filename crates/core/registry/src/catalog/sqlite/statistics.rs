@@ -9,6 +9,15 @@ use rusqlite::Connection;
 
 /// For each index: its rows, and the rows that share a value of its first column, of its first two, and so on.
 const ROWS: &str = "VALUES
+    ('deleted_manifests', 'deleted_manifests', '1000000 10000 1'),
+    ('deleted_manifests', 'deleted_manifests_by_digest', '1000000 2'),
+    ('deleted_manifests', 'deleted_manifests_by_subject', '1000000 2 2'),
+    ('deleted_manifests', 'deleted_manifests_by_time', '1000000 300000 10'),
+    ('deleted_references', 'deleted_references', '1000000 10000 2 1'),
+    ('deleted_references', 'deleted_references_by_target', '1000000 4 3'),
+    ('deleted_tags', 'deleted_tags', '1000000 10000 1 1'),
+    ('deleted_tags', 'deleted_tags_by_subject', '1000000 2 2'),
+    ('deleted_tags', 'deleted_tags_by_time', '1000000 300000 10'),
     ('files', 'files', '1000000 10000 1 1'),
     ('files', 'files_by_name', '1000000 10000 1 1 1'),
     ('files', 'files_by_package', '1000000 10000 10 1 1 1 1'),

@@ -3,52 +3,55 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gossamer_events::owner_key;
 use gossamer_oci::{RepositoryName, Tag};
-use time::OffsetDateTime;
 
 use super::{BATCH, LISTED_MAX, Run};
-use crate::clean_up::{Cleaned, KeepRule, KeepRules, note_tag};
-use crate::retention::{Item, OwnRule, Removal, Rules, ages, records};
+use crate::clean_up::{Cleaned, KeepRule, KeepRules, is_wide, note_tag};
+use crate::retention::{Item, OwnRule, Removal, Rules, UNTAGGED, ages, records};
 use crate::{CollectionPolicy, Error, Registry};
 
 impl Registry {
-    /// Removes the images that the rule with this name does not keep, and nothing else. Without such a rule, a dry run
-    /// shows what the configuration's rule removes.
+    /// Removes the images that the rule with this name does not keep, and nothing else. A repository without a rule
+    /// gets the one that it inherits. Without that either, a dry run shows what the configuration's rule removes.
     #[doc(hidden)]
     pub async fn clean_up(
         &self,
-        name: &RepositoryName,
+        name: &str,
         mut keep_rules: KeepRules,
         is_dry_run: bool,
     ) -> Result<Cleaned, Error> {
-        if keep_rules.of(name).is_some_and(|(_, rule)| rule.unused_for.is_some()) {
+        keep_rules.by_name.retain(|_, rule| *rule != KeepRule::default());
+        if keep_rules.all_mut().any(|rule| rule.unused_for.is_some()) {
             self.flush_downloads().await?;
         }
-        keep_rules.by_name.retain(|_, rule| *rule != KeepRule::default());
-        let is_left_to_file = keep_rules.of(name).is_none() && self.inner.collection.removes_tags(name);
-        let shows_file = is_left_to_file && is_dry_run;
-        let mut policy = if shows_file {
+        let is_left_to_file = name
+            .parse()
+            .is_ok_and(|name| keep_rules.of(&name).is_none() && self.inner.collection.removes_tags(&name));
+        let mut policy = if is_left_to_file && is_dry_run {
             CollectionPolicy::clone(&self.inner.collection)
         } else {
             self.inner.collection.keeping_tags()
         };
         policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
-        let now = OffsetDateTime::now_utc();
-        let before = now.saturating_sub(policy.grace());
-        let run = Run { registry: self, policy: Arc::new(policy), keep_rules, now, before };
+        let run = Run::new(self, Arc::new(policy), keep_rules);
         let mut cleaned = Cleaned { is_left_to_file, ..Cleaned::default() };
-        if shows_file {
-            run.clean_up(name, true, &mut cleaned).await?;
-        }
-        // The name and all below it lie between these two, since `0` follows `/`.
-        let mut after = name.to_string();
+        // A name and all below it lie between these two, since `0` follows `/`.
+        let mut after = name.to_owned();
         after.pop();
-        let end = format!("{name}0");
+        let (mut after, end) =
+            if is_wide(name) { (String::new(), "~".to_owned()) } else { (after, format!("{name}0")) };
         while after < end {
             let names = self.query(move |catalog| catalog.repositories(&after, BATCH)).await?;
             after = names.last().map_or(end.clone(), ToString::to_string);
             for repository in names {
-                if run.keep_rules.of(&repository).is_some_and(|(holder, _)| holder == name.as_str()) {
+                let is_meant = |rule: Option<(&str, _)>| rule.is_some_and(|(holder, _)| holder == name);
+                if repository.plugin().is_some() {
+                    let whole = owner_key(&repository);
+                    cleaned
+                        .of_formats
+                        .extend(is_meant(run.keep_rules.inherited(whole)).then(|| whole.to_owned()));
+                } else if repository.as_str() == name || is_meant(run.keep_rules.of(&repository)) {
                     run.clean_up(&repository, is_dry_run, &mut cleaned).await?;
                 }
             }
@@ -59,13 +62,13 @@ impl Registry {
     /// A full disk takes no counts of downloads, and must still be collected.
     pub(super) async fn rules_to_collect_by(&self, warnings: &mut Vec<String>) -> Result<KeepRules, Error> {
         let mut rules = self.keep_rules().await?;
-        if rules.by_name.values().any(|rule| rule.unused_for.is_some())
+        if rules.all_mut().any(|rule| rule.unused_for.is_some())
             && let Err(error) = self.flush_downloads().await
         {
             warnings.push(format!(
                 "rules with unused_for delete nothing while downloads cannot be stored: {error}"
             ));
-            for rule in rules.by_name.values_mut().filter(|rule| rule.unused_for.is_some()) {
+            for rule in rules.all_mut().filter(|rule| rule.unused_for.is_some()) {
                 *rule = KeepRule::default();
             }
         }
@@ -76,10 +79,18 @@ impl Registry {
 impl Run<'_> {
     pub(super) async fn rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
         let is_of_images = repository.plugin().is_none() && !records::is_notes(repository);
+        let is_cache = self.keep_rules.cache_of(repository.as_str()).is_some();
+        // A cache evicts images without a tag by their last pull.
+        let removes_untagged = !is_cache && !self.keep_rules.forbids_deletes;
         let own = self.keep_rules.of(repository).filter(|_| is_of_images).map(|(_, keep)| OwnRule {
             keep: keep.clone(),
-            is_cache: self.keep_rules.cache_of(repository.as_str()).is_some(),
+            is_cache,
             deletable: None,
+            untagged_seconds: keep
+                .untagged_for
+                .as_ref()
+                .filter(|_| removes_untagged)
+                .map(|period| period.seconds()),
         });
         let mut rules = Rules { policy: self.policy_for(repository), own };
         if let Some(own) = rules.own.clone()
@@ -124,7 +135,7 @@ impl Run<'_> {
         if rules.apply_to(repository)
             && self.registry.keep_rules().await?.of(repository) != self.keep_rules.of(repository)
         {
-            rules.own = Some(OwnRule { keep: KeepRule::default(), is_cache: false, deletable: None });
+            rules.own = Some(OwnRule::default());
         }
         Ok(rules)
     }
@@ -141,18 +152,51 @@ impl Run<'_> {
             removals.clear();
             self.expire(repository, &rules, &mut |removal| removals.push(removal)).await?;
         }
-        let deleted = tags(removals);
-        for tag in deleted.union(&tags(at_last)) {
-            let list = if deleted.contains(tag) { &mut cleaned.deleted } else { &mut cleaned.waiting };
+        let deleted = images(removals);
+        for image in deleted.union(&images(at_last)) {
+            let list = if deleted.contains(image) { &mut cleaned.deleted } else { &mut cleaned.waiting };
             if list.len() < LISTED_MAX {
-                list.push(format!("{repository}:{tag}"));
+                list.push(image.clone());
             } else {
                 cleaned.unlisted += 1;
             }
         }
         cleaned.repositories += 1;
+        if !is_dry_run {
+            self.registry.set_aside_unreferenced(repository).await?;
+        }
+        let is_cache = self.keep_rules.cache_of(repository.as_str()).is_some();
+        if !is_cache && rules.own.is_none_or(|own| own.untagged_seconds.is_none()) {
+            self.count_untagged(repository.clone(), cleaned).await?;
+        }
         Ok(())
     }
+
+    async fn count_untagged(&self, repository: RepositoryName, cleaned: &mut Cleaned) -> Result<(), Error> {
+        let counting = self.registry.query(move |catalog| {
+            let (images, blobs) =
+                catalog.inventory(&repository, true)?.map(|it| it.untagged_share()).unwrap_or_default();
+            let mut bytes = 0;
+            for blob in blobs {
+                bytes += catalog.blob(&repository, &blob)?.map_or(0, |stored| stored.size);
+            }
+            Ok((images as u64, bytes))
+        });
+        let (images, bytes) = counting.await?;
+        cleaned.untagged += images;
+        cleaned.untagged_bytes += bytes;
+        Ok(())
+    }
+}
+
+/// As [`Cleaned`] lists them.
+fn images(removals: Vec<Removal>) -> BTreeSet<String> {
+    let image = |Removal { repository, item, reason }| match item {
+        Item::Tag(tag) => Some(format!("{repository}:{tag}")),
+        Item::Manifest(digest) if reason == UNTAGGED => Some(format!("{repository}@{digest}")),
+        Item::Manifest(_) | Item::Blob(_) => None,
+    };
+    removals.into_iter().filter_map(image).collect()
 }
 
 fn tags(removals: Vec<Removal>) -> BTreeSet<Tag> {

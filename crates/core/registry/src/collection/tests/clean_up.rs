@@ -18,7 +18,7 @@ struct Source;
 impl RuleSource for Source {
     fn latest(&self) -> BoxFuture<'_, Result<KeepRules, Error>> {
         let by_name = ["a", "hub"].map(|name| (name.to_owned(), KeepRule::of_count(1))).into();
-        async { Ok(KeepRules { by_name, caches: vec!["hub".to_owned()] }) }.boxed()
+        async { Ok(KeepRules { by_name, caches: vec!["hub".to_owned()], ..KeepRules::default() }) }.boxed()
     }
 
     fn may_delete<'a>(&'a self, _: &'a RepositoryName, tag: &'a Tag) -> BoxFuture<'a, bool> {
@@ -40,7 +40,7 @@ async fn only_the_rule_of_a_cache_reaches_below_its_name_and_each_is_undone_by_i
         }
         pass().await;
     }
-    let cleaned = registry.clean_up(&name("hub"), Source.latest().await.unwrap(), false).await.unwrap();
+    let cleaned = registry.clean_up("hub", Source.latest().await.unwrap(), false).await.unwrap();
     assert_eq!(cleaned.deleted, ["hub/c:old"]);
     assert_eq!(registry.collect(false).await.unwrap().tags, 1);
 

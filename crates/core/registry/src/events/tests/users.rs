@@ -24,6 +24,7 @@ fn on_behalf_of(user: &str) -> Requester {
         client: None,
         method: "PUT".into(),
         path: "/".into(),
+        adds_no_content: false,
     }
 }
 

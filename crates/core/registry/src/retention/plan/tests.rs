@@ -32,6 +32,7 @@ fn inventory(tags: &[impl AsRef<str>]) -> Inventory {
         manifests: tags.iter().map(|(_, digest, pushed)| (*digest, *pushed)).collect(),
         tags,
         downloaded: BTreeMap::new(),
+        untagged: BTreeMap::new(),
         of_own_types: BTreeSet::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
@@ -197,7 +198,7 @@ fn an_own_rule_replaces_the_numbers_of_the_file_and_takes_whole_images_with_thei
     inventory.downloaded.insert(digest("a"), THEN + Duration::days(6));
     let policy = policy(json!([{ "repositories": ".*", "keep": ["stable"], "keep_newest": 0 }]));
     let removed = |keep, deletable| -> Vec<String> {
-        let own = OwnRule { keep: serde_json::from_value(keep).unwrap(), is_cache: false, deletable };
+        let own = OwnRule { keep: serde_json::from_value(keep).unwrap(), deletable, ..OwnRule::default() };
         let plan = policy.plan_with(Some(&own), &inventory, THEN + Duration::WEEK).into_iter();
         plan.filter_map(|it| if let Item::Tag(tag) = it.item { Some(tag.to_string()) } else { None })
             .collect()

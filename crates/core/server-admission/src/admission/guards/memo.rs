@@ -30,6 +30,11 @@ impl<K: Eq + Hash, V: Clone, const BYTES_MAX: usize> Memo<K, V, BYTES_MAX> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).all.to_back(key).map(|(value, _)| value.clone())
     }
 
+    pub(super) fn clear(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) =
+            Entries { all: LinkedHashMap::new(), bytes: 0 };
+    }
+
     pub(super) fn insert(&self, key: K, value: V, bytes: usize) {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         entries.bytes += ENTRY_BYTES + bytes;

@@ -3,8 +3,8 @@
 //! A verdict is about one version and one set of versions, so it never gets out of date: an advisory or a block that
 //! changes has another fingerprint.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gossamer_guards::calls::{self, VerdictQuery};
 use gossamer_guards::{Verdict, Versions};
@@ -27,6 +27,8 @@ pub(super) struct Verdicts {
     directory: Directory,
     formats: Arc<dyn Formats>,
     known: Memo<String, Arc<Record>, { 8 << 20 }>,
+    /// During a walk over all that is stored, the records of the catalog that nobody has asked for yet.
+    unasked: Mutex<HashSet<String>>,
 }
 
 /// One version of a package.
@@ -52,7 +54,36 @@ pub(super) fn fingerprint(versions: &Versions) -> Digest {
 
 impl Verdicts {
     pub(super) fn new(registry: Registry, directory: Directory, formats: Arc<dyn Formats>) -> Self {
-        Self { registry, directory, formats, known: Memo::default() }
+        Self { registry, directory, formats, known: Memo::default(), unasked: Mutex::default() }
+    }
+
+    /// Removes the records that nobody asks for while `walk` asks for those of all stored versions. The others are about
+    /// versions that were deleted, or that were only in an index.
+    pub(super) async fn prune_during<E>(&self, walk: impl Future<Output = Result<(), E>>) -> Result<(), E> {
+        let keys = self.registry.verdict_keys().await.unwrap_or_default();
+        *self.unasked() = keys.into_iter().collect();
+        let walked = walk.await;
+        let unasked: Vec<_> = std::mem::take(&mut *self.unasked()).into_iter().collect();
+        walked?;
+        if !unasked.is_empty() {
+            // Or one that is stored again would have its verdict only in memory.
+            self.known.clear();
+        }
+        if let Err(error) = self.registry.forget_verdicts(&unasked).await {
+            debug!(%error, "Cannot remove verdicts that nothing needs");
+        }
+        Ok(())
+    }
+
+    fn unasked(&self) -> MutexGuard<'_, HashSet<String>> {
+        self.unasked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn note_asked(&self, key: &str) {
+        let mut unasked = self.unasked();
+        if !unasked.is_empty() {
+            unasked.remove(&Digest::sha256(key.as_bytes()).hex());
+        }
     }
 
     /// For each set, which comes with its fingerprint, the verdict or the reason why there is none.
@@ -63,6 +94,7 @@ impl Verdicts {
     ) -> Vec<Result<Verdict, String>> {
         let Release { format, package, version } = release;
         let key = format!("{format}\n{package}\n{version}");
+        self.note_asked(&key);
         let snapshot = self.directory.snapshot();
         let newest = snapshot.instances(format).iter().map(|instance| &instance.version).max();
         let suffices = |record: &Record| {

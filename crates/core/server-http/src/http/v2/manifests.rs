@@ -3,17 +3,20 @@
 use axum::response::{IntoResponse, Response};
 use gossamer_events::Sequence;
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
+use gossamer_registry::clean_up::calls::PUSHED_HEADER;
 use gossamer_registry::{Author, PutManifest, Stored};
 use gossamer_server_access::access::Action;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, HeaderName, Method, StatusCode};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::body::RequestBody;
 use super::error::Failure;
 use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
 use super::guards::{deletes, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, conditions, downloads};
+use super::{Call, conditions, downloads, scans};
 use crate::deployers::{Deployer, Deployment};
 use crate::http::author;
 
@@ -33,7 +36,15 @@ pub(super) async fn answer(
             parts::require_manifest(call, &repository, &reference).await?;
             let manifest = call.registry().manifest(&repository, &reference).await?;
             pulls::manifest(call, &repository, &reference, &manifest).await?;
-            Ok(downloads::serve_manifest(call, &repository, &manifest))
+            let mut response = downloads::serve_manifest(call, &repository, &manifest);
+            if let Some(tag) = reference.tag().filter(|_| call.headers().contains_key(PUSHED_HEADER)) {
+                let pushed = call.registry().tag_time(&repository, tag).await?;
+                let pushed = pushed.and_then(|time| time.format(&Rfc3339).ok());
+                response
+                    .headers_mut()
+                    .extend(pushed.map(|time| (HeaderName::from_static(PUSHED_HEADER), value(time))));
+            }
+            Ok(response)
         }
         Method::PUT => put(call, checked(call, repository, reference, body).await?).await,
         Method::DELETE => {
@@ -55,6 +66,8 @@ pub(super) async fn answer(
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let repository = put.repository.clone();
     let tags = put.tags.clone();
+    let dated = stated_time(call.headers())?.filter(|_| repository.plugin().is_none());
+    let scan = Box::pin(scans::Push::of(call, &put)).await?;
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;
     if let Some(deployment) = Deployment::of_push(&put) {
@@ -71,12 +84,15 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
             None => Box::pin(deployment.record(call.registry(), &deployer)).await?,
         }
     }
-    let stored = match call.registry().put_manifest(put).await {
+    let stored = match call.registry().put_dated_manifest(put, dated).await {
         Ok(stored) => stored,
         Err(error) => return Err(not_stored(call, &repository, error).await),
     };
     if let Some((deployment, deployer)) = redeployed {
         Box::pin(deployment.record(call.registry(), &deployer)).await?;
+    }
+    if let Some(scan) = scan {
+        Box::pin(scan.replace_earlier(call, &repository, stored.digest)).await;
     }
     let mut response = created(&repository, &stored, &tags);
     name_event(response.headers_mut(), call, stored.sequence);
@@ -145,6 +161,14 @@ fn tags(call: &Call<'_>, reference: &Reference) -> Result<Vec<Tag>, Failure> {
         return Err(Failure::TooManyTags);
     }
     call.query.all("tag").map(|tag| Ok(tag.parse()?)).collect()
+}
+
+fn stated_time(headers: &HeaderMap) -> Result<Option<OffsetDateTime>, Failure> {
+    let Some(stated) = headers.get(PUSHED_HEADER) else { return Ok(None) };
+    let time = stated.to_str().ok().and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
+    time.map(Some).ok_or_else(|| {
+        Failure::Invalid(format!("{PUSHED_HEADER} must be a time such as 2024-05-01T12:00:00Z"))
+    })
 }
 
 fn content_type(headers: &HeaderMap) -> Result<Option<MediaType>, Failure> {

@@ -1,10 +1,11 @@
-//! Calls about whole repositories that pass the guards of `/v2`: deleting one, for the admin API and for plugins, and
+//! Calls about whole repositories that pass the guards of `/v2`: deleting one, undoing deletions in it, and
 //! copying [`images`].
 
 pub(in crate::http) mod images;
 
 use gossamer_events::Sequence;
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_registry::deleted::Keepers;
 use http::request::Parts;
 
 use super::error::Failure;
@@ -22,6 +23,42 @@ pub(in crate::http) async fn delete(
     let call = call_of(&state, parts)?;
     deletes::repository(&call, repository).await?;
     Ok(call.registry().delete_repository(repository, manifests::author(&call)).await?)
+}
+
+/// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.
+type References = [Vec<(Digest, Option<Tag>)>; 2];
+
+/// Returns how many tags and manifests have not come back with the named ones.
+pub(in crate::http) async fn undo(
+    state: V2,
+    parts: &Parts,
+    repository: &RepositoryName,
+    references: References,
+) -> Result<u64, Failure> {
+    let state = Shared::from(state);
+    let call = call_of(&state, parts)?;
+    deletes::tags(&call, repository, &tags_of(&references)).await?;
+    Ok(call.registry().undo(repository.clone(), references, manifests::author(&call)).await?.not_restored)
+}
+
+/// Returns where the named ones still are.
+pub(in crate::http) async fn forget(
+    state: V2,
+    parts: &Parts,
+    repository: &RepositoryName,
+    references: References,
+) -> Result<Keepers, Failure> {
+    let state = Shared::from(state);
+    let call = call_of(&state, parts)?;
+    deletes::tags(&call, repository, &tags_of(&references)).await?;
+    let [named, others] = references.map(|all| all.into_iter().map(|(digest, _)| digest).collect::<Vec<_>>());
+    let keepers = call.registry().forget(repository, &named).await?;
+    call.registry().forget(repository, &others).await?;
+    Ok(keepers)
+}
+
+fn tags_of(references: &References) -> Vec<Tag> {
+    references.iter().flatten().filter_map(|(_, tag)| tag.clone()).collect()
 }
 
 /// A request that has come through another router, as the guards know it.

@@ -19,6 +19,16 @@ pub(super) const FIND: &str = "SELECT b.size, b.location FROM repositories r
     JOIN blobs b ON b.digest = l.digest AND b.damaged IS NULL
     WHERE r.name = ?1";
 
+/// A blob that the repository ?1 had until a deletion that is still recorded.
+pub(super) const DROPPED: &str = "SELECT size, location FROM blobs WHERE digest = ?2 AND damaged IS NULL
+    AND EXISTS (SELECT 1 FROM deleted_references WHERE target = ?2 AND repository = ?1 AND is_blob = 1)";
+
+/// The statement of [`replaced`].
+pub(super) const REPLACED: &str = "SELECT size, location FROM blobs WHERE digest = ?2 AND damaged IS NULL
+    AND EXISTS (SELECT 1 FROM deleted_references r CROSS JOIN deleted_manifests d
+        WHERE r.target = ?2 AND r.repository = ?1 AND d.repository = ?1 AND d.digest = r.manifest
+            AND d.deleted_by = 'upkeep')";
+
 /// A blob that the catalog already has, and the repository that gets it.
 pub(super) struct NewLink<'a> {
     pub(super) repository: &'a RepositoryName,
@@ -74,6 +84,7 @@ pub(super) fn mount(connection: &Connection, effects: &mut Effects, mount: &Moun
         Some(stored) => Some(stored),
         None => find(connection, repository, digest)?,
     };
+    let found = if found.is_some() { found } else { replaced(connection, from, digest)? };
     let stored = found.ok_or(Error::BlobUnknown(*digest))?;
     connection
         .prepare_cached("UPDATE blobs SET touched = ?2 WHERE digest = ?1")?
@@ -113,10 +124,30 @@ pub(super) fn touch(
     let sql = "UPDATE blob_links SET touched = ?3, linked = ?3 WHERE digest = ?2
         AND repository = (SELECT id FROM repositories WHERE name = ?1)";
     let parameters = params![repository.as_str(), digest.to_string(), microseconds(at)];
-    if connection.prepare_cached(sql)?.execute(parameters)? == 0 {
-        return Err(Error::BlobUnknown(*digest).into());
+    let of_replaced = "UPDATE deleted_manifests SET at = ?3 WHERE repository = ?1 AND deleted_by = 'upkeep'
+        AND digest IN (SELECT manifest FROM deleted_references WHERE target = ?2 AND repository = ?1)";
+    for sql in [sql, of_replaced] {
+        if connection.prepare_cached(sql)?.execute(parameters)? > 0 {
+            return Ok(Applied::default());
+        }
     }
-    Ok(Applied::default())
+    Err(Error::BlobUnknown(*digest).into())
+}
+
+/// A client deletes the blob, which may have gone with its manifest already. No undo brings it back.
+pub(super) fn delete(
+    connection: &Connection,
+    effects: &mut Effects,
+    (repository, digest): (&RepositoryName, &Digest),
+    at: OffsetDateTime,
+) -> Result<Applied, Fault> {
+    let sql = "DELETE FROM deleted_references WHERE target = ?2 AND repository = ?1 AND is_blob = 1";
+    let was_dropped =
+        connection.prepare_cached(sql)?.execute([repository.as_str(), &digest.to_string()])? > 0;
+    match unlink(connection, effects, (repository, digest), at) {
+        Err(Fault::Refused(Error::BlobUnknown(_))) if was_dropped => Ok(Applied::default()),
+        unlinked => unlinked,
+    }
 }
 
 pub(super) fn unlink(
@@ -150,6 +181,15 @@ pub(in crate::catalog::sql_catalog) fn find(
         .prepare_cached(FIND)?
         .query_row([repository.as_str(), &digest.to_string()], stored_blob)
         .optional()
+}
+
+/// A blob that upkeep has taken from `repository`. Clients that were sent to it just before can still read it.
+pub(in crate::catalog::sql_catalog) fn replaced(
+    connection: &Connection,
+    repository: &RepositoryName,
+    digest: &Digest,
+) -> sql::Result<Option<StoredBlob>> {
+    connection.query_row(REPLACED, [repository.as_str(), &digest.to_string()], stored_blob).optional()
 }
 
 /// A blob of any repository or of none, unless it is damaged.

@@ -1,14 +1,16 @@
 //! Garbage collection, within the transaction in which it is decided.
 
-use gossamer_oci::Digest;
+use gossamer_oci::{Digest, RepositoryName};
 use time::{Duration, OffsetDateTime};
 
-use super::{Effects, blobs, manifests, undo};
+use super::deletion::{self, Deletion};
+use super::{Effects, blobs};
 use crate::catalog::column::{microseconds, signed};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, CollectionChange, Expire, Expiry, OrphanRow, Slice, Stamp};
+use crate::catalog::{Applied, CollectionChange, Expire, Expiry, Horizon, OrphanRow, Slice, Stamp};
+use crate::retention::cascade::Occasion;
 use crate::retention::{Item, Removal};
 
 /// How long a removed object must not be linked: longer than any push takes between writing its object and its row.
@@ -34,7 +36,6 @@ pub(super) fn apply(
     change: &CollectionChange,
 ) -> Result<Applied, Fault> {
     let count = match change {
-        CollectionChange::Undo(undo) => return undo::restore(connection, effects, undo),
         CollectionChange::Replaced(slice) => return replaced(connection, effects, slice),
         CollectionChange::Expire(change) => return expire(connection, effects, change),
         CollectionChange::Unreferenced(slice) => return unreferenced(connection, effects, slice),
@@ -48,9 +49,6 @@ pub(super) fn apply(
             let sql = "INSERT INTO confirmations (rules, tags, manifests, blobs) VALUES (?1, ?2, ?3, ?4)";
             connection.prepare_cached(sql)?.execute(params![rules.to_string(), tags, manifests, blobs])?
         }
-        CollectionChange::ForgetCollected { before } => connection
-            .prepare_cached("DELETE FROM collected WHERE at < ?1")?
-            .execute([microseconds(*before)])?,
         CollectionChange::Recovered { digest, location, at } => {
             let sql = "UPDATE blobs SET location = ?2, damaged = NULL, scrubbed = ?3
                 WHERE digest = ?1 AND damaged IS NOT NULL AND NOT EXISTS (SELECT 1 FROM removals WHERE object = ?2)";
@@ -84,69 +82,75 @@ fn expire(connection: &Connection, effects: &mut Effects, change: &Expire) -> Re
     };
     let Some(Expiry { slices, done, .. }) = current else { return Ok(Applied::default()) };
     let removals = slices.get(done).cloned().unwrap_or_default();
-    for removal in &removals {
-        undo::record(connection, removal, stamp.at)?;
-    }
-    let applied = remove(connection, effects, removals, stamp)?;
+    let stamp = &Stamp { clean_up: Some(stamp.at), ..stamp.clone() };
+    let applied = remove(connection, effects, repository, removals, stamp)?;
     let done = done + 1;
     let fingerprint = read::fingerprint(connection, repository)?.filter(|_| done < slices.len());
     Ok(Applied { expiry: fingerprint.map(|fingerprint| Expiry { fingerprint, slices, done }), ..applied })
 }
 
-/// What a client has replaced or deleted is not recorded for undoing.
 fn replaced(connection: &Connection, effects: &mut Effects, slice: &Slice) -> Result<Applied, Fault> {
     let Slice { repository, digests, policy, stamp } = slice;
+    let Some(deletion) = Deletion::of(connection, repository, stamp)? else { return Ok(Applied::default()) };
     let before = policy.replaced_before(repository, stamp.at);
-    let mut removals = Vec::new();
+    let mut roots = Vec::new();
     for digest in digests {
-        if read::is_replaced(connection, repository, digest, before)? {
-            removals.push(Removal::of_replaced(repository, *digest));
+        if read::is_replaced(connection, deletion.recorder.id, digest, before)? {
+            roots.push(*digest);
         }
     }
-    remove(connection, effects, removals, stamp)
+    let cascade = deletion.plan(&roots, Occasion::Replaced)?;
+    let applied = deletion.carry_out(effects, &cascade, Occasion::Replaced)?;
+    Ok(Applied { removals: Removal::of_replaced(repository, &cascade), ..applied })
 }
 
 fn unreferenced(connection: &Connection, effects: &mut Effects, slice: &Slice) -> Result<Applied, Fault> {
     let Slice { repository, digests, policy, stamp } = slice;
     let inventory = read::inventory_of_blobs(connection, repository, digests)?;
     let removals = inventory.map(|inventory| policy.plan(&inventory, stamp.at)).unwrap_or_default();
-    remove(connection, effects, removals, stamp)
+    remove(connection, effects, repository, removals, stamp)
 }
 
+/// Also removes, and returns, the blobs that the manifests leave.
 fn remove(
     connection: &Connection,
     effects: &mut Effects,
-    removals: Vec<Removal>,
+    repository: &RepositoryName,
+    mut removals: Vec<Removal>,
     stamp: &Stamp,
 ) -> Result<Applied, Fault> {
+    let Some(deletion) = Deletion::of(connection, repository, stamp)? else { return Ok(Applied::default()) };
     let mut sequence = None;
-    for Removal { repository, item, reason: _ } in &removals {
-        let applied = match item {
-            Item::Tag(tag) => manifests::delete_tag(connection, effects, repository, tag, stamp)?,
-            Item::Manifest(digest) => manifests::delete(connection, effects, repository, digest, stamp)?,
-            Item::Blob(digest) => blobs::unlink(connection, effects, (repository, digest), stamp.at)?,
-        };
-        sequence = applied.sequence.or(sequence);
+    let mut manifests = Vec::new();
+    for Removal { item, .. } in &removals {
+        match item {
+            Item::Tag(tag) => sequence = deletion::tag(connection, effects, repository, tag, stamp)?.sequence,
+            Item::Manifest(digest) => manifests.push(*digest),
+            Item::Blob(digest) => drop(blobs::unlink(connection, effects, (repository, digest), stamp.at)?),
+        }
     }
+    // Events come in the opposite order.
+    manifests.reverse();
+    let cascade = deletion.plan(&manifests, Occasion::Planned)?;
+    let sequence = deletion.carry_out(effects, &cascade, Occasion::Planned)?.sequence.or(sequence);
+    removals.extend(cascade.blobs.iter().map(|(blob, ..)| Removal::of_blob(repository, *blob)));
     Ok(Applied { sequence, removals, ..Applied::default() })
 }
 
-/// Forgets blobs that no repository has and that were dropped before `before`.
+/// Forgets those of the blobs that can leave the store.
 pub(super) fn forget(
     connection: &Connection,
     digests: &[Digest],
-    before: OffsetDateTime,
+    horizon: Horizon,
 ) -> Result<Applied, Fault> {
-    let sql = "DELETE FROM blobs WHERE digest = ?1 AND touched < ?2
-            AND NOT EXISTS (SELECT 1 FROM blob_links l WHERE l.digest = blobs.digest)
-        RETURNING size, location";
-    let delete = connection.prepare_cached(sql)?;
+    let sql = format!("DELETE FROM blobs WHERE digest = ?1 AND {} RETURNING size, location", read::UNHELD);
+    let delete = connection.prepare_cached(&sql)?;
+    let [touched, upkeep, deleted] = horizon.microseconds();
     let mut forgotten = Vec::new();
     for digest in digests {
-        let found = delete
-            .query_row(params![digest.to_string(), microseconds(before)], read::stored_blob)
-            .optional()?;
-        forgotten.extend(found.map(|stored| (*digest, stored)));
+        let found =
+            delete.query_row(params![digest.to_string(), touched, upkeep, deleted], read::stored_blob);
+        forgotten.extend(found.optional()?.map(|stored| (*digest, stored)));
     }
     Ok(Applied { forgotten, ..Applied::default() })
 }

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use gossamer_events::{Action, Sequence};
 use gossamer_oci::files::Source;
 use gossamer_oci::{Descriptor, Digest, MediaType, Reference, RepositoryName, Tag};
+use time::OffsetDateTime;
 
 use super::Effects;
 use super::file_list::Listed;
 use super::known::{Known, KnownManifest};
 use super::log::{Appender, NewEvent};
+use super::record::Recorder;
 use super::usage::Growth;
 use crate::Error;
 use crate::catalog::column::{microseconds, signed};
@@ -56,8 +58,10 @@ impl<'a> Edit<'a> {
 
     /// Links a blob of the other repository, or renews an existing link.
     pub(super) fn mount(&mut self, from: &'a RepositoryName, digest: Digest) -> Result<(), Error> {
+        let holders = [from, self.repository].into_iter();
+        let linked = holders.clone().find_map(|holder| self.known.blobs.get(&(holder, digest)));
         let found =
-            [from, self.repository].into_iter().find_map(|holder| self.known.blobs.get(&(holder, digest)));
+            linked.or_else(|| holders.clone().find_map(|holder| self.known.dropped.get(&(holder, digest))));
         let stored = found.ok_or(Error::BlobUnknown(digest))?.clone();
         self.link(digest, stored);
         Ok(())
@@ -80,20 +84,29 @@ impl<'a> Edit<'a> {
     }
 
     /// Checks that no `kept` tag points at another manifest, and that the repository has what the manifest references,
-    /// with the stated sizes.
-    pub(super) fn check(&self, stored: &StoredManifest, kept: &[Tag], sparse: bool) -> Result<(), Error> {
+    /// with the stated sizes. A blob that a deletion has taken comes back, since its client may have been told that the
+    /// repository has it.
+    pub(super) fn check(&mut self, stored: &StoredManifest, kept: &[Tag], sparse: bool) -> Result<(), Error> {
         for tag in kept {
             if self.known.tags.get(tag).is_some_and(|named| *named != stored.digest) {
                 return Err(Error::TagKept(tag.clone()));
             }
         }
-        let blob_size = |digest| self.known.blobs.get(&(self.repository, digest)).map(|blob| blob.size);
+        let blob_size = |digest| {
+            let key = (self.repository, digest);
+            self.known.blobs.get(&key).or_else(|| self.known.dropped.get(&key)).map(|blob| blob.size)
+        };
         for blob in stored.manifest.blobs() {
             check_size(blob, blob_size(blob.digest), sparse)?;
         }
         for child in stored.manifest.children() {
             let size = self.known.manifests.get(&child.digest).map(|manifest| manifest.size);
             check_size(child, size.or_else(|| blob_size(child.digest)), sparse)?;
+        }
+        for blob in stored.manifest.blobs() {
+            if let Some(dropped) = self.known.dropped.remove(&(self.repository, blob.digest)) {
+                self.link(blob.digest, dropped);
+            }
         }
         Ok(())
     }
@@ -203,6 +216,7 @@ impl<'a> Edit<'a> {
                 if self.repository.plugin().is_some() {
                     activity::inherit(&mut self.writes, id, before, stored.digest);
                 }
+                self.note_untagged(before);
                 self.listed.remove(&mut self.writes, tag);
                 "UPDATE tags SET digest = ?3, moved = ?4, sequence = ?5 WHERE repository = ?1 AND name = ?2"
             }
@@ -222,6 +236,8 @@ impl<'a> Edit<'a> {
         let unknown = || Error::ManifestUnknown(Reference::Tag(tag.clone()));
         let digest = self.known.tags.remove(tag).ok_or_else(unknown)?;
         let manifest = self.known.manifests.get(&digest).ok_or_else(unknown)?.clone();
+        self.recorder().tag(&mut self.writes, tag, false);
+        self.note_untagged(digest);
         let sql = "DELETE FROM tags WHERE repository = ?1 AND name = ?2";
         self.writes.execute(sql, params![self.known.id, tag.as_str()]);
         self.growth.tags -= 1;
@@ -239,6 +255,35 @@ impl<'a> Edit<'a> {
         let file = self.known.files.remove(tag);
         self.append(&event, file);
         Ok(())
+    }
+
+    pub(super) fn record_stand_in(&mut self, deleted: (&Tag, Digest), stand_in: &Tag) {
+        self.recorder().stand_in(&mut self.writes, deleted, stand_in);
+    }
+
+    fn recorder(&self) -> Recorder<'a> {
+        Recorder { id: self.known.id, name: self.repository.as_str(), deleter: self.stamp.deleter() }
+    }
+
+    /// A rule counts the time without a tag from here.
+    fn note_untagged(&mut self, image: Digest) {
+        if self.repository.plugin().is_none() {
+            let sql = "INSERT INTO untagged (repository, digest, at) VALUES (?1, ?2, ?3)
+                ON CONFLICT (repository, digest) DO UPDATE SET at = excluded.at";
+            self.writes.execute(sql, params![self.known.id, image.to_string(), microseconds(self.stamp.at)]);
+        }
+    }
+
+    /// Gives what this edit has set an earlier time. Tags that were there before keep theirs.
+    pub(super) fn date(&mut self, manifest: Digest, dated: OffsetDateTime) {
+        let (id, digest, now) = (self.known.id, manifest.to_string(), microseconds(self.stamp.at));
+        let first = signed(self.known.head) + 1;
+        let dated = microseconds(dated).min(now);
+        let sql = "UPDATE tags SET moved = ?4 WHERE repository = ?1 AND digest = ?2 AND sequence >= ?3";
+        self.writes.execute(sql, params![id, digest, first, dated]);
+        let sql = "UPDATE pushes SET at = ?4 WHERE repository = ?1 AND manifest = ?2 AND at = ?3";
+        self.writes.execute(sql, params![id, digest, now, dated]);
+        activity::count_as_used(&mut self.writes, id, &digest, now);
     }
 
     fn append(&mut self, event: &NewEvent<'_>, file: Option<String>) {

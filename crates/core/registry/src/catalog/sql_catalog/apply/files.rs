@@ -2,17 +2,20 @@
 
 use std::collections::HashSet;
 
+use gossamer_events::Sequence;
 use gossamer_oci::files::{Expected, Unmet};
 use gossamer_oci::{Digest, Tag};
 
+use super::deletion::Deletion;
 use super::edit::Edit;
 use super::known::{Known, Questions};
 use super::{Effects, blobs, make_repository, owners, repository_id};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, NewFiles, StoredBlob};
-use crate::model::{FileError, Move, Precondition, Write};
+use crate::catalog::{Applied, NewFiles, Stamp, StoredBlob};
+use crate::model::{FileError, Move, Precondition, Put, Write};
+use crate::retention::cascade::Occasion;
 use crate::{Error, StoredManifest};
 
 /// How long a commit may keep other writers waiting, in microseconds. Only an overloaded database is this slow.
@@ -45,6 +48,7 @@ pub(super) fn commit(
     let puts = new.writes.iter().filter_map(|write| write.put.as_ref());
     let needs_empty = !known.blobs.contains_key(&(&new.repository, empty))
         && puts.flat_map(|put| put.manifest.manifest.blobs()).any(|blob| blob.digest == empty);
+    let id = known.id;
     let mut edit = Edit::new(&new.repository, &new.stamp, effects, known);
     if needs_empty {
         let Some(stored) = blobs::in_store(connection, &empty)? else {
@@ -64,8 +68,42 @@ pub(super) fn commit(
             }
         }
     }
+    record_stand_ins(&mut edit, new, &moves);
     edit.identify(&new.identities);
-    Ok(Applied { moves, ..edit.finish(connection)? })
+    let sequence = edit.finish(connection)?.sequence;
+    let sequence = remove_untagged(connection, effects, (new, id), &moves)?.or(sequence);
+    Ok(Applied { sequence, moves, ..Applied::default() })
+}
+
+/// An empty file that is put right after a delete keeps the deleted name taken.
+fn record_stand_ins(edit: &mut Edit<'_>, new: &NewFiles, moves: &[Move]) {
+    for ((deleted, planned), next) in new.writes.iter().zip(moves).zip(new.writes.iter().skip(1)) {
+        let is_empty = |put: &Put| put.manifest.manifest.blobs().all(|blob| blob.size == 0);
+        if let (None, Some(digest)) = (&deleted.put, planned.before)
+            && next.put.as_ref().is_some_and(is_empty)
+        {
+            edit.record_stand_in((&deleted.tag, digest), &next.tag);
+        }
+    }
+}
+
+/// Removes the manifests of the files that were replaced or deleted. Returns the last event.
+fn remove_untagged(
+    connection: &Connection,
+    effects: &mut Effects,
+    (new, id): (&NewFiles, i64),
+    moves: &[Move],
+) -> sql::Result<Option<Sequence>> {
+    let before = |is_deleted: bool| -> Vec<Digest> {
+        let changes = moves.iter().filter(|moved| new.collects_replaced && moved.is_change());
+        changes.filter(|moved| moved.after.is_none() == is_deleted).filter_map(|moved| moved.before).collect()
+    };
+    let replaced = if new.keeps_replaced { Vec::new() } else { before(false) };
+    let upkeep = Stamp::of_collector(new.stamp.at);
+    let of = |stamp| Deletion::new(connection, (&new.repository, id), stamp);
+    let first = of(&upkeep).remove(effects, &replaced, Occasion::Replaced)?;
+    let last = of(&new.stamp).remove(effects, &before(true), Occasion::Untagged)?;
+    Ok(last.sequence.or(first.sequence))
 }
 
 /// Also creates the repository if there is a put. A refusal rolls that back.

@@ -1,4 +1,4 @@
-//! Reads, in one round trip, all rows on which an edit of a repository depends.
+//! Reads, in one round trip unless a blob is missing, all rows on which an edit of a repository depends.
 
 use std::collections::{HashMap, HashSet};
 
@@ -10,6 +10,8 @@ use crate::catalog::column::{maybe_parsed, parsed, unsigned};
 use crate::catalog::sql::{self, Batch, Connection, Row, params};
 use crate::catalog::sql_catalog::read::stored_blob;
 use crate::model::StoredManifest;
+
+type Blobs<'a> = HashMap<(&'a RepositoryName, Digest), StoredBlob>;
 
 /// What was asked for and exists.
 #[derive(Default)]
@@ -23,7 +25,9 @@ pub(super) struct Known<'a> {
     pub(super) files: HashMap<&'a Tag, String>,
     pub(super) manifests: HashMap<Digest, KnownManifest>,
     /// Without the damaged ones.
-    pub(super) blobs: HashMap<(&'a RepositoryName, Digest), StoredBlob>,
+    pub(super) blobs: Blobs<'a>,
+    /// Those that are missing, and that the push can have back.
+    pub(super) dropped: Blobs<'a>,
 }
 
 #[derive(Clone)]
@@ -108,7 +112,23 @@ impl<'a> Questions<'a> {
             known.head = unsigned(row, "head")?;
             Ok(())
         });
-        Ok(Known { id: self.id, ..self.batch.run(connection)? })
+        let known = self.batch.run(connection)?;
+        let present: HashSet<_> =
+            known.blobs.keys().map(|(_, digest)| digest).chain(known.manifests.keys()).collect();
+        let mut reads = Batch::<Blobs<'a>>::default();
+        for (holder, digest) in self.blobs {
+            let is_own = holder == self.repository;
+            // The source of a copy has what the copy needs, and its target need not be asked.
+            if !present.contains(&digest) {
+                let sql = if is_own { blobs::DROPPED } else { blobs::REPLACED };
+                reads.query(sql, [holder.as_str(), &digest.to_string()], move |dropped, row| {
+                    dropped.insert((holder, digest), stored_blob(row)?);
+                    Ok(())
+                });
+            }
+        }
+        let dropped = reads.run(connection)?;
+        Ok(Known { id: self.id, dropped, ..known })
     }
 }
 

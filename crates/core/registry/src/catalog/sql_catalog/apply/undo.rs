@@ -1,190 +1,207 @@
-//! Records the tags and manifests that rules remove, and restores them.
+//! Brings back deleted tags and manifests. It overwrites nothing.
 
-use std::collections::BTreeSet;
+mod selection;
+
 use std::sync::Arc;
 
-use gossamer_oci::{Digest, Manifest, MediaType, RepositoryName, Tag};
-use time::OffsetDateTime;
+use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
 
+use self::selection::Wanted;
 use super::blobs::NewLink;
-use super::{Effects, blobs, manifests, repository_id};
-use crate::catalog::column::{maybe_parsed, microseconds, parsed};
+use super::deletion::Deletion;
+use super::{Effects, blobs, make_repository, manifests};
+use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
-use crate::catalog::sql::{self, Connection, Optional, Row, params};
+use crate::catalog::sql::{self, Batch, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, NewManifest, Stamp, Undo};
+use crate::catalog::{Applied, NewManifest, Selection, Stamp, Undo, activity};
+use crate::retention::cascade::Occasion;
 use crate::{Error, Item, Removal, StoredManifest};
-
-/// In place of the time of a push: the tag was not removed, but keeps the name of the row's manifest taken.
-const STAND_IN: i64 = -1;
-
-/// A removed manifest, or one of its tags.
-struct Collected {
-    digest: Digest,
-    tag: Option<Tag>,
-    media_type: MediaType,
-    pushed: i64,
-}
 
 /// The repository that is being restored.
 struct Target<'a> {
     connection: &'a Connection,
     repository: &'a RepositoryName,
     id: i64,
-    sparse: bool,
-    stamp: &'a Stamp,
+    undo: &'a Undo,
+    applied: Applied,
 }
 
-/// Records what the collection at `at` is about to remove. Blobs need no record: their manifests name them.
-pub(super) fn record(connection: &Connection, removal: &Removal, at: OffsetDateTime) -> sql::Result<()> {
-    let (select, name) = match &removal.item {
-        Item::Tag(tag) => (
-            "t.name, t.moved FROM repositories r JOIN tags t ON t.repository = r.id AND t.name = ?2
-                JOIN manifests m ON m.repository = r.id AND m.digest = t.digest",
-            tag.to_string(),
-        ),
-        Item::Manifest(digest) => (
-            "'', m.pushed FROM repositories r JOIN manifests m ON m.repository = r.id AND m.digest = ?2",
-            digest.to_string(),
-        ),
-        Item::Blob(_) => return Ok(()),
-    };
-    let sql = format!(
-        "INSERT INTO collected (repository, at, digest, media_type, tag, pushed)
-        SELECT r.id, CAST(?3 AS BIGINT), m.digest, m.media_type, {select} WHERE r.name = ?1
-        ON CONFLICT DO NOTHING"
-    );
-    let parameters = params![removal.repository.as_str(), name, microseconds(at)];
-    connection.prepare_cached(&sql)?.execute(parameters).map(drop)
-}
-
-/// Records that `stand_in` is about to take the place of `deleted`, and has to go if that comes back.
-pub(super) fn record_stand_in(
-    connection: &Connection,
-    repository: i64,
-    deleted: &Tag,
-    stand_in: &Tag,
-    at: OffsetDateTime,
-) -> sql::Result<()> {
-    let sql = "INSERT INTO collected (repository, at, digest, media_type, tag, pushed)
-        SELECT t.repository, CAST(?3 AS BIGINT), m.digest, m.media_type, CAST(?4 AS TEXT), CAST(?5 AS BIGINT)
-        FROM tags t JOIN manifests m ON m.repository = t.repository AND m.digest = t.digest
-        WHERE t.repository = ?1 AND t.name = ?2 ON CONFLICT DO NOTHING";
-    let parameters = params![repository, deleted.as_str(), microseconds(at), stand_in.as_str(), STAND_IN];
-    connection.prepare_cached(sql)?.execute(parameters).map(drop)
-}
-
-/// Restores what the collection removed, and counts what cannot be restored.
+/// Counts the tags and manifests that cannot be restored.
 pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Undo) -> Result<Applied, Fault> {
-    let Undo { repository, collected, sparse, stamp } = undo;
-    let mut applied = Applied::default();
-    let Some(id) = repository_id(connection, repository)? else { return Ok(applied) };
-    let target = Target { connection, repository, id, sparse: *sparse, stamp };
-    let sql = "DELETE FROM collected WHERE repository = ?1 AND at = ?2
-        RETURNING digest, nullif(tag, '') AS tag, media_type, pushed";
-    let rows = connection.prepare_cached(sql)?.query_map([id, microseconds(*collected)], Collected::of)?;
-    let mut open = rows.collect::<sql::Result<Vec<_>>>()?;
-    let stand_ins: Vec<_> = open.extract_if(.., |row| row.pushed == STAND_IN).collect();
-    open.sort_by_key(|row| row.pushed);
+    let Undo { repository, selection, stamp, .. } = undo;
+    let id = make_repository(connection, repository, stamp.at)?;
+    let mut target = Target { connection, repository, id, undo, applied: Applied::default() };
+    let mut open = Vec::new();
+    for (digest, wanted) in selection::read(connection, repository, selection)? {
+        open.extend(target.without_taken_tags(digest, wanted)?.map(|wanted| (digest, wanted)));
+    }
+    if open.iter().flat_map(|(_, wanted)| wanted.tags.values()).any(|tag| tag.is_by_rule) {
+        target.pause_clean_up()?;
+    }
+    open.sort_by_key(|(_, wanted)| wanted.record.as_ref().map(|record| record.pushed));
     // An index needs its children, which may come after it.
     loop {
         let before = open.len();
-        for row in std::mem::take(&mut open) {
-            let Some(put) = target.put(&row, effects)? else {
-                open.push(row);
-                continue;
-            };
-            applied.sequence = put.sequence.or(applied.sequence);
-            let item = row.tag.map_or(Item::Manifest(row.digest), Item::Tag);
-            applied.removals.push(Removal { repository: repository.clone(), item, reason: "restored" });
+        for (digest, wanted) in std::mem::take(&mut open) {
+            if !target.put(effects, digest, &wanted)? {
+                open.push((digest, wanted));
+            }
         }
         if open.len() == before {
             break;
         }
     }
-    let lost: BTreeSet<_> = open.iter().map(|row| row.digest).collect();
-    for tag in stand_ins.iter().filter(|row| !lost.contains(&row.digest)).filter_map(|row| row.tag.as_ref()) {
-        applied.sequence = target.remove_stand_in(tag, effects)?.sequence.or(applied.sequence);
+    for (digest, wanted) in &open {
+        if target.required().iter().any(|(required, _)| required == digest) {
+            return Err(Error::ManifestUnknown(Reference::Digest(*digest)).into());
+        }
+        target.applied.count += target.items(*digest, wanted).len() as u64;
     }
-    if repository.plugin().is_some() {
-        let sql = "INSERT INTO leases (name, holder, until) VALUES (?1, '', ?2)
-            ON CONFLICT (name) DO UPDATE SET until = excluded.until";
-        connection
-            .prepare_cached(sql)?
-            .execute(params![read::clean_up::undo_mark(repository), microseconds(stamp.at)])?;
+    if let Selection::CleanUp(at) = selection {
+        // The next undo is for the clean-up before this one.
+        for table in ["deleted_tags", "deleted_manifests"] {
+            let sql =
+                format!("DELETE FROM {table} WHERE repository = ?1 AND deleted_by = 'rule' AND at = ?2");
+            connection.prepare_cached(&sql)?.execute(params![repository.as_str(), microseconds(*at)])?;
+        }
     }
-    Ok(Applied { count: open.len() as u64, ..applied })
+    Ok(target.applied)
 }
 
-// === impl Collected ===
-
-impl Collected {
-    fn of(row: &Row<'_>) -> sql::Result<Self> {
-        let digest = parsed(row, "digest")?;
-        let tag = maybe_parsed(row, "tag")?;
-        Ok(Self { digest, tag, media_type: parsed(row, "media_type")?, pushed: row.get("pushed")? })
-    }
-}
-
-// === impl Target ===
-
-impl Target<'_> {
-    fn remove_stand_in(&self, tag: &Tag, effects: &mut Effects) -> Result<Applied, Fault> {
-        let sql = "SELECT digest FROM tags WHERE repository = ?1 AND name = ?2";
-        let found = self
-            .connection
-            .query_row(sql, params![self.id, tag.as_str()], |row| parsed::<Digest>(row, "digest"));
-        let Some(digest) = found.optional()? else { return Ok(Applied::default()) };
-        manifests::delete(self.connection, effects, self.repository, &digest, self.stamp)
+impl<'a> Target<'a> {
+    fn required(&self) -> &'a [(Digest, Option<Tag>)] {
+        match &self.undo.selection {
+            Selection::Named { required, .. } => required,
+            Selection::CleanUp(_) => &[],
+        }
     }
 
-    /// `None` if content is missing, or the tag names another manifest by now.
-    fn put(&self, row: &Collected, effects: &mut Effects) -> Result<Option<Applied>, Fault> {
-        let Self { connection, repository, id, sparse, stamp } = *self;
-        let find = connection.prepare_cached("SELECT bytes FROM contents WHERE digest = ?1")?;
-        let content = find.query_row([row.digest.to_string()], |row| row.get::<Vec<u8>>("bytes"));
-        let Some(content) = content.optional()? else { return Ok(None) };
-        let manifest = Manifest::parse(&content, Some(&row.media_type)).map_err(Error::from)?;
-        for blob in manifest.config().into_iter().chain(manifest.layers()).chain(manifest.children()) {
-            if let Some(stored) = blobs::in_store(connection, &blob.digest)? {
-                let link = NewLink { repository, digest: &blob.digest, stored, at: stamp.at };
-                blobs::put_link(connection, effects, link)?;
+    fn tagged(&self, tag: &Tag) -> sql::Result<Option<Digest>> {
+        let found = read::manifest_digest(self.connection, self.repository, &tag.clone().into())?;
+        Ok(found.map(|(digest, _)| digest))
+    }
+
+    /// None for a file or a signature that is left without a name.
+    fn without_taken_tags(&mut self, digest: Digest, mut wanted: Wanted) -> Result<Option<Wanted>, Fault> {
+        let had_tags = !wanted.tags.is_empty();
+        for tag in wanted.tags.keys().cloned().collect::<Vec<_>>() {
+            if self.tagged(&tag)?.is_some_and(|present| present != digest) {
+                if self.required().contains(&(digest, Some(tag.clone()))) {
+                    return Err(Error::TagKept(tag).into());
+                }
+                wanted.tags.remove(&tag);
+                self.applied.count += 1;
             }
         }
-        let tags = Vec::from_iter(row.tag.clone());
+        let is_image =
+            self.repository.plugin().is_none() && wanted.record.as_ref().is_some_and(|it| !it.is_attachment);
+        Ok((is_image || !had_tags || !wanted.tags.is_empty()).then_some(wanted))
+    }
+
+    /// Gives the time to correct a plugin's rule.
+    fn pause_clean_up(&self) -> sql::Result<()> {
+        if self.repository.plugin().is_some() {
+            let sql = "INSERT INTO leases (name, holder, until) VALUES (?1, '', ?2)
+                ON CONFLICT (name) DO UPDATE SET until = excluded.until";
+            let mark = read::clean_up::undo_mark(self.repository);
+            self.connection.prepare_cached(sql)?.execute(params![mark, microseconds(self.undo.stamp.at)])?;
+        }
+        Ok(())
+    }
+
+    /// As a report counts them. A file is its tag.
+    fn items(&self, digest: Digest, wanted: &Wanted) -> Vec<Item> {
+        let is_counted =
+            wanted.record.as_ref().is_some_and(|it| it.is_attachment || self.repository.plugin().is_none());
+        let tags = wanted.tags.keys().cloned().map(Item::Tag);
+        is_counted.then_some(Item::Manifest(digest)).into_iter().chain(tags).collect()
+    }
+
+    /// Returns false if content is missing.
+    fn put(&mut self, effects: &mut Effects, digest: Digest, wanted: &Wanted) -> Result<bool, Fault> {
+        let Undo { repository, selection, sparse, stamp } = self.undo;
+        let sql = "SELECT bytes FROM contents WHERE digest = ?1";
+        let content = self.connection.query_row(sql, [digest.to_string()], |row| row.get::<Vec<u8>>("bytes"));
+        let Some(content) = content.optional()? else { return Ok(false) };
+        let manifest = Manifest::parse(&content, Some(&wanted.media_type)).map_err(Error::from)?;
+        if matches!(selection, Selection::CleanUp(_)) {
+            self.link_from_store(effects, &manifest)?;
+        }
+        let tags: Vec<_> = wanted.tags.keys().cloned().collect();
         let new = NewManifest {
             repository: repository.clone(),
-            manifest: Arc::new(StoredManifest { digest: row.digest, content: content.into(), manifest }),
+            manifest: Arc::new(StoredManifest { digest, content: content.into(), manifest }),
             kept: tags.clone(),
             tags,
             condition: None,
             // A transaction cannot read content, so this is left to the deferred work.
             identities: Default::default(),
-            sparse,
+            sparse: *sparse,
+            dated: None,
             stamp: stamp.clone(),
         };
-        let put = match manifests::put(connection, effects, &new) {
+        let put = match manifests::put(self.connection, effects, &new) {
             // Both errors come before the manifest is stored, so there is nothing to roll back.
-            Err(Fault::Refused(Error::ManifestBlobUnknown(_) | Error::TagKept(_))) => return Ok(None),
+            Err(Fault::Refused(Error::ManifestBlobUnknown(_) | Error::TagKept(_))) => return Ok(false),
             put => put?,
         };
-        // A restored tag gets its old time back, or `keep_newest` would prefer it to tags that were pushed later.
-        if let (Some(tag), Some(_)) = (&row.tag, put.sequence) {
-            for sql in [
-                "UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2",
-                "UPDATE files SET time = ?3 WHERE repository = ?1 AND tag = ?2",
-            ] {
-                connection.prepare_cached(sql)?.execute(params![id, tag.as_str(), row.pushed])?;
+        self.applied.sequence = put.sequence.or(self.applied.sequence);
+        self.finish(effects, digest, wanted, put.sequence.is_some())?;
+        let restored = |item| Removal { repository: repository.clone(), item, reason: "restored" };
+        self.applied.removals.extend(self.items(digest, wanted).into_iter().map(restored));
+        Ok(true)
+    }
+
+    /// The records of earlier releases do not say which blobs the repository had. Only administrators come here.
+    fn link_from_store(&self, effects: &mut Effects, manifest: &Manifest) -> Result<(), Fault> {
+        for blob in manifest.config().into_iter().chain(manifest.layers()).chain(manifest.children()) {
+            if let Some(stored) = blobs::in_store(self.connection, &blob.digest)? {
+                let link = NewLink {
+                    repository: self.repository,
+                    digest: &blob.digest,
+                    stored,
+                    at: self.undo.stamp.at,
+                };
+                blobs::put_link(self.connection, effects, link)?;
             }
-            // Its downloads have gone with it, and it must not pass for unused since it was pushed.
-            let sql = "INSERT INTO downloads (repository, manifest, content, total, latest)
-                VALUES (?1, ?2, '', 0, ?3) ON CONFLICT (repository, manifest, content) DO UPDATE SET latest = excluded.latest";
-            connection.prepare_cached(sql)?.execute(params![
-                id,
-                row.digest.to_string(),
-                microseconds(stamp.at)
-            ])?;
         }
-        Ok(Some(put))
+        Ok(())
+    }
+
+    /// Gives the tags their old times, or a rule would prefer them to later ones. Removes records and stand-ins.
+    fn finish(
+        &mut self,
+        effects: &mut Effects,
+        digest: Digest,
+        wanted: &Wanted,
+        is_new: bool,
+    ) -> sql::Result<()> {
+        let (name, text) = (self.repository.as_str(), digest.to_string());
+        let mut writes = Batch::default();
+        let mut stand_ins = Vec::new();
+        for (tag, record) in &wanted.tags {
+            if is_new {
+                let parameters = params![self.id, tag.as_str(), record.moved];
+                writes.execute("UPDATE tags SET moved = ?3 WHERE repository = ?1 AND name = ?2", parameters);
+                writes.execute("UPDATE files SET time = ?3 WHERE repository = ?1 AND tag = ?2", parameters);
+            }
+            let sql = "DELETE FROM deleted_tags WHERE repository = ?1 AND digest = ?2 AND name = ?3";
+            writes.execute(sql, [name, &text, tag.as_str()]);
+            stand_ins.extend(record.stand_in.as_ref().map(|tag| self.tagged(tag)).transpose()?.flatten());
+        }
+        writes.execute("DELETE FROM deleted_manifests WHERE repository = ?1 AND digest = ?2", [name, &text]);
+        activity::count_as_used(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
+        writes.run(self.connection)?;
+        let upkeep = Stamp::of_collector(self.undo.stamp.at);
+        let deletion = Deletion::new(self.connection, (self.repository, self.id), &upkeep);
+        let mut cascade = deletion.plan(&stand_ins, Occasion::Planned)?;
+        // An upload may have given that name content since.
+        if cascade.blobs.iter().any(|(_, size, _)| *size > 0) {
+            cascade.manifests.clear();
+        }
+        let removed = deletion.carry_out(effects, &cascade, Occasion::Planned)?;
+        self.applied.sequence = removed.sequence.or(self.applied.sequence);
+        Ok(())
     }
 }

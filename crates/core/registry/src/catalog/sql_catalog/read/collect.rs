@@ -7,18 +7,27 @@ use gossamer_oci::{Digest, RepositoryName};
 use time::OffsetDateTime;
 
 use super::stored_blob;
-use crate::catalog::column::{limit, microseconds, parsed, time};
+use crate::catalog::column::{limit, parsed, time};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
-use crate::catalog::{Expiry, Fingerprint, StoredBlob};
+use crate::catalog::{Expiry, Fingerprint, Horizon, StoredBlob};
 use crate::retention::{Inventory, Rules, records, slices};
 
 /// The tags and manifests that a rule removes in one transaction, for which other writes wait.
 const EXPIRY_SLICE: usize = 128;
 
-/// A condition on `contents`: no repository and no event refers to it.
+/// A condition on `blobs`, with the times of a [`Horizon`] as ?2, ?3 and ?4: no repository has it, and it is not kept
+/// for an undo or for a download in progress.
+pub(in crate::catalog::sql_catalog) const UNHELD: &str = "touched < ?2
+    AND NOT EXISTS (SELECT 1 FROM blob_links l WHERE l.digest = blobs.digest)
+    AND NOT EXISTS (SELECT 1 FROM deleted_references h CROSS JOIN deleted_manifests d
+        WHERE h.target = blobs.digest AND h.is_blob = 1 AND d.repository = h.repository AND d.digest = h.manifest
+            AND d.at >= CASE WHEN d.deleted_by = 'upkeep' THEN ?3 ELSE ?4 END)";
+
+/// A condition on `contents`: no repository, no event and no record of a deletion refers to it.
 pub(in crate::catalog::sql_catalog) const UNREFERENCED: &str =
     "NOT EXISTS (SELECT 1 FROM manifests m WHERE m.digest = contents.digest)
-        AND NOT EXISTS (SELECT 1 FROM events e WHERE e.digest = contents.digest)";
+        AND NOT EXISTS (SELECT 1 FROM events e WHERE e.digest = contents.digest)
+    AND NOT EXISTS (SELECT 1 FROM deleted_manifests d WHERE d.digest = contents.digest AND d.deleted_by <> 'upkeep')";
 
 /// The blobs of a repository that no manifest references.
 const UNREFERENCED_LINKS: &str =
@@ -112,6 +121,7 @@ fn empty_inventory(
         tags: Vec::new(),
         manifests: BTreeMap::new(),
         downloaded: BTreeMap::new(),
+        untagged: BTreeMap::new(),
         of_own_types: BTreeSet::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
@@ -143,7 +153,7 @@ fn blobs(
     connection.prepare_cached(sql)?.query_map([id], link)?.collect()
 }
 
-pub(super) fn link(row: &Row<'_>) -> sql::Result<(Digest, OffsetDateTime, OffsetDateTime)> {
+fn link(row: &Row<'_>) -> sql::Result<(Digest, OffsetDateTime, OffsetDateTime)> {
     Ok((parsed(row, "digest")?, time(row, "linked")?, time(row, "touched")?))
 }
 
@@ -177,6 +187,10 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
         )?
         .query_map([id], |row| Ok((parsed(row, "manifest")?, time(row, "latest")?)))?
         .collect::<sql::Result<_>>()?;
+    inventory.untagged = connection
+        .prepare_cached("SELECT digest, at FROM untagged WHERE repository = ?1")?
+        .query_map([id], |row| Ok((parsed(row, "digest")?, time(row, "at")?)))?
+        .collect::<sql::Result<_>>()?;
     inventory.subjects = connection
         .prepare_cached("SELECT digest, subject FROM referrers WHERE repository = ?1")?
         .query_map([id], |row| Ok((parsed(row, "digest")?, parsed(row, "subject")?)))?
@@ -184,18 +198,19 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
     Ok(())
 }
 
-/// Blobs that no repository has and that were dropped before `before`, by digest.
+/// Blobs that can leave the store, by digest.
 pub(in crate::catalog::sql_catalog) fn unlinked_blobs(
     connection: &Connection,
     after: &str,
-    (before, entries): (OffsetDateTime, usize),
+    (horizon, entries): (Horizon, usize),
 ) -> sql::Result<Vec<(Digest, StoredBlob)>> {
-    let sql = "SELECT digest, size, location FROM blobs WHERE digest > ?1 AND touched < ?2
-            AND NOT EXISTS (SELECT 1 FROM blob_links l WHERE l.digest = blobs.digest)
-        ORDER BY digest LIMIT ?3";
+    let sql = format!(
+        "SELECT digest, size, location FROM blobs WHERE digest > ?1 AND {UNHELD} ORDER BY digest LIMIT ?5"
+    );
+    let [touched, upkeep, deleted] = horizon.microseconds();
     connection
-        .prepare_cached(sql)?
-        .query_map(params![after, microseconds(before), limit(entries)], |row| {
+        .prepare_cached(&sql)?
+        .query_map(params![after, touched, upkeep, deleted, limit(entries)], |row| {
             Ok((parsed(row, "digest")?, stored_blob(row)?))
         })?
         .collect()

@@ -1,0 +1,120 @@
+//! Gives up the records of deletions, and with them the blobs that they keep.
+
+use std::collections::BTreeSet;
+
+use gossamer_oci::{Digest, RepositoryName};
+use time::OffsetDateTime;
+
+use super::{Effects, blobs, undo};
+use crate::catalog::column::{microseconds, parsed};
+use crate::catalog::fault::Fault;
+use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::sql_catalog::read;
+use crate::catalog::{Applied, DeletedChange};
+use crate::model::deleted::DeletedBy;
+
+pub(super) fn apply(
+    connection: &Connection,
+    effects: &mut Effects,
+    change: &DeletedChange,
+) -> Result<Applied, Fault> {
+    match change {
+        DeletedChange::Undo(change) => undo::restore(connection, effects, change),
+        DeletedChange::Forget { repository, manifests, bytes } => {
+            let mut applied = Applied::default();
+            for manifest in manifests {
+                if applied.count < *bytes {
+                    forget(connection, repository, *manifest, &mut applied)?;
+                }
+            }
+            Ok(applied)
+        }
+        DeletedChange::Expire { by, before } => Ok(expire(connection, *by, *before)?),
+        DeletedChange::SetAside { repository, blobs, at } => {
+            set_aside(connection, effects, repository, blobs, *at)
+        }
+    }
+}
+
+/// With the attachments that went with it, and the platforms that no other deleted index lists.
+fn forget(
+    connection: &Connection,
+    repository: &RepositoryName,
+    root: Digest,
+    applied: &mut Applied,
+) -> sql::Result<()> {
+    let select = |sql, digest: &Digest| -> sql::Result<Vec<Digest>> {
+        let parameters = [repository.as_str(), &digest.to_string()];
+        connection.prepare_cached(sql)?.query_map(parameters, |row| parsed(row, "digest"))?.collect()
+    };
+    let listed =
+        "SELECT manifest AS digest FROM deleted_references WHERE target = ?2 AND repository = ?1 LIMIT 1";
+    let mut blobs = BTreeSet::new();
+    let mut open = vec![root];
+    while let Some(digest) = open.pop() {
+        let sql = "SELECT digest FROM deleted_manifests WHERE subject = ?2 AND repository = ?1
+            AND at = (SELECT at FROM deleted_manifests WHERE repository = ?1 AND digest = ?2)";
+        open.extend(select(sql, &digest)?);
+        let sql = "SELECT target AS digest FROM deleted_references WHERE repository = ?1 AND manifest = ?2 AND is_blob = 1";
+        blobs.extend(select(sql, &digest)?);
+        let sql = "SELECT target AS digest FROM deleted_references WHERE repository = ?1 AND manifest = ?2 AND is_blob = 0";
+        let children = select(sql, &digest)?;
+        for table in ["deleted_tags", "deleted_manifests"] {
+            let sql = format!("DELETE FROM {table} WHERE repository = ?1 AND digest = ?2");
+            connection.prepare_cached(&sql)?.execute([repository.as_str(), &digest.to_string()])?;
+        }
+        for child in children {
+            open.extend(select(listed, &child)?.is_empty().then_some(child));
+        }
+    }
+    for blob in blobs {
+        let Some(stored) = read::stored(connection, &blob)? else { continue };
+        if select(listed, &blob)?.is_empty() && !read::is_linked(connection, repository, &blob)? {
+            applied.count += stored.size;
+        }
+        applied.forgotten.push((blob, stored));
+    }
+    Ok(())
+}
+
+fn expire(connection: &Connection, by: DeletedBy, before: OffsetDateTime) -> sql::Result<Applied> {
+    let mut count = 0;
+    for (table, key) in
+        [("deleted_tags", "repository, digest, name"), ("deleted_manifests", "repository, digest")]
+    {
+        let sql = format!(
+            "DELETE FROM {table} WHERE ({key}) IN (SELECT {key} FROM {table} WHERE deleted_by = ?1 AND at < ?2 LIMIT 256)"
+        );
+        count += connection.prepare_cached(&sql)?.execute(params![by.as_str(), microseconds(before)])?;
+    }
+    if by == DeletedBy::Rule {
+        // Older cores record their clean-ups here.
+        connection.prepare_cached("DELETE FROM collected WHERE at < ?1")?.execute([microseconds(before)])?;
+    }
+    Ok(Applied { count: count as u64, ..Applied::default() })
+}
+
+/// Each blob gets the record that it would have if upkeep had removed a manifest with its own digest.
+fn set_aside(
+    connection: &Connection,
+    effects: &mut Effects,
+    repository: &RepositoryName,
+    digests: &[Digest],
+    at: OffsetDateTime,
+) -> Result<Applied, Fault> {
+    let inventory = read::inventory_of_blobs(connection, repository, digests)?;
+    for (digest, ..) in inventory.into_iter().flat_map(|inventory| inventory.blobs) {
+        let sql = "INSERT INTO deleted_manifests
+                (repository, digest, at, deleted_by, principal, is_implied, media_type, pushed)
+            VALUES (?1, ?2, ?3, 'upkeep', '', 0, '', ?3)
+            ON CONFLICT (repository, digest) DO UPDATE SET at = excluded.at";
+        let text = digest.to_string();
+        connection.prepare_cached(sql)?.execute(params![repository.as_str(), text, microseconds(at)])?;
+        let sql =
+            "INSERT INTO deleted_references (repository, manifest, target, is_blob) VALUES (?1, ?2, ?2, 1)
+            ON CONFLICT DO NOTHING";
+        connection.prepare_cached(sql)?.execute([repository.as_str(), &text])?;
+        blobs::unlink(connection, effects, (repository, &digest), at)?;
+    }
+    Ok(Applied::default())
+}

@@ -1,0 +1,200 @@
+//! What was deleted: lists it, brings it back, and gives it up.
+//!
+//! A deletion takes its rows out of the repository at once, so nothing else has to know of it. Its records keep the
+//! blobs in the store.
+
+mod room;
+
+use std::collections::BTreeSet;
+
+use gossamer_events::owner_key;
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::{Duration, OffsetDateTime};
+use tracing::{info, warn};
+
+use crate::catalog::{Change, DeletedChange, Horizon, Selection, Stamp, Undo};
+use crate::clean_up::is_below;
+use crate::collection::LISTED_MAX;
+pub use crate::model::deleted::{Deleted, DeletedBy};
+use crate::{Author, Error, Registry, UndoReport};
+
+/// How long deletions are recorded.
+pub(crate) const UNDO_MAX: Duration = Duration::WEEK;
+
+/// Of one OCI repository. Each takes about 500 bytes of memory.
+const RECORDS_MAX: usize = 100_000;
+
+/// A config such as `{}` is no content, and many repositories have it.
+const TRIVIAL_BYTES_MAX: u64 = 2;
+
+/// The repositories that still have something of what was given up.
+#[derive(Clone, Debug, Default)]
+pub struct Keepers {
+    pub of_manifests: BTreeSet<RepositoryName>,
+    pub of_blobs: BTreeSet<RepositoryName>,
+}
+
+impl Registry {
+    /// Restores the tags and manifests of the latest collection that removed any, as far as their content still exists.
+    /// The next call undoes the collection before that.
+    pub async fn undo_collection(&self) -> Result<UndoReport, Error> {
+        self.undo_latest(self.clean_ups().await?).await
+    }
+
+    /// Like [`Registry::undo_collection`], for one repository with its parts, or for a cache.
+    #[doc(hidden)]
+    pub async fn undo_in(&self, name: &RepositoryName) -> Result<UndoReport, Error> {
+        let name = name.as_str();
+        let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
+        let mut all = self.clean_ups().await?;
+        all.retain(|(part, _)| owner_key(part) == name || (is_cache && is_below(part.as_str(), name)));
+        self.undo_latest(all).await
+    }
+
+    async fn clean_ups(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error> {
+        self.query(|catalog| catalog.last_collected()).await
+    }
+
+    async fn undo_latest(&self, all: Vec<(RepositoryName, OffsetDateTime)>) -> Result<UndoReport, Error> {
+        let mut report = UndoReport::default();
+        let latest = all.iter().map(|(_, collected)| *collected).max();
+        for (repository, collected) in all.into_iter().filter(|(_, collected)| Some(*collected) == latest) {
+            let stamp = Stamp::of_collector(OffsetDateTime::now_utc());
+            let undone = self.undo_selection(repository, Selection::CleanUp(collected), stamp).await?;
+            report.restored += undone.restored;
+            report.not_restored += undone.not_restored;
+            report.removals.extend(undone.removals);
+            report.removals.truncate(LISTED_MAX);
+        }
+        info!(restored = report.restored, not_restored = report.not_restored, "Undid a collection");
+        Ok(report)
+    }
+
+    async fn undo_selection(
+        &self,
+        repository: RepositoryName,
+        selection: Selection,
+        stamp: Stamp,
+    ) -> Result<UndoReport, Error> {
+        // A cache has only the platforms and layers that were pulled.
+        let sparse = self.inner.sparse || self.keep_rules().await?.cache_of(repository.as_str()).is_some();
+        let change = DeletedChange::Undo(Undo { repository, selection, sparse, stamp });
+        let applied = self.inner.catalog.apply(Change::Deleted(change)).await?;
+        let restored = applied.removals.len() as u64;
+        Ok(UndoReport { restored, not_restored: applied.count, removals: applied.removals })
+    }
+
+    pub(crate) fn keeps_deleted(&self) -> bool {
+        self.inner.rule_source.get().is_some_and(|source| source.keeps_deleted())
+    }
+
+    /// Removes the records that are older than these times.
+    pub(crate) async fn expire_deletions(
+        &self,
+        upkeep: OffsetDateTime,
+        others: OffsetDateTime,
+    ) -> Result<(), Error> {
+        for (by, before) in
+            [(DeletedBy::Upkeep, upkeep), (DeletedBy::User, others), (DeletedBy::Rule, others)]
+        {
+            while self.inner.catalog.apply(Change::Deleted(DeletedChange::Expire { by, before })).await?.count
+                > 0
+            {}
+        }
+        Ok(())
+    }
+
+    /// A user who deletes wants room, and has no other way to drop the blobs of pushes that were broken off.
+    pub(crate) async fn after_deletion(&self, repository: &RepositoryName, stamp: &Stamp) {
+        if stamp.deleter().by == DeletedBy::User
+            && let Err(error) = Box::pin(self.set_aside_unreferenced(repository)).await
+        {
+            warn!(%repository, %error, "Blobs that no manifest references count until a collection removes them");
+        }
+    }
+
+    pub(crate) async fn set_aside_unreferenced(&self, repository: &RepositoryName) -> Result<(), Error> {
+        if self.inner.quotas.of(repository).is_empty() {
+            return Ok(());
+        }
+        let name = repository.clone();
+        let blobs = self.query(move |catalog| catalog.unreferenced_blobs(&name)).await?;
+        if !blobs.is_empty() {
+            let change = DeletedChange::SetAside {
+                repository: repository.clone(),
+                blobs,
+                at: OffsetDateTime::now_utc(),
+            };
+            self.inner.catalog.apply(Change::Deleted(change)).await?;
+        }
+        Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl Registry {
+    /// The OCI repositories, at or below this name, in which users or rules have deleted something.
+    pub async fn with_deletions(&self, name: RepositoryName) -> Result<Vec<RepositoryName>, Error> {
+        // A large repository is recorded as its rows are removed.
+        self.remove_deleted().await?;
+        self.query(move |catalog| catalog.with_deletions(&name)).await
+    }
+
+    /// What can be brought back, and whether older deletions were left out.
+    pub async fn deletions(&self, repository: RepositoryName) -> Result<(Vec<Deleted>, bool), Error> {
+        let listing = self.query(move |catalog| {
+            let records = catalog.deletions(&repository, RECORDS_MAX)?;
+            Ok((records.listed(), records.manifests.len().max(records.tags.len()) == RECORDS_MAX))
+        });
+        listing.await
+    }
+
+    /// Brings back all that is `required` or nothing, with its platforms and attachments, and what is `optional` and free.
+    ///
+    /// # Errors
+    /// [`Error::TagKept`] for a name that is in use, [`Error::ManifestUnknown`] if content is gone, and
+    /// [`Error::QuotaExceeded`].
+    pub async fn undo(
+        &self,
+        repository: RepositoryName,
+        [required, optional]: [Vec<(Digest, Option<Tag>)>; 2],
+        author: Author,
+    ) -> Result<UndoReport, Error> {
+        let stamp = Stamp { pusher: None, ..Stamp::now(author) };
+        self.undo_selection(repository, Selection::Named { required, optional }, stamp).await
+    }
+
+    /// Gives up deleted manifests with what went with them, and removes their blobs from the store at once.
+    pub async fn forget(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Keepers, Error> {
+        let mut blobs = BTreeSet::new();
+        for manifests in manifests.chunks(room::SLICE) {
+            let change = DeletedChange::Forget {
+                repository: repository.clone(),
+                manifests: manifests.to_vec(),
+                bytes: u64::MAX,
+            };
+            let forgotten = self.inner.catalog.apply(Change::Deleted(change)).await?.forgotten;
+            let forgotten = forgotten.into_iter().filter(|(_, stored)| stored.size > TRIVIAL_BYTES_MAX);
+            let forgotten: Vec<_> = forgotten.map(|(digest, _)| digest).collect();
+            blobs.extend(forgotten.iter().copied());
+            // The margin is for the clocks of other cores.
+            let horizon = Horizon::of_forgotten(OffsetDateTime::now_utc() + Duration::HOUR);
+            self.remove_blobs(forgotten, horizon).await?;
+        }
+        let manifests = manifests.to_vec();
+        let finding = self.query(move |catalog| {
+            let mut keepers = Keepers::default();
+            for manifest in &manifests {
+                keepers.of_manifests.extend(catalog.keepers(manifest)?);
+            }
+            for blob in &blobs {
+                keepers.of_blobs.extend(catalog.keepers(blob)?);
+            }
+            Ok(keepers)
+        });
+        finding.await
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,101 @@
+//! What was deleted, as the catalog has it and as users see it.
+
+use std::collections::BTreeMap;
+
+use gossamer_oci::{Digest, Tag};
+use time::OffsetDateTime;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeletedBy {
+    User,
+    Rule,
+    /// An upload has replaced it, or a plugin or a cache has dropped it for nobody. That cannot be undone.
+    Upkeep,
+}
+
+/// A tag that can be brought back, or a manifest that had none.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Deleted {
+    pub digest: Digest,
+    pub tag: Option<Tag>,
+    pub at: OffsetDateTime,
+    pub by: DeletedBy,
+    pub principal: String,
+    pub file: Option<String>,
+    /// The package and the version that the file has stated.
+    pub release: Option<(String, String)>,
+    /// Of its blobs, if its manifest is deleted too.
+    pub bytes: u64,
+    /// Whether the tag names another manifest by now.
+    pub is_taken: bool,
+}
+
+/// The rows of one repository.
+#[derive(Debug, Default)]
+pub(crate) struct Records {
+    pub(crate) manifests: BTreeMap<Digest, ManifestRecord>,
+    pub(crate) tags: Vec<TagRecord>,
+}
+
+#[derive(Debug)]
+pub(crate) struct ManifestRecord {
+    pub(crate) deleted: Deleted,
+    pub(crate) subject: Option<Digest>,
+    pub(crate) children: Vec<Digest>,
+    /// Whether one of its blobs has left the store.
+    pub(crate) is_lost: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct TagRecord {
+    pub(crate) deleted: Deleted,
+    pub(crate) subject: Option<Digest>,
+    pub(crate) is_manifest_live: bool,
+}
+
+impl DeletedBy {
+    pub(crate) const ALL: [Self; 3] = [Self::User, Self::Rule, Self::Upkeep];
+
+    /// As the catalog stores it.
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::User => "user",
+            Self::Rule => "rule",
+            Self::Upkeep => "upkeep",
+        }
+    }
+}
+
+impl Records {
+    /// Leaves out what is lost, and what comes back with something else: platforms and attachments.
+    pub(crate) fn listed(&self) -> Vec<Deleted> {
+        let mut listed = Vec::new();
+        for TagRecord { deleted, subject, is_manifest_live } in &self.tags {
+            let manifest = self.manifests.get(&deleted.digest);
+            let subject = subject.or(manifest.and_then(|manifest| manifest.subject));
+            let bytes = if *is_manifest_live { Some(0) } else { manifest.and_then(|it| self.bytes(it)) };
+            if let Some(bytes) = bytes.filter(|_| !self.went_with(subject, deleted)) {
+                listed.push(Deleted { bytes, ..deleted.clone() });
+            }
+        }
+        let mut others: BTreeMap<_, _> = self.manifests.iter().collect();
+        let children = self.manifests.values().flat_map(|manifest| &manifest.children);
+        for digest in self.tags.iter().map(|tag| &tag.deleted.digest).chain(children) {
+            others.remove(digest);
+        }
+        for manifest in others.into_values().filter(|it| !self.went_with(it.subject, &it.deleted)) {
+            listed.extend(self.bytes(manifest).map(|bytes| Deleted { bytes, ..manifest.deleted.clone() }));
+        }
+        listed
+    }
+
+    fn went_with(&self, subject: Option<Digest>, deleted: &Deleted) -> bool {
+        subject.and_then(|subject| self.manifests.get(&subject)).is_some_and(|it| it.deleted.at == deleted.at)
+    }
+
+    /// With its deleted platforms. None if content of any is lost.
+    fn bytes(&self, manifest: &ManifestRecord) -> Option<u64> {
+        let children = manifest.children.iter().filter_map(|child| self.manifests.get(child));
+        children.chain([manifest]).map(|it| (!it.is_lost).then_some(it.deleted.bytes)).sum()
+    }
+}

@@ -1,0 +1,139 @@
+//! What was deleted in a repository, under the names that users know: versions, files and images. Pure.
+
+use std::collections::BTreeMap;
+
+use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_registry::deleted::{Deleted, DeletedBy};
+use gossamer_server_api::{Fields, api};
+use gossamer_wildcard::{Syntax, split_version};
+
+use super::{Place, timestamp};
+
+/// What comes back together.
+#[derive(Debug)]
+pub(crate) struct Named {
+    pub(crate) stored: RepositoryName,
+    pub(crate) name: String,
+    is_fetched: bool,
+    release: Option<(String, String)>,
+    /// The latest first. A name can have been deleted several times.
+    pub(crate) rows: Vec<Deleted>,
+    /// What went with it and has a name of its own: the other tags of an image, or a version's tags such as `latest`.
+    pub(crate) companions: Vec<Deleted>,
+}
+
+/// Leaves out the files that the repository's page leaves out too, unless they went with a version.
+pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
+    rows.sort_by_key(|row| std::cmp::Reverse(row.at));
+    let is_image = place.stored.plugin().is_none();
+    let mut all = BTreeMap::<String, Named>::new();
+    let mut others = BTreeMap::<_, Vec<Deleted>>::new();
+    for row in rows {
+        let release = row
+            .release
+            .clone()
+            .or_else(|| place.presentation.as_ref()?.package_of(place.part(), row.file.as_ref()?));
+        let release =
+            release.filter(|(package, version)| !is_image && !package.is_empty() && !version.is_empty());
+        let name = match (&release, &row.file) {
+            _ if is_image => row.tag.as_ref().map_or(row.digest.to_string(), Tag::to_string),
+            (Some((package, version)), Some(_)) => format!("{package}@{version}"),
+            (None, Some(file)) => place.file_name(file).to_owned(),
+            (_, None) => continue,
+        };
+        if is_image {
+            others.entry((row.digest.to_string(), row.at)).or_default().push(row.clone());
+        } else if row.file.as_ref().is_some_and(|file| !place.shows_name(place.file_name(file))) {
+            // An empty one has only kept a name taken.
+            others.entry((name, row.at)).or_default().extend((row.bytes > 0).then_some(row));
+            continue;
+        }
+        let new = || Named {
+            stored: place.stored.clone(),
+            name: name.clone(),
+            is_fetched: place.is_fetched(),
+            release,
+            rows: Vec::new(),
+            companions: Vec::new(),
+        };
+        all.entry(name.clone()).or_insert_with(new).rows.push(row);
+    }
+    for named in all.values_mut() {
+        let Some(latest) = named.rows.first() else { continue };
+        let key = (if is_image { latest.digest.to_string() } else { named.name.clone() }, latest.at);
+        named.companions = others.get(&key).cloned().unwrap_or_default();
+        named.companions.retain(|row| row.tag != latest.tag);
+    }
+    all.into_values().collect()
+}
+
+impl Named {
+    /// None unless the pattern means it. A digest means one image, also one that lost the name earlier.
+    pub(crate) fn narrowed(&self, pattern: &str) -> Option<Self> {
+        let has_digest = |row: &&Deleted| row.digest.to_string() == pattern;
+        let (rows, companions) = match self.rows.iter().find(has_digest) {
+            Some(row) if row.is_taken || self.rows.first() != Some(row) => {
+                (vec![Deleted { tag: None, is_taken: false, ..row.clone() }], Vec::new())
+            }
+            Some(row) => (vec![row.clone()], self.companions.clone()),
+            None if self.matches(pattern) => (self.rows.clone(), self.companions.clone()),
+            None => return None,
+        };
+        let Self { stored, name, is_fetched, release, .. } = self;
+        let name =
+            if rows.iter().all(|row| row.tag.is_none()) && pattern.contains(':') { pattern } else { name };
+        Some(Self {
+            stored: stored.clone(),
+            name: name.to_owned(),
+            is_fetched: *is_fetched,
+            release: release.clone(),
+            rows,
+            companions,
+        })
+    }
+
+    fn matches(&self, pattern: &str) -> bool {
+        let is_name = |name: &str| name == pattern || Syntax::Package.matches(pattern, name);
+        // Some formats take `My_Lib` for `my-lib`.
+        let folded = |name: &str| name.to_lowercase().replace(['_', '.'], "-");
+        let (packages, versions) = split_version(pattern);
+        let is_release = self.release.as_ref().is_some_and(|(package, version)| {
+            let is_package = package == packages
+                || (self.stored.as_str().starts_with("artifacts/pypi/")
+                    && folded(package) == folded(packages));
+            (is_package || Syntax::Package.matches(packages, package))
+                && versions.is_none_or(|it| Syntax::Package.matches(it, version))
+        });
+        is_name(&self.name) || is_release || self.rows.iter().any(|row| row.file.as_deref() == Some(pattern))
+    }
+
+    /// The latest deletion of each tag.
+    pub(crate) fn latest(&self) -> Vec<&Deleted> {
+        let mut by_tag = BTreeMap::new();
+        for row in &self.rows {
+            by_tag.entry(&row.tag).or_insert(row);
+        }
+        by_tag.into_values().collect()
+    }
+
+    /// What an undo needs, and what it also brings back if the name is free.
+    pub(crate) fn references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
+        let reference = |row: &Deleted| (row.digest, row.tag.clone());
+        [self.latest().into_iter().map(reference).collect(), self.companions.iter().map(reference).collect()]
+    }
+
+    pub(crate) fn shown(&self) -> Option<api::Deletion> {
+        let first = self.rows.first()?;
+        let deletion = Fields::<api::Deletion> {
+            name: self.name.clone(),
+            digest: self.stored.plugin().is_none().then(|| first.digest.to_string()),
+            time: timestamp(first.at)?,
+            principal: first.principal.clone(),
+            is_by_rule: first.by == DeletedBy::Rule,
+            is_fetched: self.is_fetched,
+            bytes: self.latest().iter().map(|row| row.bytes).sum(),
+            is_taken: self.latest().iter().any(|row| row.is_taken),
+        };
+        Some(deletion.build())
+    }
+}

@@ -1,0 +1,198 @@
+//! `/api/v1/deletions`: lists what was deleted, brings it back, or drops it for good. All need the right to delete it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::{Extension, Json};
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::Error;
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::{Fields, api};
+use http::StatusCode;
+use http::request::Parts;
+
+use super::Admin;
+use super::input::{BodyOf, QueryOf, bad, body, query};
+use crate::content::deleted::{Named, named};
+use crate::content::{Place, failed, shown_name, turn};
+use crate::http::problem::Problem;
+use crate::http::v2::{Failure, repositories};
+
+const LISTED_MAX: usize = 10_000;
+const NAMES_MAX: usize = 10_000;
+
+/// What a repository has lost, the latest first.
+struct Found {
+    all: Vec<Named>,
+    is_partial: bool,
+}
+
+pub(super) async fn list(
+    State(admin): State<Arc<Admin>>,
+    Extension(by): Extension<Principal>,
+    wanted: QueryOf<api::DeletionsQuery>,
+) -> Result<Json<api::Deletions>, Problem> {
+    let api::DeletionsQuery { repository, name, .. } = query(wanted)?;
+    let Found { mut all, is_partial } = find(&admin, &by, &repository).await?;
+    if let Some(name) = name {
+        all = all.iter().filter_map(|named| named.narrowed(&name)).collect();
+    }
+    let deleted = all.iter().take(LISTED_MAX).filter_map(Named::shown).collect();
+    Ok(Json(Fields::<api::Deletions> { deleted, is_partial: is_partial || all.len() > LISTED_MAX }.build()))
+}
+
+pub(super) async fn undo(
+    State(admin): State<Arc<Admin>>,
+    Extension(by): Extension<Principal>,
+    parts: Parts,
+    wanted: BodyOf<api::NamedDeletions>,
+) -> Result<Json<api::UndoneDeletions>, Problem> {
+    let api::NamedDeletions { repository, names, .. } = body(wanted)?;
+    let found = find(&admin, &by, &repository).await?;
+    let (selected, unknown) = select(&found.all, &names)?;
+    if let Some(name) = unknown.first() {
+        return Err(not_found(&repository, name));
+    }
+    let mut answer = api::UndoneDeletions::default();
+    answer
+        .warnings
+        .extend(found.is_partial.then(|| "only the latest deletions were looked at: repeat this".to_owned()));
+    let mut restored = BTreeSet::new();
+    for named in selected {
+        let references = named.references();
+        // A tag may have come back with another tag of its image.
+        if references.first().is_some_and(|required| required.iter().all(|it| restored.contains(it))) {
+            answer.restored.extend(named.shown());
+            continue;
+        }
+        match repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await {
+            Ok(missing) => {
+                let taken = named.companions.iter().filter(|row| row.is_taken).count() as u64;
+                restored.extend(references.into_iter().flatten().filter(|_| taken == 0));
+                answer.restored.extend(named.shown());
+                answer.warnings.extend(
+                    (missing > taken).then(|| format!("{} lacks some of its attachments", named.name)),
+                );
+            }
+            Err(failure) => answer.failures.push(format!("{}: {}", named.name, reason(failure, &by)?)),
+        }
+    }
+    Ok(Json(answer))
+}
+
+pub(super) async fn drop_for_good(
+    State(admin): State<Arc<Admin>>,
+    Extension(by): Extension<Principal>,
+    parts: Parts,
+    wanted: BodyOf<api::NamedDeletions>,
+) -> Result<Json<api::DroppedDeletions>, Problem> {
+    let api::NamedDeletions { repository, names, .. } = body(wanted)?;
+    let gateway = &admin.gateway;
+    let mut answer = api::DroppedDeletions::default();
+    let (mut copies, mut sharing) = (BTreeSet::new(), BTreeSet::new());
+    loop {
+        let found = find(&admin, &by, &repository).await?;
+        let (selected, _) = select(&found.all, &names)?;
+        let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
+        for named in &selected {
+            let [own, companions] = by_part.entry(&named.stored).or_default();
+            own.extend(named.rows.iter().map(|row| (row.digest, row.tag.clone())));
+            companions.extend(named.companions.iter().map(|row| (row.digest, row.tag.clone())));
+        }
+        for (part, references) in by_part {
+            let keepers = repositories::forget(admin.v2(), &parts, part, references).await;
+            let keepers = keepers.map_err(|failure| failure.into_problem(&by))?;
+            copies.extend(keepers.of_manifests);
+            if part.plugin().is_some() { &mut copies } else { &mut sharing }.extend(keepers.of_blobs);
+        }
+        answer.dropped.extend(selected.iter().map(|named| named.name.clone()));
+        if selected.is_empty() || !found.is_partial {
+            break;
+        }
+    }
+    if answer.dropped.is_empty() {
+        return Err(not_found(&repository, names.first().map_or("", String::as_str)));
+    }
+    let sharing = &sharing - &copies;
+    for (keepers, named) in [(copies, &mut answer.copies), (sharing, &mut answer.sharing_layers)] {
+        for keeper in keepers {
+            if gateway.access.may(&by, Action::Pull, &keeper).await {
+                named.push(owner_key(&keeper).to_owned());
+            } else {
+                answer.unnamed += 1;
+            }
+        }
+        named.dedup();
+    }
+    Ok(Json(answer))
+}
+
+async fn find(admin: &Admin, by: &Principal, repository: &str) -> Result<Found, Problem> {
+    let gateway = &admin.gateway;
+    let name: RepositoryName = repository.parse().map_err(bad)?;
+    if !gateway.access.may_on_whole(by, Action::Delete, &name).await {
+        return Err(Problem::missing(&Missing::new(by, Action::Delete, Some(&name))));
+    }
+    let _turn = turn(by).await?;
+    let mut found = Found { all: Vec::new(), is_partial: false };
+    for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
+        let place = Place::of(gateway, stored.clone());
+        // Settings and deployed jobs need other rights than this one, and are set again by their commands.
+        let is_content = place.is_content() && !stored.as_str().starts_with("artifacts/jobs/");
+        if place.repository == repository
+            && is_content
+            && gateway.access.may(by, Action::Delete, &stored).await
+        {
+            let (mut rows, is_partial) =
+                gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
+            rows.retain(|row| row.tag.as_ref().is_none_or(|tag| !gateway.access.is_settings(&stored, tag)));
+            found.all.extend(named(&place, rows));
+            found.is_partial |= is_partial;
+        }
+    }
+    found.all.sort_by_key(|named| std::cmp::Reverse(named.rows.first().map(|row| row.at)));
+    Ok(found)
+}
+
+/// What the names mean, and those that mean nothing.
+fn select<'a>(all: &[Named], names: &'a [String]) -> Result<(Vec<Named>, BTreeSet<&'a str>), Problem> {
+    if !(1..=NAMES_MAX).contains(&names.len()) {
+        return Err(bad(format!("give 1 to {NAMES_MAX} names")));
+    }
+    let mut unknown: BTreeSet<_> = names.iter().map(String::as_str).collect();
+    let mut selected = Vec::new();
+    for named in all {
+        let mut meant = None;
+        for name in names {
+            if let Some(narrowed) = named.narrowed(name) {
+                unknown.remove(name.as_str());
+                meant.get_or_insert(narrowed);
+            }
+        }
+        selected.extend(meant);
+    }
+    Ok((selected, unknown))
+}
+
+fn not_found(repository: &str, name: &str) -> Problem {
+    let repository = shown_name(repository);
+    let detail = format!(
+        "{name:.200} is not among what {repository} can bring back: see `gossamer repo undo {repository}`"
+    );
+    Problem::new(StatusCode::NOT_FOUND, detail)
+}
+
+/// Why one name stays deleted. A fault of the core ends the call.
+fn reason(failure: Failure, by: &Principal) -> Result<String, Problem> {
+    if let Failure::Registry(error) = &failure {
+        if matches!(**error, Error::TagKept(_)) {
+            return Ok("something newer has its name, and is not overwritten".to_owned());
+        } else if matches!(**error, Error::ManifestUnknown(_)) {
+            return Ok("its content is gone; take it from a backup".to_owned());
+        }
+    }
+    let problem = failure.into_problem(by);
+    if problem.status().is_server_error() { Err(problem) } else { Ok(problem.detail().to_owned()) }
+}

@@ -1,0 +1,152 @@
+//! `gossamer repo undo`, and `--forever` of the commands that delete.
+
+use anyhow::{Context as _, ensure};
+use gossamer_oci::Digest;
+use gossamer_oci::refusal::Code;
+use gossamer_server::api::{Deletion, Deletions, DroppedDeletions, UndoneDeletions};
+use gossamer_wildcard::split_version;
+use reqwest::{Method, RequestBuilder};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::api::{Answer, Api};
+use crate::cli::Output;
+use crate::command::managed::Managed;
+use crate::exit::Failure;
+use crate::{names, print, size};
+
+const PATH: &str = "/api/v1/deletions";
+
+pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output) -> anyhow::Result<()> {
+    // An image can be named as it was deleted.
+    let (given, reference) =
+        given.split_once(['@', ':']).map_or((given, None), |(name, it)| (name, Some(it)));
+    let names: Vec<_> = reference.into_iter().chain(names.iter().map(String::as_str)).collect();
+    let repository = full_name(api, given).await?;
+    if names.is_empty() {
+        return list(api, given, &repository, output).await;
+    }
+    let body = json!({ "repository": repository, "names": names });
+    let answer =
+        call::<UndoneDeletions>(api, api.request(Method::POST, &format!("{PATH}/undo")).json(&body)).await?;
+    answer.print(output, |undone| {
+        undone.restored.iter().for_each(|deletion| println!("Restored {}", print::visible(&deletion.name)));
+    })?;
+    let UndoneDeletions { restored, failures, warnings, .. } = &answer.typed;
+    warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
+    if restored.iter().any(|deletion| deletion.is_by_rule) {
+        eprintln!("Unless the rule is corrected, a later clean-up deletes the same again.");
+    }
+    failures.iter().for_each(|failure| eprintln!("Not restored: {}", print::visible(failure)));
+    ensure!(failures.is_empty(), "{} of {} stay deleted", failures.len(), failures.len() + restored.len());
+    Ok(())
+}
+
+/// The repository need not exist any longer.
+pub(in crate::command) async fn full_name(api: &Api, given: &str) -> anyhow::Result<String> {
+    let given = given.trim_matches('/');
+    Ok(if names::is_image(api, given).await? { given.to_owned() } else { Managed::parse(api, given)?.name })
+}
+
+async fn list(api: &Api, given: &str, repository: &str, output: Output) -> anyhow::Result<()> {
+    let answer = read(api, &[("repository", repository)]).await?;
+    if answer.typed.deleted.is_empty() {
+        names::warn_if_absent(api, repository).await;
+    }
+    answer.print(output, |Deletions { deleted, is_partial, .. }| {
+        if deleted.is_empty() {
+            return println!("{given} has nothing that can be brought back.");
+        }
+        print::table(["NAME", "DELETED", "BY", "SIZE", "NOTE"], &deleted.iter().map(row).collect::<Vec<_>>());
+        if *is_partial {
+            eprintln!("These are only the latest.");
+        }
+    })
+}
+
+fn row(deletion: &Deletion) -> [String; 5] {
+    let Deletion { name, digest, time, principal, is_by_rule, is_fetched, bytes, is_taken, .. } = deletion;
+    let note = match digest {
+        Some(digest) if *is_taken => format!("the tag is in use; the image is {digest}"),
+        None if *is_taken => "the name is in use".to_owned(),
+        Some(_) | None if *is_fetched => "fetched".to_owned(),
+        Some(_) | None => String::new(),
+    };
+    let time = time.split_once('.').map_or(time.clone(), |(seconds, _)| format!("{seconds}Z"));
+    let by = if *is_by_rule { "clean-up" } else { principal };
+    [print::visible(name).to_string(), time, print::visible(by).to_string(), size::text(*bytes), note]
+}
+
+/// Drops what `deleting` deletes, and what was deleted under this name before. Adds to its answer and its sentence.
+pub(in crate::command) async fn forever(
+    api: &Api,
+    repository: &str,
+    name: &str,
+    deleting: impl Future<Output = anyhow::Result<(Value, String)>>,
+) -> anyhow::Result<(Value, String)> {
+    // A format can take a name for several versions, or for another spelling of one. An older core refuses here.
+    let query = [("repository", repository), ("name", split_version(name).0)];
+    let earlier = read(api, &query).await?.typed.deleted;
+    let deleted = deleting.await;
+    if deleted.as_ref().is_err_and(|error| !Failure::is_not_found(error)) {
+        return deleted;
+    }
+    let mut names = read(api, &query).await?.typed.deleted;
+    names.retain(|deletion| name != "*" && !earlier.contains(deletion));
+    let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
+    let request = api.request(Method::POST, &format!("{PATH}/drop"));
+    let dropped =
+        call::<DroppedDeletions>(api, request.json(&json!({ "repository": repository, "names": names })))
+            .await;
+    let ((mut answer, sentence), dropped) = match (deleted, dropped) {
+        (Err(error), Err(_)) => return Err(error),
+        (Ok(_), Err(error)) => {
+            return Err(error).context("it is deleted, but not dropped: repeat the command");
+        }
+        (deleted, Ok(dropped)) => {
+            (deleted.unwrap_or((json!({}), "It was deleted already.".to_owned())), dropped.typed)
+        }
+    };
+    if let Some(fields) = answer.as_object_mut() {
+        fields.insert("forever".to_owned(), json!(dropped));
+    }
+    Ok((answer, format!("{sentence} {}", remains(&dropped))))
+}
+
+/// The image that had this tag when it was last deleted.
+pub(super) async fn image_of(api: &Api, repository: &str, tag: &str) -> anyhow::Result<Option<Digest>> {
+    let deleted = read(api, &[("repository", repository), ("name", tag)]).await?.typed.deleted;
+    Ok(deleted.into_iter().find_map(|deletion| deletion.digest?.parse().ok()))
+}
+
+fn remains(DroppedDeletions { copies, sharing_layers, unnamed, .. }: &DroppedDeletions) -> String {
+    let listed = |all: &[String]| all.iter().map(|name| names::short(name)).collect::<Vec<_>>().join(", ");
+    let mut lines = vec!["It cannot be brought back.".to_owned()];
+    lines.extend(
+        (!copies.is_empty()).then(|| format!("These repositories still have it: {}.", listed(copies))),
+    );
+    lines.extend(
+        (!sharing_layers.is_empty())
+            .then(|| format!("Some of its layers stay in: {}.", listed(sharing_layers))),
+    );
+    lines.extend(
+        (*unnamed > 0)
+            .then(|| format!("{unnamed} repositories that you may not pull still have some of it.")),
+    );
+    lines.push(
+        "Backups and those who have downloaded it may have it too, so replace any secret that was in it."
+            .to_owned(),
+    );
+    lines.join("\n")
+}
+
+async fn read(api: &Api, query: &[(&str, &str)]) -> anyhow::Result<Answer<Deletions>> {
+    call(api, api.request(Method::GET, PATH).query(query)).await
+}
+
+async fn call<T: DeserializeOwned>(api: &Api, request: RequestBuilder) -> anyhow::Result<Answer<T>> {
+    api.call(request).await.map_err(|error| match Failure::code_of(&error) {
+        Some(Code::UnknownCall) => error.context("this needs a core of 0.4.0 or later"),
+        Some(_) | None => error,
+    })
+}
