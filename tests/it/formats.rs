@@ -3,6 +3,7 @@
 mod audit;
 mod bindings;
 mod cache;
+mod deleting;
 mod flatpak;
 mod guards;
 mod images;

@@ -2,6 +2,7 @@
 
 mod applying;
 mod defaults;
+mod deleting;
 mod exchange;
 mod mirrors;
 mod namesakes;

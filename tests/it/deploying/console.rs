@@ -307,6 +307,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
             .replace("last-sync", "last-sync?repository=team/app")
             .replace("covering-guards", "covering-guards?repository=team/app")
+            .replace("deletions", "deletions?repository=team/app")
             .replace("guard-warnings", "guard-warnings?name=team/app")
             .replace("diff", "diff?to=2.0.0")
             .replace("explain", "'explain?url=/artifacts/static/docs/file/x&why_not=yum'");

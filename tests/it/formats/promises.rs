@@ -92,6 +92,7 @@ async fn check(format: &Format) {
     one_of_racing_uploads_wins(own.beside("raced")).await;
     a_damaged_upload_leaves_nothing(own.beside("damaged")).await;
     deleted::a_name_stays_taken(own.beside("deleted"), own).await;
+    deleted::a_deletion_can_be_undone(own.beside("undone")).await;
     a_promotion_copies_what_is_named_and_replaces_nothing(own, own.beside("promoted")).await;
     a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
     retention_keeps_the_highest_versions(own.beside("trimmed")).await;

@@ -21,7 +21,7 @@ alpine() {
 }
 "#;
 
-fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
+pub(super) fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
     let world = World::new(&[&["cosign", "podman", "skopeo"], programs].concat())?;
     world.write("env", world.read("env") + COMMANDS + ALPINE);
     world.write(

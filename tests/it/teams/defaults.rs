@@ -4,7 +4,7 @@ use gossamer_test_stores::packages;
 
 use super::*;
 
-const ALL: [&str; 5] = ["configure", "event-log", "hiding-uploads", "metrics", "passwords"];
+const ALL: [&str; 7] = ["configure", "event-log", "hiding-uploads", "metrics", "passwords", "scans", "undo"];
 
 fn missing(admin: &Person<'_>) -> Vec<String> {
     admin.json("doctor")["missing_defaults"].as_object().unwrap().keys().cloned().collect()
@@ -75,7 +75,7 @@ async fn a_registry_that_exists_keeps_its_defaults_until_each_is_adopted() {
     admin.add_user("bob").is_refused("adopt default metrics", "`administer`");
     admin.is_refused("adopt default password", "there are configure, ");
     admin.run("adopt default metrics passwords");
-    assert_eq!(missing(&admin), ["configure", "event-log", "hiding-uploads"]);
+    assert_eq!(missing(&admin), ["configure", "event-log", "hiding-uploads", "scans", "undo"]);
     assert_eq!(in_force(&admin, "between").await, ["metrics", "passwords"]);
     admin.run(&format!("adopt default {}", ALL.join(" ")));
     assert_eq!(missing(&admin), [""; 0]);

@@ -28,7 +28,7 @@ use futures::FutureExt as _;
 use gossamer_egress::{Contact, Contacts, Flight, Flights, Health, RemoteRegistry, Reporter};
 use gossamer_events::Origin;
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
-use gossamer_registry::{Author, Registry};
+use gossamer_registry::{Author, Error, Registry};
 use gossamer_server_api::{Fields, api};
 use gossamer_wire::Finding;
 use tokio::sync::Notify;
@@ -94,6 +94,8 @@ pub struct Proxied {
     remote: String,
     /// With the credentials of the local repository.
     upstream: Arc<RemoteRegistry>,
+    /// Whether what is asked for counts as pulled, and so stays in the cache.
+    is_use: bool,
 }
 
 impl Caches {
@@ -188,7 +190,7 @@ impl Cache {
             None => name.to_owned(),
         };
         let upstream = Arc::new(self.upstream.for_repository(repository.as_str()));
-        Some(Proxied { cache: Arc::clone(self), local: repository.clone(), remote, upstream })
+        Some(Proxied { cache: Arc::clone(self), local: repository.clone(), remote, upstream, is_use: true })
     }
 
     fn run(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -218,6 +220,21 @@ fn author(prefix: &str) -> Author {
 }
 
 impl Proxied {
+    /// For requests that keep nothing in the cache any longer.
+    #[must_use]
+    pub fn without_use(self) -> Self {
+        Self { is_use: false, ..self }
+    }
+
+    /// Returns whether the manifest is the cache's.
+    async fn pulled_again(&self, digest: &Digest) -> Result<bool, Error> {
+        if self.is_use {
+            self.cache.pulled_again(&self.local, digest).await
+        } else {
+            Ok(self.cache.last_pull(&self.local, digest).await?.is_some())
+        }
+    }
+
     /// Counts a client's request.
     pub fn count(&self, object: &'static str, outcome: &'static str) {
         let cache = self.cache.config.prefix.to_string();

@@ -108,3 +108,31 @@ fn a_pattern_for_images_protects_or_is_refused() {
     assert!(!rule("pine:3*").protects_image("hub/library/alpine", "3.20"));
     assert!(rule("alpine@sha256:ab").check(false).unwrap_err().contains("digest"));
 }
+
+#[test]
+fn a_range_protects_by_the_order_of_versions() {
+    let rule = parse(json!({ "versions": 1, "protect": ["ui@>=1.2.0 <1.10.0", "web:>=3"] })).unwrap();
+    let is_protected = |package, version| rule.protects_by_range(package, version, &crate::numeric_order);
+    assert_eq!(
+        ["1.1.9", "1.2", "1.9.0", "1.10.0"].map(|version| is_protected("ui", version)),
+        [false, true, true, false]
+    );
+    assert!(!is_protected("other", "1.9.0"));
+    let tags = ["2.9", "v3.0.1", "main", "3f2a9c1"];
+    assert_eq!(tags.map(|tag| rule.protects_image("shop/web", tag)), [false, true, false, false]);
+}
+
+#[test]
+fn a_part_that_can_never_act_gets_one_warning() {
+    let packages = crate::Contents { images: false, packages: true, own: true, fetched: false };
+    for (rule, count) in [
+        (json!({ "versions": 1, "protect": ["1.*", "ui@>=1.0.0 <2.0.0"] }), 0),
+        (json!({ "versions": 1, "protect": ["ui@>=2.0.0 <1.0.0"] }), 1),
+        (json!({ "versions": 1, "protect": ["ui@1.x"] }), 1),
+        (json!({ "versions": 1, "protect": ["*"] }), 1),
+        (json!({ "versions": 1, "only": "fetched" }), 1),
+        (json!({ "untagged_for": "7d" }), 1),
+    ] {
+        assert_eq!(parse(rule.clone()).unwrap().warnings(packages).len(), count, "{rule}");
+    }
+}

@@ -1,9 +1,10 @@
-//! The name of a deleted file gets no other content, by whichever way that comes.
+//! A deleted file can be brought back, and its name gets no other content, by whichever way that comes.
 
+use gossamer_tests::wait;
 use reqwest::Method;
 use serde_json::json;
 
-use super::repository::Repository;
+use super::repository::{Answer, Repository};
 use super::{Difference, conflict};
 
 const TAKEN: &str = "was published and deleted";
@@ -66,4 +67,31 @@ pub(super) async fn no_upstream_fills_the_gap(repository: Repository<'_>, upstre
     repository.forget(Some(1)).await.ok();
     assert_eq!(repository.listed().await, [1, 2, 3, 9, 10]);
     assert!(repository.serves(1, "own").await);
+}
+
+pub(super) async fn a_deletion_can_be_undone(repository: Repository<'_>) {
+    let mesh = repository.mesh;
+    let name = repository.full_name();
+    let deletions =
+        async || mesh.api(&format!("/api/v1/deletions?repository={name}")).await["deleted"].take();
+    let undo = async |pattern: &serde_json::Value, listed: Vec<u8>| {
+        let request = mesh.request(Method::POST, "/api/v1/deletions/undo");
+        let answer =
+            Answer::to(request.json(&json!({ "repository": name, "names": [pattern] }))).await.json();
+        assert_eq!([&answer["failures"], &answer["warnings"]], [&json!([]); 2]);
+        mesh.until("it is listed again", async || wait::equal(repository.listed().await, listed.clone()))
+            .await;
+        assert!(repository.serves(1, "undone").await);
+    };
+    for minor in [1, 2] {
+        repository.upload(minor, "undone").await.ok();
+    }
+    repository.delete(1).await.ok();
+    let deleted = deletions().await;
+    assert_eq!(deleted.as_array().unwrap().len(), 1, "{deleted}");
+    undo(&deleted[0]["name"], vec![1, 2]).await;
+    assert_eq!(deletions().await, json!([]));
+
+    repository.delete_whole().await.ok();
+    undo(&json!("*"), vec![1, 2]).await;
 }

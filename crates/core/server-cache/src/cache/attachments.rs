@@ -73,7 +73,7 @@ impl Proxied {
     /// A failure does not keep the rest from being fetched: one signature may be enough.
     async fn fetch_with_indexes(&self, subject: Digest, needed: &Needed) -> Result<(), Miss> {
         let registry = &self.cache.registry;
-        if !self.cache.pulled_again(&self.local, &subject).await? {
+        if !self.pulled_again(&subject).await? {
             return Ok(()); // it was pushed before there was a cache
         }
         let stored = registry.manifest(&self.local, &subject.into()).await?;

@@ -50,7 +50,7 @@ impl Proxied {
             self.count("manifest", found.as_ref().map_or_else(Miss::outcome, |(_, outcome)| outcome));
             let (digest, outcome) = found?;
             if outcome == STALE {
-                self.cache.pulled_again(&self.local, &digest).await?;
+                self.pulled_again(&digest).await?;
             }
             self.complete_later(Occasion::Manifest(digest));
             Ok(digest)
@@ -115,7 +115,7 @@ impl Proxied {
         {
             return Ok(State::Stale(stored));
         }
-        self.cache.pulled_again(&self.local, &stored.digest).await?;
+        self.pulled_again(&stored.digest).await?;
         Ok(State::Current(stored.digest))
     }
 
@@ -211,7 +211,7 @@ impl Proxied {
         if self.stored(&manifest.digest.into()).await?.is_none() {
             self.cache.note_pull(&self.local, &manifest.digest).await?;
         } else {
-            self.cache.pulled_again(&self.local, &manifest.digest).await?;
+            self.pulled_again(&manifest.digest).await?;
         }
         let put = PutManifest {
             repository: self.local.clone(),

@@ -34,7 +34,7 @@ pub(super) async fn answer(
     if let Some(alias) = alias(call, caches, name).await? {
         *name = alias;
     }
-    let proxied = caches.of(name).and_then(|cache| cache.proxied(name));
+    let proxied = pulls::proxied(call, name);
     let Some(proxied) = proxied.filter(|_| !call.is_dry_run()) else { return Ok(None) };
     call.require(Action::Pull, name).await?;
     call.require_name(name)?;

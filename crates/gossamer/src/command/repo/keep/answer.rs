@@ -36,7 +36,7 @@ pub(super) fn sentences(beginning: &str, own: &KeepRule, answer: &Value) -> Stri
     let number = |key| answer.get(key).and_then(Value::as_u64).unwrap_or(0);
     if number("untagged") > 0 {
         text += &format!(
-            "\n{} images without a tag stay, and take {}. --untagged-for 7d deletes them after a week.",
+            "\nImages without a tag stay: {} now, with {}. --untagged-for 7d deletes them after a week.",
             number("untagged"),
             size::text(number("untagged_bytes"))
         );

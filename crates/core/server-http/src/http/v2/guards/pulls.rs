@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName};
 use gossamer_registry::StoredManifest;
-use gossamer_server_access::access::{Action, Purpose};
+use gossamer_server_access::access::{Action, Principal, Purpose};
 use gossamer_server_cache::cache::{Caches, Proxied};
+use gossamer_server_gateway::admission::guards::is_scanner;
 use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question, Refusal, Unguarded};
 use http::Method;
 use http::header::USER_AGENT;
@@ -187,6 +188,9 @@ pub(super) async fn may_write(call: &Call<'_>, repository: &RepositoryName) -> b
     call.holder_may(Action::Push, repository).await || call.holder_may(Action::Delete, repository).await
 }
 
-fn proxied(call: &Call<'_>, repository: &RepositoryName) -> Option<Proxied> {
-    call.parts.extensions.get::<Caches>()?.of(repository)?.proxied(repository)
+/// The repository of a cache, as this caller asks it.
+pub(in crate::http::v2) fn proxied(call: &Call<'_>, repository: &RepositoryName) -> Option<Proxied> {
+    let proxied = call.parts.extensions.get::<Caches>()?.of(repository)?.proxied(repository)?;
+    let is_scan = matches!(call.user(), Principal::Plugin(_)) || is_scanner(call.user());
+    Some(if is_scan && call.registry().replaces_scans() { proxied.without_use() } else { proxied })
 }

@@ -1,0 +1,219 @@
+//! A team gets out of its quota, undoes deletions, and sets clean-ups that do what it means.
+
+use gossamer_test_stores::Upstream;
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::oci::{Artifact, digest};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::Person;
+use crate::PROGRAMS;
+
+const INDEX: &str = "application/vnd.oci.image.index.v1+json";
+const NO_GRACE: &str = "registry.collection.grace_seconds = 0\n";
+
+/// The owner of the team `shop`.
+fn owner<'a>(mesh: &'a TestMesh, quota: &str) -> Person<'a> {
+    let admin = Person::admin(mesh);
+    let olga = admin.add_user("olga");
+    admin.run(&format!("team create shop --quota {quota}"));
+    admin.run("team add shop user/olga --role owner");
+    olga
+}
+
+fn image(fill: u8) -> Artifact {
+    Artifact {
+        config_type: "application/vnd.oci.image.config.v1+json",
+        layer_type: "application/vnd.oci.image.layer.v1.tar",
+        title: String::new(),
+        content: vec![fill; 10_000],
+    }
+}
+
+impl Person<'_> {
+    fn used(&self) -> u64 {
+        self.json("usage")["teams"][0]["bytes"].as_u64().unwrap()
+    }
+
+    fn deleted(&self, repository: &str) -> Vec<String> {
+        let listed = self.json(&format!("repo undo {repository}"));
+        let name = |deletion: &Value| deletion["name"].as_str().unwrap().to_owned();
+        let mut names: Vec<_> = listed["deleted"].as_array().unwrap().iter().map(name).collect();
+        names.sort();
+        names
+    }
+
+    async fn tags(&self, repository: &str) -> Value {
+        let answer = self.request(Method::GET, &format!("/v2/{repository}/tags/list")).send().await.unwrap();
+        answer.json::<Value>().await.unwrap()["tags"].take()
+    }
+
+    /// Standard output and standard error.
+    fn says(&self, command: &str) -> String {
+        let output = self.output(command);
+        assert!(output.status.success(), "{command}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_is_free() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
+    let olga = owner(&mesh, "30KiB");
+    let developer = Person::admin(&mesh).add_user("bob");
+    olga.run("team add shop user/bob --role developer");
+    for (name, fill) in [("a", b'a'), ("b", b'b'), ("c", b'c')] {
+        std::fs::write(mesh.path(name), vec![fill; 12_000]).unwrap();
+    }
+    olga.run("push static --repo shop a b");
+    let full = olga.used();
+    olga.is_refused("push static --repo shop c", "quota");
+    olga.run("package delete static/shop a");
+    assert!(olga.used() <= full - 12_000);
+    olga.run("push static --repo shop c");
+
+    assert_eq!(olga.deleted("static/shop"), ["a"]);
+    developer.is_refused("repo undo static/shop a", "delete");
+    olga.is_refused("repo undo static/shop a", "quota");
+    olga.is_refused("repo undo static/shop d", "d is not among");
+    olga.run("package delete static/shop c --forever");
+    olga.run("repo undo static/shop a");
+    assert_eq!(olga.used(), full);
+    assert_eq!(olga.status(Method::GET, "/artifacts/static/shop/file/a").await, 200);
+    assert_eq!(olga.deleted("static/shop"), [""; 0]);
+
+    olga.run("package delete static/shop a");
+    std::fs::write(mesh.path("a"), "newer").unwrap();
+    olga.run("push static --repo shop a");
+    olga.is_refused("repo undo static/shop a", "is not overwritten");
+
+    olga.run("repo delete static/shop --yes");
+    assert_eq!(olga.used(), 0);
+    olga.run("repo undo static/shop *");
+    let served = olga.request(Method::GET, "/artifacts/static/shop/file/a").send().await.unwrap();
+    assert_eq!(served.text().await.unwrap(), "newer");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let olga = owner(&mesh, "1MiB");
+    let [copied, single] = [b'c', b's'].map(image);
+    mesh.push("shop/web", "copied", &copied).await;
+    olga.run("repo snapshot shop/web shop/frozen");
+    mesh.push("shop/web", "single", &single).await;
+
+    assert!(olga.run("repo delete shop/web:copied --yes --forever").contains("still have it: shop/frozen."));
+    olga.run("repo delete shop/web:single --yes");
+    assert!(!olga.run("repo delete shop/web:single --yes --forever").contains("still have it"));
+    assert_eq!(olga.deleted("shop/web"), [""; 0]);
+    let is_stored = |artifact: &Artifact| {
+        let hex = digest(&artifact.content).split_off("sha256:".len());
+        let found = gossamer_tests::tool::output(
+            std::process::Command::new("find").arg(mesh.path("")).args(["-name", &format!("*{}", &hex[8..])]),
+        );
+        !found.stdout.is_empty()
+    };
+    assert_eq!([&copied, &single].map(is_stored), [true, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_counts_platforms_with_their_index_and_removes_untagged_images_on_request() {
+    let mesh = TestMesh::start_private(PROGRAMS, NO_GRACE, "").await;
+    let olga = owner(&mesh, "1MiB");
+    for release in 1..=3 {
+        let platform = image(release);
+        let manifest = platform.manifest();
+        let digest = mesh.push("shop/web", &format!("{release}.0-amd64"), &platform).await;
+        let size = manifest.to_string().len();
+        let platforms = [json!({ "mediaType": manifest["mediaType"], "digest": digest, "size": size })];
+        let index = json!({ "schemaVersion": 2, "mediaType": INDEX, "manifests": platforms });
+        let put = olga.request(Method::PUT, &format!("/v2/shop/web/manifests/{release}.0"));
+        put.header("content-type", INDEX)
+            .body(index.to_string())
+            .send()
+            .await
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+    assert!(!olga.run("repo keep shop/web 1 --protect >=1.0 --dry-run").contains("Would delete"));
+    assert!(olga.says("repo keep shop/web 1 --protect 1.x --dry-run").contains("protects nothing"));
+    olga.run("repo keep shop/web 2 --yes");
+    assert_eq!(olga.tags("shop/web").await, json!(["2.0", "2.0-amd64", "3.0", "3.0-amd64"]));
+    olga.run("repo keep shop/web 0");
+    olga.run("repo undo shop/web 1.0*");
+    assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
+
+    let replaced = mesh.push("shop/app", "latest", &image(b'a')).await;
+    mesh.push("shop/app", "latest", &image(b'b')).await;
+    assert!(olga.run("repo keep shop/app 1 --yes").contains("without a tag stay: 1 now"));
+    olga.run("repo keep shop/app --untagged-for 1d --yes");
+    let path = format!("/v2/shop/app/manifests/{replaced}");
+    assert_eq!(olga.status(Method::GET, &path).await, 200);
+    let is_deleted = async || olga.run("repo keep shop/app --untagged-for 1s --yes").contains(&replaced);
+    mesh.until("it has been without a tag for a second", is_deleted).await;
+    assert_eq!(
+        (olga.status(Method::GET, &path).await, olga.tags("shop/app").await),
+        (404, json!(["latest"]))
+    );
+    olga.run(&format!("repo undo shop/app@{replaced}"));
+    assert_eq!(olga.status(Method::GET, &path).await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_most_specific_rule_applies_also_to_a_new_repository() {
+    let mesh = TestMesh::start_private(PROGRAMS, NO_GRACE, "").await.plugin("static").await;
+    let olga = owner(&mesh, "1MiB");
+    olga.is_refused("repo keep ** 1 --yes", "administrator");
+    olga.run("repo keep team:shop 1 --yes");
+    olga.run("repo keep shop/ci/** 2 --yes");
+    for repository in ["shop/web", "shop/ci/web", "shop/ci/own", "other"] {
+        for tag in ["a", "b", "c", "d"] {
+            assert_eq!(Person::admin(&mesh).push(repository, tag, tag).await, 201);
+        }
+    }
+    olga.run("repo keep shop/ci/own 3 --yes");
+    Person::admin(&mesh).run("gc --force");
+    for (repository, kept) in [("shop/web", 1), ("shop/ci/web", 2), ("shop/ci/own", 3), ("other", 4)] {
+        assert_eq!(
+            Person::admin(&mesh).tags(repository).await.as_array().unwrap().len(),
+            kept,
+            "{repository}"
+        );
+    }
+    assert!(olga.run("repo keep shop/ci/web").contains("by the rule of shop/ci/**"));
+    olga.is_refused("repo keep shop/ci/own 0", "--yes");
+
+    for name in ["app-1.1.tar", "app-1.2.tar"] {
+        std::fs::write(mesh.path(name), name).unwrap();
+    }
+    olga.run("push static --repo shop app-1.1.tar app-1.2.tar");
+    let status = async |name| olga.status(Method::GET, &format!("/artifacts/static/shop/file/{name}")).await;
+    mesh.until("the team's rule is applied", async || status("app-1.1.tar").await == 404).await;
+    assert_eq!(status("app-1.2.tar").await, 200);
+    assert!(olga.run("repo undo static/shop").contains("clean-up"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cache_above_its_quota_passes_files_on() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("maven").await;
+    let olga = owner(&mesh, "8KiB");
+    let upstream = Upstream::start();
+    let large = image(b'l');
+    upstream.put("org/a/1/a-1.jar", large.content.clone());
+    upstream.put("v2/", "{}");
+    upstream.put("v2/app/manifests/1", large.manifest().to_string());
+    upstream.put(&format!("v2/app/blobs/{}", digest(&large.content)), large.content.clone());
+    for cache in ["maven/shop", "shop/hub"] {
+        let set = format!("repo set {cache} --upstream {} --upstream-allow 127.0.0.0/8", upstream.url(""));
+        Person::admin(&mesh).run(&set);
+    }
+    assert_eq!(olga.status(Method::GET, "/v2/shop/hub/app/manifests/1").await, 200);
+    let layer = format!("/v2/shop/hub/app/blobs/{}", digest(&large.content));
+    for path in ["/artifacts/maven/shop/org/a/1/a-1.jar", &layer] {
+        let answer = olga.request(Method::GET, path).send().await.unwrap();
+        assert_eq!(answer.error_for_status().unwrap().bytes().await.unwrap(), large.content, "{path}");
+    }
+    assert!(olga.used() < 8_192);
+}
