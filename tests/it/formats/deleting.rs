@@ -6,7 +6,7 @@ use super::scans::world;
 /// sam owns the team `shop`. `publish VERSION` publishes 50 kB with npm.
 const SHOP: &str = r#"
 owner() { GOSSAMER_TOKEN=sam:a-long-password gossamer "$@"; }
-npm() { command npm "$@" --registry http://$HERE/artifacts/npm/shop/ --//$HERE/:_auth=$(printf sam:a-long-password | base64); }
+npm() { command npm "$@" --registry http://$HERE/artifacts/npm/shop/ --//$HERE/artifacts/npm/shop/:_auth=$(printf sam:a-long-password | base64); }
 publish() {
     mkdir -p ui; head -c 50000 /dev/urandom >ui/data; echo "{\"name\":\"ui\",\"version\":\"$1\"}" >ui/package.json
     npm publish ./ui
@@ -37,7 +37,7 @@ fn an_owner_gets_out_of_the_quota_and_undoes_the_deletion_of_a_package_and_a_sig
 #[test]
 fn a_scan_replaces_the_earlier_one_of_its_key() {
     let Some(world) = world(&[], &[]) else { return };
-    world.sh("admin repo set '**' --scanner stranger.pub --scanner release.pub; build $HERE/app:1");
+    world.sh("admin adopt default scans; admin repo set '**' --scanner stranger.pub --scanner release.pub; build $HERE/app:1");
     let image = world.sh("inspect app:1 | sha256sum | cut -c-64");
     let scan = |key: &str, day: u8| {
         let metadata = serde_json::json!({ "scanFinishedOn": format!("2026-01-0{day}T00:00:00Z") });

@@ -72,12 +72,13 @@ async fn deleting_a_tag_leaves_its_image_and_says_so() {
     mesh.push("shop/web", "latest", &image("1")).await;
     refuses(&mesh, "repo delete shop/web:v1", "--yes");
     refuses(&mesh, "repo delete shop/web:v2 --yes", "shop/web has no tag v2");
-    refuses(&mesh, &format!("repo delete shop/web@{digest} --yes"), "without a host or a digest");
+    refuses(&mesh, &format!("repo delete shop/web@{digest}"), "--yes");
+    refuses(&mesh, "repo delete localhost:5000/shop/web --yes", "without a host");
 
     let said: Value =
         serde_json::from_str(&run(&mesh, "repo delete shop/web:v1 --yes --output json")).unwrap();
     assert_eq!(said, json!({ "deleted": "shop/web:v1", "digest": digest, "remaining_tags": ["latest"] }));
-    assert!(run(&mesh, "repo delete shop/web:latest --yes").contains(&format!("stays as shop/web@{digest}")));
+    assert!(run(&mesh, "repo delete shop/web:latest --yes").contains(&format!("repo delete shop/web@{digest}")));
     assert_eq!(mesh.api("/v2/shop/web/tags/list").await["tags"], json!([]));
     assert_eq!(mesh.get(&format!("/v2/shop/web/manifests/{digest}")).await.status(), StatusCode::OK);
 }

@@ -58,7 +58,7 @@ impl Person<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_is_free() {
-    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
+    let mesh = TestMesh::start_private(PROGRAMS, "safe_defaults = true\n", "").await.plugin("static").await;
     let olga = owner(&mesh, "30KiB");
     let developer = Person::admin(&mesh).add_user("bob");
     olga.run("team add shop user/bob --role developer");
@@ -201,7 +201,7 @@ async fn a_cache_above_its_quota_passes_files_on() {
     let olga = owner(&mesh, "8KiB");
     let upstream = Upstream::start();
     let large = image(b'l');
-    upstream.put("org/a/1/a-1.jar", large.content.clone());
+    upstream.put("org/a/1/a-1.bin", large.content.clone());
     upstream.put("v2/", "{}");
     upstream.put("v2/app/manifests/1", large.manifest().to_string());
     upstream.put(&format!("v2/app/blobs/{}", digest(&large.content)), large.content.clone());
@@ -211,7 +211,7 @@ async fn a_cache_above_its_quota_passes_files_on() {
     }
     assert_eq!(olga.status(Method::GET, "/v2/shop/hub/app/manifests/1").await, 200);
     let layer = format!("/v2/shop/hub/app/blobs/{}", digest(&large.content));
-    for path in ["/artifacts/maven/shop/org/a/1/a-1.jar", &layer] {
+    for path in ["/artifacts/maven/shop/org/a/1/a-1.bin", &layer] {
         let answer = olga.request(Method::GET, path).send().await.unwrap();
         assert_eq!(answer.error_for_status().unwrap().bytes().await.unwrap(), large.content, "{path}");
     }

@@ -88,15 +88,13 @@ impl Registry {
         self.inner.rule_source.get().is_some_and(|source| source.keeps_deleted())
     }
 
-    /// Removes the records that are older than these times.
-    pub(crate) async fn expire_deletions(
-        &self,
-        upkeep: OffsetDateTime,
-        others: OffsetDateTime,
-    ) -> Result<(), Error> {
-        for (by, before) in
-            [(DeletedBy::Upkeep, upkeep), (DeletedBy::User, others), (DeletedBy::Rule, others)]
-        {
+    /// Removes the records whose blobs may go. Those of rules stay for a week, so that `gc --undo` can say what is lost.
+    pub(crate) async fn expire_deletions(&self, horizon: Horizon, now: OffsetDateTime) -> Result<(), Error> {
+        for (by, before) in [
+            (DeletedBy::Upkeep, horizon.upkeep),
+            (DeletedBy::User, horizon.deleted),
+            (DeletedBy::Rule, horizon.deleted.min(now - UNDO_MAX)),
+        ] {
             while self.inner.catalog.apply(Change::Deleted(DeletedChange::Expire { by, before })).await?.count
                 > 0
             {}

@@ -245,7 +245,7 @@ impl<'r> Run<'r> {
     ) -> Result<(), Error> {
         self.blobs(done).await?;
         self.registry.collect_orphans(orphans, done).await?;
-        self.registry.expire_deletions(self.before, self.deleted_before.min(self.now - UNDO_MAX)).await?;
+        self.registry.expire_deletions(self.horizon(), self.now).await?;
         self.contents().await?;
         for repository in repositories {
             self.remove_from(repository, done).await?;

@@ -268,12 +268,18 @@ async fn the_content_of_a_manifest_is_deleted_with_the_last_reference_to_it() {
         let head = *registry.events_head().borrow();
         registry.trim(head, Vec::new()).await.unwrap();
     };
+    let collect = async || {
+        let at_once = crate::CollectionOptions { grace_seconds: Some(0), ..Default::default() };
+        registry.collect_with(at_once).await.unwrap();
+    };
     let digest = fixture.image("a", "v1", b"one").await.digest;
     fixture.image("b", "v1", b"one").await;
     registry.delete_manifest(&name("a"), &digest, author()).await.unwrap();
+    collect().await;
     trim().await;
     assert_eq!(contents(), 1, "the other repository still has it");
     registry.delete_manifest(&name("b"), &digest, author()).await.unwrap();
+    collect().await;
     assert_eq!(contents(), 1, "it is the payload of an event");
     trim().await;
     assert_eq!(contents(), 0);
@@ -282,6 +288,8 @@ async fn the_content_of_a_manifest_is_deleted_with_the_last_reference_to_it() {
     trim().await;
     registry.delete_repository(&name("a"), author()).await.unwrap();
     registry.collect(false).await.unwrap();
+    assert_eq!(contents(), 1, "an undo needs it");
+    collect().await;
     assert_eq!(contents(), 0);
 }
 

@@ -241,11 +241,10 @@ async fn a_commit_changes_all_or_nothing_and_has_one_event_for_each_tag() {
     assert_eq!(written.moves.iter().map(Move::is_change).collect::<Vec<_>>(), [true, true, true, false]);
     let events = fixture.events().await;
     let actions: Vec<_> =
-        events[2..].iter().map(|event| (event.action, event.tag.clone().unwrap())).collect();
-    assert_eq!(
-        actions,
-        [(Action::ManifestPut, tag("a")), (Action::ManifestPut, tag("c")), (Action::TagDelete, tag("b"))]
-    );
+        events[2..].iter().map(|event| (event.action, event.tag.clone())).collect();
+    let of_tags = [(Action::ManifestPut, "a"), (Action::ManifestPut, "c"), (Action::TagDelete, "b")];
+    assert_eq!(actions[..3], of_tags.map(|(action, file)| (action, Some(tag(file)))));
+    assert_eq!(actions[3..], [(Action::ManifestDelete, None), (Action::ManifestDelete, None)]);
     assert_eq!(written.sequence, events.last().map(|event| event.sequence));
     let second = fixture.commit("r", writes.clone()).await;
     assert!(matches!(second, Err(FileError::Unmet(Unmet::Change(0)))), "only one of two equal writers wins");
@@ -408,14 +407,13 @@ async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
         let kept = [
             "tagged",
             "indexed",
-            "signed",
-            "cosigned",
             "prefixed",
             "pushed again",
             "deletes are off",
             "by v2",
         ];
-        for file in ["replaced", "deleted"].iter().chain(&kept) {
+        let gone = ["replaced", "deleted", "signed", "cosigned"];
+        for file in gone.iter().chain(&kept) {
             fixture.store_files("r", &[file], file).await;
         }
         let manifest = |file: &str| put(file, file).put.unwrap().manifest;
@@ -451,10 +449,10 @@ async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
 
         let blobs = fixture.files("blobs");
         fixture.collect_all().await;
-        for file in ["replaced", "deleted"].iter().chain(&kept) {
+        for file in gone.iter().chain(&kept) {
             assert_eq!(fixture.has_manifest("r", manifest(file).digest).await, kept.contains(file), "{file}");
         }
-        assert_eq!(fixture.files("blobs"), blobs - 2);
+        assert_eq!(fixture.files("blobs"), blobs - 4);
         assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0);
         crate::quota::tests::check_usage(&fixture, "r").await;
     }

@@ -112,9 +112,9 @@ async fn referrers_are_listed_filtered_and_forgotten() {
 
     fixture.registry.delete_manifest(&name("r"), &digests[0], author()).await.unwrap();
     assert!(list("r", Some("application/vnd.sbom"), Page::default()).await.items.is_empty());
-    // A deleted subject keeps its referrers, which never needed it.
-    fixture.registry.delete_manifest(&name("r"), &about, author()).await.unwrap();
     assert_eq!(list("r", None, Page::default()).await.items.len(), 2);
+    fixture.registry.delete_manifest(&name("r"), &about, author()).await.unwrap();
+    assert!(list("r", None, Page::default()).await.items.is_empty(), "they go with their subject");
     let nobody = Digest::sha256(b"nobody");
     let none = fixture.registry.referrers(&name("r"), &nobody, None, &Page::default()).await.unwrap();
     assert!(none.items.is_empty());

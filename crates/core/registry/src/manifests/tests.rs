@@ -140,8 +140,8 @@ async fn a_deleted_repository_is_gone_and_can_be_created_again() {
     fixture.registry.delete_repository(&name("a"), author()).await.unwrap();
     assert_eq!(found(&fixture, "v1").await, None);
     assert_eq!(found(&fixture, &first.to_string()).await, None);
-    let refused = fixture.put("a", "v1", IMAGE, &image(b"layer")).await;
-    assert!(matches!(refused, Err(Error::ManifestBlobUnknown(_))), "its blobs are removed, too: {refused:?}");
+    let layer = fixture.registry.blob(&name("a"), &Digest::sha256(b"layer")).await;
+    assert!(matches!(layer, Err(Error::BlobUnknown(_))), "its blobs are removed, too");
     fixture.image("a", "v1", b"layer").await;
     assert_eq!(found(&fixture, "v1").await, Some(first));
     let events = fixture.events().await;

@@ -406,7 +406,8 @@ impl Inventory {
             !needed.contains(digest)
                 && (freed.contains(digest) || self.is_past_grace(*linked, *touched, grace))
         });
-        blobs.map(|(digest, ..)| *digest).collect()
+        // In the order in which they are removed.
+        blobs.map(|(digest, ..)| *digest).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Whether no push can be about to reference the blob.

@@ -10,11 +10,15 @@ use crate::catalog::sql_catalog::SqlCatalog;
 use crate::index::Index;
 
 /// Tables that are not copied, and the log, which is a single row.
-const LEFT_BEHIND: [&str; 14] = [
+const LEFT_BEHIND: [&str; 18] = [
     "binding",
     "blobs",
     "collected",
     "confirmations",
+    "deleted_manifests",
+    "deleted_references",
+    "deleted_repository",
+    "deleted_tags",
     "leases",
     "log",
     "orphans",

@@ -53,7 +53,7 @@ async fn only_the_rule_of_a_cache_reaches_below_its_name_and_each_is_undone_by_i
 
 #[tokio::test]
 async fn an_undo_brings_back_a_file_with_its_signature_and_removes_what_kept_its_name() {
-    let fixture = Fixture::with(at_once).await;
+    let fixture = Fixture::new().await;
     let registry = &fixture.registry;
     fixture.store_files(PART, &["old", "taken"], "x").await;
     fixture.store_files(PART, &["new"], "y").await;
@@ -61,7 +61,7 @@ async fn an_undo_brings_back_a_file_with_its_signature_and_removes_what_kept_its
     let signature = fixture.image(PART, &format!("sha256-{}.sig", old.hex()), b"signature").await.digest;
     let is_signed = async || registry.manifest(&name(PART), &signature.into()).await.is_ok();
 
-    let writes = vec![delete("old"), put("old.gone", "y"), delete("taken"), put("taken.gone", "y")];
+    let writes = vec![delete("old"), put("old.gone", ""), delete("taken"), put("taken.gone", "")];
     clean_up::scope(Some(0), fixture.commit(PART, writes)).await.unwrap();
     assert!(!is_signed().await);
     fixture.store_files(PART, &["taken"], "y").await;

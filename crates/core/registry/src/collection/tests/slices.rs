@@ -1,6 +1,7 @@
 //! Tests of rules that remove more than one transaction may.
 
 use super::*;
+use crate::Item;
 use crate::catalog::{Change, CollectionChange, Expire};
 use crate::files::tests::{put, tag};
 use crate::testing::{digest_of, stamp};
@@ -28,7 +29,8 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
         let expire = Expire { repository: name("a"), expiry, rules: rules.clone(), stamp: stamp.clone() };
         let applied =
             catalog.apply(Change::Collection(CollectionChange::Expire(Box::new(expire)))).await.unwrap();
-        assert!((1..=129).contains(&applied.removals.len()), "{}", applied.removals.len());
+        let count = applied.removals.iter().filter(|removal| !matches!(removal.item, Item::Blob(_))).count();
+        assert!((1..=129).contains(&count), "{count}");
         let usage = catalog.usage(None).unwrap();
         assert_eq!(usage.tags, usage.manifests);
         applied.expiry

@@ -102,14 +102,15 @@ async fn a_commit_takes_few_round_trips_however_many_changes_it_has() {
     fixture.store_files("r", &["first"], "x").await;
     assert_eq!(cost(&fixture, "r", vec![put("one", "x")]), (3, 16));
     let each = |write: fn(&str) -> Write| (0..1_000).map(|number| write(&number.to_string())).collect();
-    for (repository, writes, statements_each) in [
-        ("r", each(|file| Write { expected: Some(Expected::AbsentOrSame), ..put(file, "x") }), 9),
-        ("copies", each(|file| copy(file, "x", "r")), 9),
-        ("r", each(|file| put(file, "")), 11),
-        ("r", each(delete), 4),
+    // The last two also remove and record the manifests that the files had.
+    for (repository, writes, trips_max, statements_each) in [
+        ("r", each(|file| Write { expected: Some(Expected::AbsentOrSame), ..put(file, "x") }), 11, 9),
+        ("copies", each(|file| copy(file, "x", "r")), 11, 9),
+        ("r", each(|file| put(file, "")), 14, 20),
+        ("r", each(delete), 14, 15),
     ] {
         let (trips, statements) = cost(&fixture, repository, writes);
-        assert!(trips <= 11 && statements <= statements_each * 1_000 + 20, "{trips} and {statements}");
+        assert!(trips <= trips_max && statements <= statements_each * 1_000 + 20, "{trips} and {statements}");
     }
     assert_eq!(fixture.names("r").await, ["first", "one"]);
     assert_eq!(fixture.names("copies").await.len(), 1_000);
