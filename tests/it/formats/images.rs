@@ -78,7 +78,9 @@ async fn deleting_a_tag_leaves_its_image_and_says_so() {
     let said: Value =
         serde_json::from_str(&run(&mesh, "repo delete shop/web:v1 --yes --output json")).unwrap();
     assert_eq!(said, json!({ "deleted": "shop/web:v1", "digest": digest, "remaining_tags": ["latest"] }));
-    assert!(run(&mesh, "repo delete shop/web:latest --yes").contains(&format!("repo delete shop/web@{digest}")));
+    assert!(
+        run(&mesh, "repo delete shop/web:latest --yes").contains(&format!("repo delete shop/web@{digest}"))
+    );
     assert_eq!(mesh.api("/v2/shop/web/tags/list").await["tags"], json!([]));
     assert_eq!(mesh.get(&format!("/v2/shop/web/manifests/{digest}")).await.status(), StatusCode::OK);
 }

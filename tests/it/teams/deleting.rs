@@ -96,7 +96,7 @@ async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
-    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
     let olga = owner(&mesh, "1MiB");
     let [copied, single] = [b'c', b's'].map(image);
     mesh.push("shop/web", "copied", &copied).await;
@@ -107,6 +107,12 @@ async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
     olga.run("repo delete shop/web:single --yes");
     assert!(!olga.run("repo delete shop/web:single --yes --forever").contains("still have it"));
     assert_eq!(olga.deleted("shop/web"), [""; 0]);
+    let overwritten = Artifact::file("config", "a secret");
+    for content in ["a secret", "harmless"] {
+        std::fs::write(mesh.path("config"), content).unwrap();
+        olga.run("push static --repo shop config");
+    }
+    olga.run("package delete static/shop config --forever");
     let is_stored = |artifact: &Artifact| {
         let hex = digest(&artifact.content).split_off("sha256:".len());
         let found = gossamer_tests::tool::output(
@@ -114,7 +120,7 @@ async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
         );
         !found.stdout.is_empty()
     };
-    assert_eq!([&copied, &single].map(is_stored), [true, false]);
+    assert_eq!([&copied, &single, &overwritten].map(is_stored), [true, false, false]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,7 +145,10 @@ async fn a_rule_counts_platforms_with_their_index_and_removes_untagged_images_on
     }
     assert!(!olga.run("repo keep shop/web 1 --protect >=1.0 --dry-run").contains("Would delete"));
     assert!(olga.says("repo keep shop/web 1 --protect 1.x --dry-run").contains("protects nothing"));
-    olga.run("repo keep shop/web 2 --yes");
+    olga.run("repo keep shop/web 2 --protect >=3.1 --yes");
+    let admin = Person::admin(&mesh);
+    std::fs::write(mesh.path("all.toml"), admin.run("export")).unwrap();
+    assert_eq!(admin.run("apply -f all.toml"), "Nothing to change.\n");
     assert_eq!(olga.tags("shop/web").await, json!(["2.0", "2.0-amd64", "3.0", "3.0-amd64"]));
     olga.run("repo keep shop/web 0");
     olga.run("repo undo shop/web 1.0*");

@@ -92,8 +92,12 @@ impl KeepRules {
             Scope::Team(team) => (self.teams.owner(repository)?.team.as_str() == team).then_some((1, 0)),
             Scope::Pattern(pattern) | Scope::Repository(pattern) => {
                 let length = pattern.trim_start_matches("artifacts/").replace('*', "").len();
-                let is_of_team = self.teams.owner(pattern).is_some();
-                names_repository(pattern, repository).then_some((if is_of_team { 2 } else { 0 }, length))
+                let team_of = |name| self.teams.owner(name).map(|share| &share.team);
+                let team = team_of(pattern);
+                // A wildcard in place of the format can also match a repository that is nested in another team's.
+                let applies =
+                    names_repository(pattern, repository) && (team.is_none() || team == team_of(repository));
+                applies.then_some((if team.is_some() { 2 } else { 0 }, length))
             }
         };
         let ranked = self.wide.iter().filter_map(|(name, rule)| Some((rank(name)?, name, rule)));

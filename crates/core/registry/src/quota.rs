@@ -13,6 +13,7 @@ use crate::Error;
 use teams::{TeamLimit, TeamShares};
 
 /// How far a format's settings may exceed a quota, so that a cache which has filled it can still be taken offline.
+/// Plugins before 0.4.0 need this, since they do not say that a change adds no content.
 const ROOM_FOR_SETTINGS: Usage = Usage { bytes: 64 << 10, manifests: 16, tags: 4 };
 
 /// A joint limit for several repositories. Omitted values are unlimited.

@@ -25,11 +25,17 @@ pub(crate) trait DeletedCatalog {
         digest: &Digest,
     ) -> Result<Option<StoredBlob>, Error>;
 
-    /// For each repository, the bytes of the blobs that only its deletions keep.
-    fn deleted_bytes(&self) -> Result<Vec<(RepositoryName, u64)>, Error>;
+    /// For each repository, the bytes of the blobs that only its deletions keep, and what upkeep has taken before
+    /// `replaced`.
+    fn deleted_bytes(&self, replaced: OffsetDateTime) -> Result<Vec<(RepositoryName, u64)>, Error>;
 
-    /// The first deletions to give up, of one repository or of all. None of them has gone with another.
-    fn oldest_deletions(&self, repository: Option<&RepositoryName>) -> Result<Vec<Oldest>, Error>;
+    /// The first deletions to give up, of one repository or of all. None of them has gone with another, or by upkeep
+    /// since `replaced`.
+    fn oldest_deletions(
+        &self,
+        repository: Option<&RepositoryName>,
+        replaced: OffsetDateTime,
+    ) -> Result<Vec<Oldest>, Error>;
 
     /// The number of blobs that can leave the store, and that upkeep has replaced.
     fn count_replaced_blobs(&self, horizon: Horizon) -> Result<u64, Error>;

@@ -68,8 +68,8 @@ impl Registry {
         };
         let keep_rules = self.rules_to_collect_by(&mut planned.warnings).await?;
         let mut run = Run::new(self, policy, keep_rules);
-        if self.keeps_deleted() && options.grace_seconds != Some(0) {
-            run.deleted_before = run.before.min(run.now - UNDO_MAX);
+        if options.grace_seconds != Some(0) {
+            run.deleted_before = run.end_of_undo().await?;
         }
         planned.report.dry_run = true;
         run.blobs(&mut planned).await?;
@@ -170,6 +170,15 @@ impl<'r> Run<'r> {
         let now = OffsetDateTime::now_utc();
         let before = now.saturating_sub(policy.grace());
         Self { registry, policy, keep_rules, now, before, deleted_before: before }
+    }
+
+    /// What was deleted before this time is given up. A rule's `untagged_days` keeps deleted files for that long.
+    async fn end_of_undo(&self) -> Result<OffsetDateTime, Error> {
+        let of_plugins = "artifacts".parse().map_err(|error| Error::Catalog(Box::new(error)))?;
+        let parts = self.registry.query(move |catalog| catalog.with_deletions(&of_plugins)).await?;
+        let by_rules = parts.iter().map(|part| self.policy.replaced_before(part, self.now));
+        let by_default = self.registry.keeps_deleted().then(|| self.now - UNDO_MAX);
+        Ok(by_rules.chain(by_default).fold(self.before, OffsetDateTime::min))
     }
 
     fn horizon(&self) -> Horizon {

@@ -32,22 +32,42 @@ impl Registry {
         self.missing_bytes() > 0
     }
 
-    /// Gives up what exceeds the quotas or the disk.
+    /// Gives up what exceeds the quotas, and only then what exceeds the disk, so that no team pays for another.
     pub async fn limit_deleted(&self) -> Result<(), Error> {
+        // Downloads and pushes in progress may need what was replaced or set aside within the grace period.
+        let replaced = OffsetDateTime::now_utc().saturating_sub(self.inner.collection.grace());
+        if !self.exceeded_shares(replaced).await?.is_empty() && self.lease(LEASE, LEASE_LASTS).await? {
+            for share in self.exceeded_shares(replaced).await? {
+                self.limit_share(share, replaced).await?;
+            }
+            self.end_lease(LEASE).await?;
+        }
         while self.lacks_room_for_deleted() {
-            let oldest = self.query(|catalog| catalog.oldest_deletions(None)).await?;
+            let oldest =
+                self.query(|catalog| catalog.oldest_deletions(None, OffsetDateTime::now_utc())).await?;
             if oldest.is_empty() {
                 break;
             }
-            self.give_up(&oldest, self.missing_bytes(), OffsetDateTime::now_utc()).await?;
+            self.give_up(&oldest, self.missing_bytes()).await?;
         }
-        if self.exceeded_shares().await?.is_empty() || !self.lease(LEASE, LEASE_LASTS).await? {
-            return Ok(());
+        Ok(())
+    }
+
+    /// Gives up what uploads have replaced in the repository and, if `is_whole`, all its deletions. Returns whether
+    /// there was anything.
+    pub async fn forget_rest(&self, repository: &RepositoryName, is_whole: bool) -> Result<bool, Error> {
+        let now = OffsetDateTime::now_utc();
+        let mut has_any = false;
+        loop {
+            let name = repository.clone();
+            let mut oldest = self.query(move |catalog| catalog.oldest_deletions(Some(&name), now)).await?;
+            oldest.retain(|deleted| is_whole || !deleted.is_undoable);
+            if oldest.is_empty() {
+                return Ok(has_any);
+            }
+            has_any = true;
+            self.forget(repository, &Vec::from_iter(oldest.iter().map(|deleted| deleted.manifest))).await?;
         }
-        for share in self.exceeded_shares().await? {
-            self.limit_share(share).await?;
-        }
-        self.end_lease(LEASE).await
     }
 }
 
@@ -57,12 +77,12 @@ impl Registry {
         if is_on_disk { self.inner.files.reserve().missing_for_undo() } else { 0 }
     }
 
-    async fn exceeded_shares(&self) -> Result<Vec<Share>, Error> {
+    async fn exceeded_shares(&self, replaced: OffsetDateTime) -> Result<Vec<Share>, Error> {
         if !self.inner.quotas.has_bytes() {
             return Ok(Vec::new());
         }
         let mut shares = BTreeMap::<_, Share>::new();
-        for (repository, bytes) in self.query(|catalog| catalog.deleted_bytes()).await? {
+        for (repository, bytes) in self.query(move |catalog| catalog.deleted_bytes(replaced)).await? {
             for limit in self.inner.quotas.of(&repository) {
                 let Some(most) = limit.quota.bytes else { continue };
                 let share = shares.entry((limit.team.is_some(), limit.quota.label())).or_default();
@@ -74,14 +94,18 @@ impl Registry {
         Ok(shares.into_values().filter(|share| share.bytes > share.limit).collect())
     }
 
-    async fn limit_share(&self, Share { limit, bytes, repositories }: Share) -> Result<(), Error> {
+    async fn limit_share(
+        &self,
+        Share { limit, bytes, repositories }: Share,
+        replaced: OffsetDateTime,
+    ) -> Result<(), Error> {
         let mut excess = bytes - limit;
         while excess > 0 {
             let repositories = repositories.clone();
             let finding = self.query(move |catalog| {
                 let mut oldest = Vec::new();
                 for repository in &repositories {
-                    oldest.extend(catalog.oldest_deletions(Some(repository))?);
+                    oldest.extend(catalog.oldest_deletions(Some(repository), replaced)?);
                     oldest.sort();
                     oldest.truncate(SLICE);
                 }
@@ -91,15 +115,13 @@ impl Registry {
             if oldest.is_empty() {
                 break;
             }
-            // A backup in progress may still copy what was deleted within the grace period.
-            let before = OffsetDateTime::now_utc().saturating_sub(self.inner.collection.grace());
-            excess = excess.saturating_sub(self.give_up(&oldest, excess, before).await?);
+            excess = excess.saturating_sub(self.give_up(&oldest, excess).await?);
         }
         Ok(())
     }
 
-    /// Stops once it has freed `bytes`, and returns what it has freed. Blobs that were dropped `before` leave the store.
-    async fn give_up(&self, oldest: &[Oldest], bytes: u64, before: OffsetDateTime) -> Result<u64, Error> {
+    /// Stops once it has freed `bytes`, and returns what it has freed. The blobs leave the store at once, or a quota would not bound it.
+    async fn give_up(&self, oldest: &[Oldest], bytes: u64) -> Result<u64, Error> {
         let mut freed = 0;
         for same in oldest.chunk_by(|one, other| one.repository == other.repository) {
             let Some(Oldest { repository, .. }) = same.first().filter(|_| freed < bytes) else { break };
@@ -110,7 +132,7 @@ impl Registry {
             info!(%repository, bytes = applied.count, "Gave up what was deleted or replaced, to make room");
             freed += applied.count;
             let blobs = applied.forgotten.into_iter().map(|(digest, _)| digest).collect();
-            self.remove_blobs(blobs, Horizon::of_forgotten(before)).await?;
+            self.remove_blobs(blobs, Horizon::of_forgotten(OffsetDateTime::now_utc())).await?;
         }
         Ok(freed)
     }

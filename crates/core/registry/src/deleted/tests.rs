@@ -11,8 +11,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::Deleted;
-use crate::clean_up::{KeepRules, RuleSource};
+use crate::clean_up::{KeepRule, KeepRules, RuleSource};
 use crate::files::tests::{delete, put, tag};
+use crate::quota::teams::{TeamShare, TeamShares};
 use crate::quota::tests::check_usage;
 use crate::testing::{Fixture, IMAGE, INDEX, author, descriptor, digest_of, image, name};
 use crate::{CollectionOptions, Config, Error, Quota};
@@ -223,11 +224,11 @@ async fn a_new_registry_keeps_deletions_within_the_quota_once_more_until_they_ar
         fixture.remove("a", &image).await;
     }
     fixture.registry.limit_deleted().await.unwrap();
+    assert!(!fixture.is_stored(&[2; 2_000]).await, "it waits for no collection");
     fixture.collect_within(None).await;
     let mut kept = fixture.deleted("a").await;
     kept.sort_by_key(|it| it.at);
     assert_eq!(Vec::from_iter(kept.iter().map(|it| it.tag.as_ref().unwrap().as_str())), ["v3", "v4"]);
-    assert!(!fixture.is_stored(&[2; 2_000]).await);
 
     fixture.image("copy", "v4", &[4; 2_000]).await;
     let keepers = fixture.registry.forget(&name("a"), &[kept[0].digest, kept[1].digest]).await.unwrap();
@@ -297,4 +298,44 @@ async fn after_any_pushes_deletions_and_undos_only_what_is_live_counts() {
         fixture.commit(PART, names.iter().map(|file| delete(file)).collect()).await.unwrap();
         assert_eq!(fixture.used().await, 0, "seed {seed}");
     }
+}
+
+#[test]
+fn a_teams_pattern_reaches_no_repository_of_another_team() {
+    let share = |team: &str| TeamShare {
+        team: name(team),
+        owned: vec![format!("artifacts/*/{team}/**").parse().unwrap()],
+        quota_bytes: None,
+    };
+    let mut rules =
+        KeepRules { teams: TeamShares::new(["shop", "bank"].map(share)).into(), ..KeepRules::default() };
+    rules.set("artifacts/**/shop/**", KeepRule::of_count(1));
+    assert!(rules.inherited("artifacts/npm/shop/a").is_some());
+    assert!(rules.inherited("artifacts/npm/bank/shop/a").is_none());
+}
+
+#[tokio::test]
+async fn an_undo_leaves_an_empty_file_that_only_came_with_the_deletion() {
+    let fixture = Fixture::new().await;
+    fixture.store_files(PART, &["a", "b"], "x").await;
+    let writes = vec![delete("a"), put("empty", ""), delete("b"), put("b.gone", "")];
+    fixture.commit(PART, writes).await.unwrap();
+    for deleted in fixture.deleted(PART).await {
+        fixture.undo(PART, &deleted).await.unwrap();
+    }
+    assert_eq!(fixture.names(PART).await, ["a", "b", "empty"]);
+}
+
+#[tokio::test]
+async fn the_untagged_days_of_a_rule_keep_deleted_files() {
+    let fixture = Fixture::with(|config| {
+        let rule = json!({ "repositories": "artifacts/.*", "untagged_days": 30 });
+        config.collection.rules = vec![serde_json::from_value(rule).unwrap()];
+        config.collection.grace_seconds = 0;
+    });
+    let fixture = fixture.await;
+    fixture.store_files(PART, &["a"], "content").await;
+    fixture.commit(PART, vec![delete("a")]).await.unwrap();
+    fixture.collect_within(None).await;
+    assert_eq!(fixture.deleted(PART).await.len(), 1);
 }

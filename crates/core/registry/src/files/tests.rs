@@ -240,8 +240,7 @@ async fn a_commit_changes_all_or_nothing_and_has_one_event_for_each_tag() {
     let written = fixture.commit("r", writes.clone()).await.unwrap();
     assert_eq!(written.moves.iter().map(Move::is_change).collect::<Vec<_>>(), [true, true, true, false]);
     let events = fixture.events().await;
-    let actions: Vec<_> =
-        events[2..].iter().map(|event| (event.action, event.tag.clone())).collect();
+    let actions: Vec<_> = events[2..].iter().map(|event| (event.action, event.tag.clone())).collect();
     let of_tags = [(Action::ManifestPut, "a"), (Action::ManifestPut, "c"), (Action::TagDelete, "b")];
     assert_eq!(actions[..3], of_tags.map(|(action, file)| (action, Some(tag(file)))));
     assert_eq!(actions[3..], [(Action::ManifestDelete, None), (Action::ManifestDelete, None)]);
@@ -404,14 +403,7 @@ async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
             config.collection.rules = serde_json::from_value(rules).unwrap();
         })
         .await;
-        let kept = [
-            "tagged",
-            "indexed",
-            "prefixed",
-            "pushed again",
-            "deletes are off",
-            "by v2",
-        ];
+        let kept = ["tagged", "indexed", "prefixed", "pushed again", "deletes are off", "by v2"];
         let gone = ["replaced", "deleted", "signed", "cosigned"];
         for file in gone.iter().chain(&kept) {
             fixture.store_files("r", &[file], file).await;

@@ -35,7 +35,9 @@ impl OwnRule {
                 && !self.keep.is_young(ages(pushed, last_download(inventory, digest), now))
                 && !self.keep.protects_image(inventory.repository.as_str(), "")
         };
-        let old = inventory.manifests.iter().filter(|(digest, pushed)| is_old(digest, **pushed));
+        // Signatures may be stored apart from their images. The others go with their subject.
+        let old = inventory.manifests.iter().filter(|(digest, _)| !inventory.subjects.contains_key(digest));
+        let old = old.filter(|(digest, pushed)| is_old(digest, **pushed));
         old.map(|(digest, _)| *digest).collect()
     }
 

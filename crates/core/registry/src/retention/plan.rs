@@ -375,11 +375,8 @@ impl Inventory {
     /// The manifests without a tag that belong to no other.
     fn untagged_images(&self) -> BTreeSet<Digest> {
         let tagged = self.tags.iter().map(|(_, digest, _)| digest);
-        let attached = self.subjects.iter().filter(|(_, subject)| self.manifests.contains_key(subject));
-        let others: BTreeSet<_> = tagged
-            .chain(self.references.values().flatten())
-            .chain(attached.map(|(digest, _)| digest))
-            .collect();
+        let others: BTreeSet<_> =
+            tagged.chain(self.references.values().flatten()).chain(self.subjects.keys()).collect();
         self.manifests.keys().filter(|digest| !others.contains(digest)).copied().collect()
     }
 

@@ -70,7 +70,7 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
 impl Named {
     /// None unless the pattern means it. A digest means one image, also one that lost the name earlier.
     pub(crate) fn narrowed(&self, pattern: &str) -> Option<Self> {
-        let has_digest = |row: &&Deleted| row.digest.to_string() == pattern;
+        let has_digest = |row: &&Deleted| self.stored.plugin().is_none() && row.digest.to_string() == pattern;
         let (rows, companions) = match self.rows.iter().find(has_digest) {
             Some(row) if row.is_taken || self.rows.first() != Some(row) => {
                 (vec![Deleted { tag: None, is_taken: false, ..row.clone() }], Vec::new())

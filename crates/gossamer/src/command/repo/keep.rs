@@ -103,6 +103,9 @@ pub(in crate::command) async fn check_for_old_images(
     if rule == KeepRule::default() {
         // Only who may set a rule is told of an inherited one.
         let tried = Keeper::Core(api, name).preview(&rule).await.unwrap_or_default();
+        if let Some(warning) = tried.get("warning").and_then(Value::as_str).filter(|_| are_dated) {
+            eprintln!("Warning: {} These images keep their dates.", crate::print::visible(warning));
+        }
         rule = answer::inherited(&tried).map_or(rule, |(_, rule)| rule);
     }
     if rule.keeps_all_versions() {
@@ -116,7 +119,7 @@ pub(in crate::command) async fn check_for_old_images(
     }
     ensure!(
         rule.versions.is_none() && rule.pre_releases.is_none(),
-        "{name} keeps only {rule}, and these images would count as the newest: first run `gossamer repo keep {name} 0`"
+        "{name} keeps only {rule}, and these images would count as the newest: first run `gossamer repo keep {name} --protect '*'`"
     );
     Ok(())
 }

@@ -91,8 +91,12 @@ pub(in crate::command) async fn forever(
     if deleted.as_ref().is_err_and(|error| !Failure::is_not_found(error)) {
         return deleted;
     }
+    let is_new = |deletion: &Deletion| !deletion.is_by_rule && !earlier.contains(deletion);
+    let is_named =
+        read(api, &[("repository", repository), ("name", name)]).await?.typed.deleted.iter().any(is_new);
     let mut names = read(api, &query).await?.typed.deleted;
-    names.retain(|deletion| name != "*" && !earlier.contains(deletion));
+    // Others may delete other versions at the same time.
+    names.retain(|deletion| !is_named && name != "*" && is_new(deletion));
     let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
     let request = api.request(Method::POST, &format!("{PATH}/drop"));
     let dropped =

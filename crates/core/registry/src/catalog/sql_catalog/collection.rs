@@ -58,7 +58,7 @@ impl CollectionCatalog for SqlCatalog {
         let sql = "SELECT repository, max(at) AS at FROM (
                 SELECT repository, at FROM deleted_manifests WHERE deleted_by = 'rule'
                 UNION ALL SELECT repository, at FROM deleted_tags WHERE deleted_by = 'rule') d
-            GROUP BY repository ORDER BY repository";
+            WHERE EXISTS (SELECT 1 FROM repositories r WHERE r.name = d.repository) GROUP BY repository ORDER BY repository";
         self.select(sql, params![], |row| Ok((parsed(row, "repository")?, time(row, "at")?)))
     }
 

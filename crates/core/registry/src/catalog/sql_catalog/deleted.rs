@@ -1,11 +1,12 @@
 //! Reads the records of deletions.
 
 use gossamer_oci::{Digest, RepositoryName};
+use time::OffsetDateTime;
 
 use super::{SqlCatalog, apply, read};
 use crate::Error;
 use crate::catalog::StoredBlob;
-use crate::catalog::column::{limit, maybe_parsed, parsed, time, unsigned};
+use crate::catalog::column::{limit, maybe_parsed, microseconds, parsed, time, unsigned};
 use crate::catalog::deleted::{DeletedCatalog, Horizon, Oldest};
 use crate::catalog::file_rows::text;
 use crate::catalog::sql::{self, Connection, Row, params};
@@ -37,27 +38,34 @@ impl DeletedCatalog for SqlCatalog {
         self.readers.with(|connection| apply::replaced_blob(connection, repository, digest))
     }
 
-    fn deleted_bytes(&self) -> Result<Vec<(RepositoryName, u64)>, Error> {
+    fn deleted_bytes(&self, replaced: OffsetDateTime) -> Result<Vec<(RepositoryName, u64)>, Error> {
         let sql = "SELECT h.repository, CAST(sum(b.size) AS BIGINT) AS bytes
-            FROM (SELECT DISTINCT repository, target FROM deleted_references WHERE is_blob = 1) h
+            FROM (SELECT DISTINCT d.repository, f.target FROM deleted_manifests d
+                JOIN deleted_references f ON f.repository = d.repository AND f.manifest = d.digest
+                WHERE f.is_blob = 1 AND (d.deleted_by <> 'upkeep' OR d.at < ?1)) h
             JOIN blobs b ON b.digest = h.target
             WHERE NOT EXISTS (SELECT 1 FROM repositories r JOIN blob_links l ON l.repository = r.id
                 WHERE r.name = h.repository AND l.digest = h.target)
             GROUP BY h.repository";
-        self.select(sql, params![], |row| Ok((repository(row)?, unsigned(row, "bytes")?)))
+        self.select(sql, [microseconds(replaced)], |row| Ok((repository(row)?, unsigned(row, "bytes")?)))
     }
 
-    fn oldest_deletions(&self, name: Option<&RepositoryName>) -> Result<Vec<Oldest>, Error> {
+    fn oldest_deletions(
+        &self,
+        name: Option<&RepositoryName>,
+        replaced: OffsetDateTime,
+    ) -> Result<Vec<Oldest>, Error> {
         let within = if name.is_some() { "d.repository = ?1" } else { "d.repository > ?1" };
         let sql = format!(
-            "SELECT d.repository, d.digest, d.at, d.pushed, d.deleted_by FROM deleted_manifests d WHERE {within}
+            "SELECT d.repository, d.digest, d.at, d.pushed, d.deleted_by FROM deleted_manifests d
+             WHERE {within} AND (d.deleted_by <> 'upkeep' OR d.at < ?2)
                 AND NOT EXISTS (SELECT 1 FROM deleted_manifests s
                     WHERE s.repository = d.repository AND s.digest = d.subject AND s.at = d.at)
                 AND NOT EXISTS (SELECT 1 FROM deleted_references p
                     WHERE p.target = d.digest AND p.repository = d.repository AND p.is_blob = 0)
             ORDER BY d.deleted_by <> 'upkeep', d.at, d.pushed LIMIT 256"
         );
-        self.select(&sql, [name.map_or("", RepositoryName::as_str)], |row| {
+        self.select(&sql, params![name.map_or("", RepositoryName::as_str), microseconds(replaced)], |row| {
             Ok(Oldest {
                 is_undoable: deleted_by(row)? != DeletedBy::Upkeep,
                 at: row.get("at")?,

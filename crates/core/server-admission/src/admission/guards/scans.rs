@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::{Error, Page};
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
 
 use super::Guards;
 use crate::admission::verifier::{Verifier, is_verifiable};
@@ -61,6 +61,9 @@ impl Guards {
         }
         let verified = scanners.verify_anew(&self.registry, repository, subject, layer).await?;
         let scans = verified.into_iter().flat_map(|verified| verified.scans);
+        // A wrong clock must not make one scan replace all that follow.
+        let latest = OffsetDateTime::now_utc() + Duration::HOUR;
+        let scans = scans.filter(|(_, scan)| scan.finished < latest);
         Ok(scans.map(|(key, scan)| (key, (scan.finished, scan.flaws.len()))).collect())
     }
 }

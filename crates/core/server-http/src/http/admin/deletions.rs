@@ -21,7 +21,8 @@ use crate::http::problem::Problem;
 use crate::http::v2::{Failure, repositories};
 
 const LISTED_MAX: usize = 10_000;
-const NAMES_MAX: usize = 10_000;
+const NAMES_MAX: usize = 1_000;
+const NAME_BYTES_MAX: usize = 1_024;
 
 /// What a repository has lost, the latest first.
 struct Found {
@@ -51,7 +52,7 @@ pub(super) async fn undo(
 ) -> Result<Json<api::UndoneDeletions>, Problem> {
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
     let found = find(&admin, &by, &repository).await?;
-    let (selected, unknown) = select(&found.all, &names)?;
+    let (selected, unknown) = select(&by, found.all, &names).await?;
     if let Some(name) = unknown.first() {
         return Err(not_found(&repository, name));
     }
@@ -94,7 +95,7 @@ pub(super) async fn drop_for_good(
     let (mut copies, mut sharing) = (BTreeSet::new(), BTreeSet::new());
     loop {
         let found = find(&admin, &by, &repository).await?;
-        let (selected, _) = select(&found.all, &names)?;
+        let (selected, _) = select(&by, found.all, &names).await?;
         let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
         for named in &selected {
             let [own, companions] = by_part.entry(&named.stored).or_default();
@@ -112,7 +113,8 @@ pub(super) async fn drop_for_good(
             break;
         }
     }
-    if answer.dropped.is_empty() {
+    let has_unlisted = names == ["*"] && drop_unlisted(&admin, &by, &parts, &repository).await?;
+    if answer.dropped.is_empty() && !has_unlisted {
         return Err(not_found(&repository, names.first().map_or("", String::as_str)));
     }
     let sharing = &sharing - &copies;
@@ -156,24 +158,55 @@ async fn find(admin: &Admin, by: &Principal, repository: &str) -> Result<Found, 
     Ok(found)
 }
 
-/// What the names mean, and those that mean nothing.
-fn select<'a>(all: &[Named], names: &'a [String]) -> Result<(Vec<Named>, BTreeSet<&'a str>), Problem> {
-    if !(1..=NAMES_MAX).contains(&names.len()) {
-        return Err(bad(format!("give 1 to {NAMES_MAX} names")));
+/// What the names mean, and those that mean nothing. Each is compared with each deletion, which can take long.
+async fn select(
+    by: &Principal,
+    all: Vec<Named>,
+    names: &[String],
+) -> Result<(Vec<Named>, BTreeSet<String>), Problem> {
+    if !(1..=NAMES_MAX).contains(&names.len()) || names.iter().any(|name| name.len() > NAME_BYTES_MAX) {
+        return Err(bad(format!("give 1 to {NAMES_MAX} names of up to {NAME_BYTES_MAX} bytes")));
     }
-    let mut unknown: BTreeSet<_> = names.iter().map(String::as_str).collect();
-    let mut selected = Vec::new();
-    for named in all {
-        let mut meant = None;
-        for name in names {
-            if let Some(narrowed) = named.narrowed(name) {
-                unknown.remove(name.as_str());
-                meant.get_or_insert(narrowed);
+    let names = names.to_vec();
+    let turn = turn(by).await?;
+    let selecting = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        let mut unknown = BTreeSet::from_iter(names.clone());
+        let mut selected = Vec::new();
+        for named in all {
+            let mut meant = None;
+            for name in &names {
+                if let Some(narrowed) = named.narrowed(name) {
+                    unknown.remove(name);
+                    meant.get_or_insert(narrowed);
+                }
             }
+            selected.extend(meant);
         }
-        selected.extend(meant);
+        (selected, unknown)
+    });
+    selecting.await.map_err(|error| failed(&std::io::Error::other(error).into()))
+}
+
+/// Drops what no list shows of a repository: with `*`, also its settings, hidden files and damaged images.
+async fn drop_unlisted(
+    admin: &Admin,
+    by: &Principal,
+    parts: &Parts,
+    repository: &str,
+) -> Result<bool, Problem> {
+    let gateway = &admin.gateway;
+    let name = repository.parse().map_err(bad)?;
+    let mut has_any = false;
+    for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
+        if Place::of(gateway, stored.clone()).repository == repository
+            && gateway.access.may(by, Action::Delete, &stored).await
+        {
+            let dropping = repositories::forget_all(admin.v2(), parts, &stored);
+            has_any |= dropping.await.map_err(|failure| failure.into_problem(by))?;
+        }
     }
-    Ok((selected, unknown))
+    Ok(has_any)
 }
 
 fn not_found(repository: &str, name: &str) -> Problem {
@@ -190,7 +223,7 @@ fn reason(failure: Failure, by: &Principal) -> Result<String, Problem> {
         if matches!(**error, Error::TagKept(_)) {
             return Ok("something newer has its name, and is not overwritten".to_owned());
         } else if matches!(**error, Error::ManifestUnknown(_)) {
-            return Ok("its content is gone; take it from a backup".to_owned());
+            return Ok("its content is gone, or a core before 0.4.0 has cleaned it up; try `gossamer gc --undo`, or a backup".to_owned());
         }
     }
     let problem = failure.into_problem(by);

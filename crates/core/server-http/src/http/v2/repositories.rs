@@ -50,11 +50,28 @@ pub(in crate::http) async fn forget(
 ) -> Result<Keepers, Failure> {
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
+    call.require_deletes("GET")?;
     deletes::tags(&call, repository, &tags_of(&references)).await?;
     let [named, others] = references.map(|all| all.into_iter().map(|(digest, _)| digest).collect::<Vec<_>>());
     let keepers = call.registry().forget(repository, &named).await?;
     call.registry().forget(repository, &others).await?;
+    // The secret may be in a file that an upload has overwritten.
+    if repository.plugin().is_some() {
+        call.registry().forget_rest(repository, false).await?;
+    }
     Ok(keepers)
+}
+
+/// Returns whether anything was left.
+pub(in crate::http) async fn forget_all(
+    state: V2,
+    parts: &Parts,
+    repository: &RepositoryName,
+) -> Result<bool, Failure> {
+    let state = Shared::from(state);
+    let call = call_of(&state, parts)?;
+    call.require_deletes("GET")?;
+    Ok(call.registry().forget_rest(repository, true).await?)
 }
 
 fn tags_of(references: &References) -> Vec<Tag> {

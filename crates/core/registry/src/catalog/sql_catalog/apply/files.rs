@@ -14,7 +14,7 @@ use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, NewFiles, Stamp, StoredBlob};
-use crate::model::{FileError, Move, Precondition, Put, Write};
+use crate::model::{FileError, Move, Precondition, Write};
 use crate::retention::cascade::Occasion;
 use crate::{Error, StoredManifest};
 
@@ -49,6 +49,7 @@ pub(super) fn commit(
     let needs_empty = !known.blobs.contains_key(&(&new.repository, empty))
         && puts.flat_map(|put| put.manifest.manifest.blobs()).any(|blob| blob.digest == empty);
     let id = known.id;
+    let stand_ins = stand_ins(new, &moves, &known);
     let mut edit = Edit::new(&new.repository, &new.stamp, effects, known);
     if needs_empty {
         let Some(stored) = blobs::in_store(connection, &empty)? else {
@@ -68,23 +69,27 @@ pub(super) fn commit(
             }
         }
     }
-    record_stand_ins(&mut edit, new, &moves);
+    stand_ins.into_iter().for_each(|(deleted, stand_in)| edit.record_stand_in(deleted, stand_in));
     edit.identify(&new.identities);
     let sequence = edit.finish(connection)?.sequence;
     let sequence = remove_untagged(connection, effects, (new, id), &moves)?.or(sequence);
     Ok(Applied { sequence, moves, ..Applied::default() })
 }
 
-/// An empty file that is put right after a delete keeps the deleted name taken.
-fn record_stand_ins(edit: &mut Edit<'_>, new: &NewFiles, moves: &[Move]) {
+/// An empty file that is put right after a delete keeps the deleted name taken: in a clean-up, or if it is named after it.
+fn stand_ins<'a>(new: &'a NewFiles, moves: &[Move], known: &Known<'_>) -> Vec<((&'a Tag, Digest), &'a Tag)> {
+    let mut found = Vec::new();
     for ((deleted, planned), next) in new.writes.iter().zip(moves).zip(new.writes.iter().skip(1)) {
-        let is_empty = |put: &Put| put.manifest.manifest.blobs().all(|blob| blob.size == 0);
-        if let (None, Some(digest)) = (&deleted.put, planned.before)
-            && next.put.as_ref().is_some_and(is_empty)
-        {
-            edit.record_stand_in((&deleted.tag, digest), &next.tag);
+        let (None, Some(digest), Some(put)) = (&deleted.put, planned.before, &next.put) else { continue };
+        let title = contents(&put.manifest).find_map(|(title, _)| title);
+        let is_named =
+            title.zip(known.files.get(&deleted.tag)).is_some_and(|(title, name)| title.starts_with(name));
+        let is_empty = put.manifest.manifest.blobs().all(|blob| blob.size == 0);
+        if is_empty && (is_named || new.stamp.clean_up.is_some()) {
+            found.push(((&deleted.tag, digest), &next.tag));
         }
     }
+    found
 }
 
 /// Removes the manifests of the files that were replaced or deleted. Returns the last event.

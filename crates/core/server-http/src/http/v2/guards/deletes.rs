@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use gossamer_oci::attachments::name_of;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::Page;
 use gossamer_server_access::access::{Action, Missing, Principal};
@@ -24,6 +25,7 @@ pub(in crate::http::v2) async fn manifest(
         Reference::Digest(digest) => {
             call.require(Action::Delete, repository).await?;
             tags(call, repository, &call.registry().tags_of(repository, digest).await?).await?;
+            attached_tags(call, repository, digest).await?;
             dependents(call, repository, digest).await
         }
     }
@@ -49,6 +51,29 @@ pub(in crate::http::v2) async fn tags(
         call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
     }
     snapshots::require_mutable(call, repository).await
+}
+
+/// Checks cosign's tags, which go with their subject.
+async fn attached_tags(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    subject: &Digest,
+) -> Result<(), Failure> {
+    if !call.state.guard.can_protect_tags() {
+        return Ok(());
+    }
+    let name = name_of(subject);
+    for tag in
+        ["", ".sig", ".att", ".sbom"].iter().filter_map(|end| format!("{name}{end}").parse::<Tag>().ok())
+    {
+        if call.registry().tag_time(repository, &tag).await?.is_some()
+            && let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await
+        {
+            let missing = missing.needed_to(format!("delete {subject}, to which it is attached"));
+            return Err(call.refusal(Box::new(missing)).await);
+        }
+    }
+    Ok(())
 }
 
 /// Checks the tags of all manifests above `digest`, at any depth.
