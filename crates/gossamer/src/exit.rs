@@ -84,7 +84,9 @@ impl std::error::Error for Failure {}
 pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
     eprintln!("gossamer: {error:#}");
     let failure = error.downcast_ref::<Failure>();
-    if let Some(advice) = failure.and_then(|failure| failure.advice.as_deref()) {
+    let for_quota = (Failure::code_of(error) == Some(Code::Quota))
+        .then_some("`gossamer usage` shows what takes the space. What you delete stops counting at once.");
+    if let Some(advice) = failure.and_then(|failure| failure.advice.as_deref()).or(for_quota) {
         eprintln!("  {advice}");
     }
     ExitCode::from(failure.map_or(Class::Failed, |failure| failure.class).code())

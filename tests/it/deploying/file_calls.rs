@@ -144,7 +144,7 @@ fn a_program_commits_gets_and_lists_files_and_what_it_replaces_is_collected() {
     assert_eq!(call(&site, &format!("DELETE /files/{DOCS}?name=..//x"), "").0, 204);
 
     let collected = site.json(HOST, "sleep 0.1; gossamer gc --grace-seconds 0 --output json");
-    assert_eq!([&collected["manifests"], &collected["links"]], [2, 2], "{collected}");
+    assert_eq!([&collected["manifests"], &collected["blobs"]], [0, 2], "{collected}");
     assert_eq!(names(&site, ""), ["a", "copied"]);
     let verified = site.json(HOST, "gossamer verify --config host.toml --output json");
     assert_eq!((&verified["files"], &verified["wrong_file_lists"]), (&json!(3), &json!([])));

@@ -92,8 +92,8 @@ fn new_plugin_works(language: &str, program: &str) {
     }
     site.run(HOST, &format!("{CURL} -X DELETE {file}"));
     assert!(site.fails(HOST, &format!("{ann} {file}")).contains("404"));
-    let collected = site.json(HOST, "sleep 0.1; gossamer gc --grace-seconds 0 --output json");
-    assert_eq!(collected["manifests"], 1, "{collected}");
+    let deleted = site.json(HOST, "gossamer repo undo notes/docs --output json");
+    assert_eq!(deleted["deleted"][0]["name"], "ä b+c.bin", "{deleted}");
 }
 
 #[test]

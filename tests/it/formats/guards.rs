@@ -119,7 +119,7 @@ fn a_refused_file_is_served_on_no_path() {
             ("-I -A oras/1", "/v2/artifacts/notes/r/files/manifests/latest".to_owned(), "403"),
             ("-A oras/1", format!("/v2/{part}/manifests/{}", Naming::Md5.tag("bad-twin")), "403"),
             ("-X DELETE", "/artifacts/static/r/file/bad".to_owned(), "204"),
-            (BOB, blob, "403"),
+            (BOB, blob, "404"),
         ],
     );
 }

@@ -295,7 +295,13 @@ async fn neither_a_promotion_nor_an_import_makes_a_rule_delete_the_newest_images
 
     let target = crate::core().await;
     run(&target, "repo keep shop/web 1");
-    refuses(&target, &format!("import {} shop/web", mesh.base()), "would count as the newest");
+    target.push("shop/web", "2.0", &image("2.0")).await;
+    run(&target, &format!("import {} shop/web", mesh.base()));
+    let planned = run(&target, "repo keep shop/web 1 --dry-run");
+    assert!(
+        planned.matches("Would delete shop/web:1.").count() == 2 && !planned.contains("2.0"),
+        "{planned}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

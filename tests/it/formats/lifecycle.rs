@@ -118,13 +118,13 @@ async fn a_full_quota_is_named_to_who_uploads_or_promotes() {
     assert_eq!(refusal.status(), StatusCode::FORBIDDEN);
     assert!(refusal.text().await.unwrap().contains("the quota of 1 tags"));
 
-    // The package fits, but its metadata does not.
-    let rpm = Rpm::new("demo", "1.0");
-    fs::write(mesh.path(rpm.file()), &rpm.content).unwrap();
-    run(&mesh, &format!("push yum --repo new {}", rpm.file()));
-    refuses(&mesh, "repo promote yum/new yum/full", "is used up; the change is stored");
-    refuses(&mesh, &format!("push yum --repo full {}", rpm.file()), "is used up; the change is stored");
-    refuses(&mesh, "repo snapshot yum/full yum/then", "does not show its files");
+    // The package fits, and its metadata needs no quota.
+    let rpms = ["1.0", "2.0"].map(|version| Rpm::new("demo", version));
+    rpms.iter().for_each(|rpm| fs::write(mesh.path(rpm.file()), &rpm.content).unwrap());
+    run(&mesh, &format!("push yum --repo new {}", rpms[0].file()));
+    run(&mesh, "repo promote yum/new yum/full");
+    run(&mesh, "repo snapshot yum/full yum/then");
+    refuses(&mesh, &format!("push yum --repo full {}", rpms[1].file()), "the quota of 1 tags");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,6 +92,12 @@ async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_i
     olga.run("repo undo static/shop *");
     let served = olga.request(Method::GET, "/artifacts/static/shop/file/a").send().await.unwrap();
     assert_eq!(served.text().await.unwrap(), "newer");
+
+    for fill in 1..=4 {
+        let digest = mesh.push("shop/web", &fill.to_string(), &image(fill)).await;
+        olga.run(&format!("repo delete shop/web@{digest} --yes"));
+    }
+    mesh.until("the oldest is given up", async || olga.deleted("shop/web") == ["2", "3", "4"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,6 +119,7 @@ async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
         olga.run("push static --repo shop config");
     }
     olga.run("package delete static/shop config --forever");
+    olga.run("repo delete static/shop --yes --forever");
     let is_stored = |artifact: &Artifact| {
         let hex = digest(&artifact.content).split_off("sha256:".len());
         let found = gossamer_tests::tool::output(
@@ -150,6 +157,10 @@ async fn a_rule_counts_platforms_with_their_index_and_removes_untagged_images_on
     std::fs::write(mesh.path("all.toml"), admin.run("export")).unwrap();
     assert_eq!(admin.run("apply -f all.toml"), "Nothing to change.\n");
     assert_eq!(olga.tags("shop/web").await, json!(["2.0", "2.0-amd64", "3.0", "3.0-amd64"]));
+    olga.run("repo keep shop/web 0");
+    olga.run("repo undo shop/web 1.0");
+    assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
+    olga.run("repo keep shop/web 2 --yes");
     olga.run("repo keep shop/web 0");
     olga.run("repo undo shop/web 1.0*");
     assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);

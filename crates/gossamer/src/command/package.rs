@@ -84,7 +84,8 @@ fn refusal(command: &Package, repository: &Resolved) -> Failure {
         Package::Search { .. } => ("has no search of its own", format!("use `gossamer ls {repository}`")),
         Package::Reinspect { .. } => ("has nothing to reinspect", "upload a file again".to_owned()),
         Package::Purge { .. } | Package::Delete { .. } => {
-            ("has no fetched packages", format!("delete all with `gossamer repo delete {repository}`"))
+            let advice = format!("delete what `gossamer ls {repository}` shows with `gossamer repo delete`");
+            ("has no fetched packages", advice)
         }
     };
     repository.refusal(lack, &advice)

@@ -35,7 +35,7 @@ pub(super) async fn objection(copier: &Copier<'_>, part: &str) -> anyhow::Result
     }))
 }
 
-/// The repositories whose own setting deletes files that the source has, or cannot be asked about that.
+/// The repositories whose rule deletes files that the source has, or cannot be asked about that.
 pub(super) async fn losses(copier: &Copier<'_>, works: &[Work]) -> Vec<(String, anyhow::Error)> {
     let mut owners: BTreeMap<&str, HashSet<&str>> = BTreeMap::new();
     for Work { repository, items } in works {
@@ -47,10 +47,12 @@ pub(super) async fn losses(copier: &Copier<'_>, works: &[Work]) -> Vec<(String, 
     for (owner, tags) in owners {
         let Some(repository) = managed(copier, owner) else { continue };
         let checking = async {
-            if copier.digest_here(&format!("{owner}{PART}"), TAG).await?.is_none() {
+            let setting = repository.read("/retention").await;
+            let inherits = setting.as_ref().is_ok_and(|setting| setting.get("inherited").is_some());
+            if !inherits && copier.digest_here(&format!("{owner}{PART}"), TAG).await?.is_none() {
                 return Ok(());
             }
-            let deleted = surplus(&repository, &repository.read("/retention").await?).await?;
+            let deleted = surplus(&repository, &setting?).await?;
             match deleted.iter().find(|name| name_tag(name).is_some_and(|tag| tags.contains(tag.as_str()))) {
                 Some(name) => {
                     anyhow::bail!("`repo keep` deletes {name} here; keep more versions, and import again")

@@ -141,6 +141,11 @@ fn wanted(options: &RepoKeep) -> Option<KeepRule> {
     }
 }
 
+/// The repository's own rule, or else the inherited one.
+pub(in crate::command) fn in_force(answer: &Value) -> anyhow::Result<KeepRule> {
+    answer::inherited(answer).map_or_else(|| rule_in(answer), |(_, rule)| Ok(rule))
+}
+
 fn rule_in(answer: &Value) -> anyhow::Result<KeepRule> {
     match answer.get("keep") {
         Some(rule) => {

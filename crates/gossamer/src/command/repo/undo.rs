@@ -35,7 +35,7 @@ pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output
     let UndoneDeletions { restored, failures, warnings, .. } = &answer.typed;
     warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
     if restored.iter().any(|deletion| deletion.is_by_rule) {
-        eprintln!("Unless the rule is corrected, a later clean-up deletes the same again.");
+        eprintln!("If the rule is still the same, a later clean-up deletes the same again.");
     }
     failures.iter().for_each(|failure| eprintln!("Not restored: {}", print::visible(failure)));
     ensure!(failures.is_empty(), "{} of {} stay deleted", failures.len(), failures.len() + restored.len());
@@ -104,6 +104,10 @@ pub(in crate::command) async fn forever(
             .await;
     let ((mut answer, sentence), dropped) = match (deleted, dropped) {
         (Err(error), Err(_)) => return Err(error),
+        // The repository was empty.
+        (Ok(deleted), Err(error)) if name == "*" && Failure::is_not_found(&error) => {
+            (deleted, DroppedDeletions::default())
+        }
         (Ok(_), Err(error)) => {
             return Err(error).context("it is deleted, but not dropped: repeat the command");
         }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::outcome::Tally;
 use super::plan::{Format, Repository, Role};
 use crate::api::Api;
-use crate::command::answer::text;
 use crate::command::managed::Managed;
+use crate::command::repo::keep;
 use crate::command::repo::writing::{self, Intent};
 use crate::command::resource::Fields;
 
@@ -20,10 +20,9 @@ pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::
     let target = Managed::new(api, repository.plugin(), &repository.name);
     let retention =
         target.read("/retention").await.with_context(|| format!("cannot ask the plugin about {target}"))?;
-    let keeps_all = retention.get("keep").is_none() && text(&retention, "keep_versions") == "0";
     ensure!(
-        keeps_all,
-        "the clean-up of {target} could delete what is imported: run `gossamer repo keep {target} 0` first"
+        keep::in_force(&retention)?.keeps_all_versions(),
+        "the clean-up of {target} could delete what is imported: run `gossamer repo keep {target} --protect '*'` first"
     );
     if repository.format != Some(Format::Yum) {
         let passes_on = target.settings().await?.pointer("/settings/upload_to").is_some();

@@ -75,7 +75,10 @@ impl Reader<'_> {
     fn add_named(&mut self, digest: &Digest, tag: Option<&Tag>) -> sql::Result<bool> {
         let (name, text) = (self.repository.as_str(), digest.to_string());
         let has_tag = match tag {
-            Some(tag) => self.add_tags("digest = ?2 AND name = ?3", [name, &text, tag.as_str()])?,
+            Some(tag) => {
+                self.add_tags("digest = ?2 AND name = ?3", [name, &text, tag.as_str()])?
+                    || self.names(tag, digest)?
+            }
             None => false,
         };
         let mut open = self.add_missing(digest)?;
@@ -85,7 +88,10 @@ impl Reader<'_> {
             let sql = "SELECT target FROM deleted_references WHERE repository = ?1 AND manifest = ?2 AND is_blob = 0";
             let select = self.connection.prepare_cached(sql)?;
             for child in select.query_map([name, &text], |row| parsed(row, "target"))?.collect::<Vec<_>>() {
-                open.extend(self.add_missing(&child?)?);
+                let child = child?;
+                open.extend(self.add_missing(&child)?);
+                // A platform's own tag belongs to the index.
+                self.add_tags("digest = ?2 AND at = ?3", params![name, child.to_string(), at])?;
             }
             // A signature that somebody had deleted before does not come back.
             let condition = "subject = ?2 AND at = ?3";
@@ -96,6 +102,12 @@ impl Reader<'_> {
             }
         }
         Ok(has_record)
+    }
+
+    /// A tag may just have come back with an index.
+    fn names(&self, tag: &Tag, digest: &Digest) -> sql::Result<bool> {
+        let found = read::manifest_digest(self.connection, self.repository, &tag.clone().into())?;
+        Ok(found.is_some_and(|(present, _)| present == *digest))
     }
 
     fn add_missing(&mut self, digest: &Digest) -> sql::Result<Vec<(Digest, i64)>> {
