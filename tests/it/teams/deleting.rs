@@ -1,8 +1,10 @@
 //! A team gets out of its quota, undoes deletions, and sets clean-ups that do what it means.
 
 use gossamer_test_stores::Upstream;
+use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{Artifact, digest};
+use gossamer_tests::wait;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -236,4 +238,23 @@ async fn a_cache_above_its_quota_passes_files_on() {
         assert_eq!(answer.error_for_status().unwrap().bytes().await.unwrap(), large.content, "{path}");
     }
     assert!(olga.used() < 8_192);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_verdict_of_a_deleted_version_is_removed() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    admin.run("block add npm ui@<0.5.0 --reason old");
+    for version in ["1.0.0", "1.1.0"] {
+        let body = npm_publish("ui", version, &npm_tarball("ui", version, ""));
+        let published = admin.request(Method::PUT, "/artifacts/npm/shop/ui").json(&body).send().await;
+        published.unwrap().error_for_status().unwrap();
+    }
+    let catalog = rusqlite::Connection::open(mesh.path("core/registry/catalog.db")).unwrap();
+    let verdicts =
+        || catalog.query_row("SELECT count(*) FROM verdicts", [], |row| row.get::<_, i64>(0)).unwrap();
+    mesh.until("both are judged", async || wait::equal(verdicts(), 2)).await;
+    admin.run("package delete npm/shop ui@1.0.0");
+    admin.run("block add npm ui@>5.0.0 --reason forged");
+    mesh.until("one verdict is left", async || wait::equal(verdicts(), 1)).await;
 }

@@ -67,6 +67,14 @@ pub(super) async fn no_upstream_fills_the_gap(repository: Repository<'_>, upstre
     repository.forget(Some(1)).await.ok();
     assert_eq!(repository.listed().await, [1, 2, 3, 9, 10]);
     assert!(repository.serves(1, "own").await);
+
+    let rule = json!({ "keep": { "older_than": "1s", "only": "fetched" }, "dry_run": true });
+    let planned = async || {
+        let deleted = repository.call(Method::PUT, "/retention", rule.clone()).await.json()["deleted"].take();
+        (deleted != json!([])).then(|| deleted.to_string())
+    };
+    let planned = repository.mesh.until("the fetched version is old enough", planned).await;
+    assert!(!planned.contains(&repository.version(3)), "the own version is older, and stays: {planned}");
 }
 
 pub(super) async fn a_deletion_can_be_undone(repository: Repository<'_>) {
