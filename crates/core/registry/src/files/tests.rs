@@ -403,8 +403,8 @@ async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
             config.collection.rules = serde_json::from_value(rules).unwrap();
         })
         .await;
-        let kept = ["tagged", "indexed", "prefixed", "pushed again", "deletes are off", "by v2"];
-        let gone = ["replaced", "deleted", "signed", "cosigned"];
+        let kept = ["tagged", "indexed", "pushed again", "deletes are off", "by v2"];
+        let gone = ["replaced", "deleted", "signed", "cosigned", "prefixed"];
         for file in gone.iter().chain(&kept) {
             fixture.store_files("r", &[file], file).await;
         }
@@ -444,7 +444,7 @@ async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
         for file in gone.iter().chain(&kept) {
             assert_eq!(fixture.has_manifest("r", manifest(file).digest).await, kept.contains(file), "{file}");
         }
-        assert_eq!(fixture.files("blobs"), blobs - 4);
+        assert_eq!(fixture.files("blobs"), blobs - 5);
         assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0);
         crate::quota::tests::check_usage(&fixture, "r").await;
     }

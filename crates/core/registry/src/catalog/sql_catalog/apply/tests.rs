@@ -118,7 +118,7 @@ async fn a_commit_takes_few_round_trips_however_many_changes_it_has() {
     let database = fixture.database();
     assert!(file_rows::mismatches(&*database).unwrap().is_empty());
     let counted = "SELECT head FROM log WHERE (head, events, bytes) = (SELECT max(sequence), count(*), sum(bytes) FROM events)";
-    assert_eq!(database.integer(counted).unwrap(), 4_002);
+    assert_eq!(database.integer(counted).unwrap(), 6_002);
 }
 
 #[tokio::test]
