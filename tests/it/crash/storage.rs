@@ -9,7 +9,7 @@ use gossamer_tests::oci::digest;
 use gossamer_tests::raw::Answer;
 use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use gossamer_tests::{tool, wait};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::pushers::{IMAGE, REPOSITORY};
 use crate::PROGRAMS;
@@ -23,6 +23,10 @@ struct Small {
 impl Small {
     /// Without permission to mount, reports that the calling test is skipped.
     fn start() -> Option<Self> {
+        Self::start_with(OPEN)
+    }
+
+    fn start_with(settings: &str) -> Option<Self> {
         tool::find("unshare")?;
         let mount = tempfile::tempdir().unwrap().keep();
         std::fs::set_permissions(&mount, PermissionsExt::from_mode(0o700)).unwrap();
@@ -38,7 +42,7 @@ impl Small {
             ));
         }
         let enter = own.into_iter().chain(["sh", "-c", script, &place]).map(str::to_owned).collect();
-        let mut core = StandaloneCore::at(PROGRAMS.gossamer, OPEN, &mount, enter);
+        let mut core = StandaloneCore::at(PROGRAMS.gossamer, settings, &mount, enter);
         core.start();
         Some(Self { core, mount })
     }
@@ -198,6 +202,25 @@ fn a_full_disk_leaves_deletes_collection_and_a_restart_working() {
         wait::equal(status, 404)
     });
     assert_eq!(small.push(&blob[..2 << 20]).status, 201);
+}
+
+#[test]
+fn a_push_gets_the_room_of_the_oldest_deletion() {
+    let Some(small) = Small::start_with(&format!("{OPEN}safe_defaults = true\n")) else { return };
+    assert_eq!(small.push(b"{}").status, 201);
+    for (tag, fill) in [("first", 1), ("second", 2), ("third", 3)] {
+        let layer = vec![fill; 7 << 20];
+        assert_eq!(small.push(&layer).status, 201, "{tag}");
+        let described =
+            |content: &[u8]| json!({ "mediaType": "a/b", "digest": digest(content), "size": content.len() });
+        let image = json!({ "schemaVersion": 2, "mediaType": IMAGE, "config": described(b"{}"), "layers": [described(&layer)] });
+        let image = image.to_string().into_bytes();
+        let path = |reference: &str| format!("/v2/{REPOSITORY}/manifests/{reference}");
+        assert_eq!(small.send("PUT", &path(tag), &[&format!("Content-Type: {IMAGE}")], &image).status, 201);
+        assert_eq!(small.send("DELETE", &path(&digest(&image)), &[], b"").status, 202);
+    }
+    let listed = small.send("GET", &format!("/api/v1/deletions?repository={REPOSITORY}"), &[], b"").text();
+    assert_eq!(["first", "second", "third"].map(|tag| listed.contains(tag)), [false, true, true], "{listed}");
 }
 
 #[test]

@@ -26,13 +26,13 @@ output := {"action": "deny", "reason": "it is bad"} if {
     oci.blob($"{input.access.repository}@{input.access.artifact.layers[0].digest}") == "good"
 } else := {"action": "forward"}"#;
 
-/// Tags that begin with `v` and files called `kept` or `app-1.1` stay as they are.
+/// Tags that begin with `v` or `sha256-`, and files called `kept` or `app-1.1` stay as they are.
 const ACCESS: &str = r#"package authz
 output := {"action": "deny", "status": 401} if {
     input.access.principal.kind == "anonymous"
 } else := {"action": "deny"} if {
     input.access.action in {"update", "delete"}
-    strings.any_prefix_match(input.access.tag, ["v", crypto.md5("kept"), crypto.md5("app-1.1")])
+    strings.any_prefix_match(input.access.tag, ["v", "sha256-", crypto.md5("kept"), crypto.md5("app-1.1")])
 } else := {"action": "forward"}"#;
 
 /// Serves `/blob/DIGEST` from the registry, and forwards all else.
@@ -187,6 +187,16 @@ fn a_protected_tag_and_a_snapshot_lose_nothing_on_any_path() {
     let marks = "/api/v1/repositories/artifacts/static/frozen/gossamer.snapshot";
     assert_eq!(world.status(&format!("-X DELETE {ADMINISTRATOR}"), marks), "409");
     world.sh("gossamer repo delete-snapshot static/frozen; gossamer repo delete-snapshot static/begun");
+
+    let push = "oras push --plain-http -u ada -p a-long-password 127.0.0.1:5000/signed";
+    world.sh(&format!("{push}:1 kept"));
+    let signed = manifest_digest(&world, "signed:1");
+    world.sh(&format!("{push}:{}.sig other", signed.replace(':', "-")));
+    assert_eq!(
+        world.status("-X DELETE", &format!("/v2/signed/manifests/{signed}")),
+        "403",
+        "its signature is protected"
+    );
 
     world.sh("mkdir versions; for n in $(seq 40); do echo $n >versions/app-1.$n; done; gossamer push static --repo versions versions");
     world.refuses("gossamer repo keep static/versions 1", "user/ada lacks the right `delete`");

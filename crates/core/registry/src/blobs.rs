@@ -223,7 +223,7 @@ impl Registry {
         let room = self.room((repository, expected), 0, None).await?;
         let mut unfinished = Unfinished { files: &self.inner.files, id: Some(id) };
         let published = async {
-            let (sink, tail) = sink.take(body, room).await?;
+            let (sink, tail) = sink.take(body, room, Some(self)).await?;
             let (sink, tail, digest) = match expected {
                 Some(digest) => (sink, tail, *digest),
                 None => blocking::run(move || hashed(sink, &tail)).await?,

@@ -196,7 +196,7 @@ impl Registry {
         self.inner.sessions.find(session.upload())?; // the previous request may have ended it
         let room = self.room((&session.upload().repository, digest), held.length, span).await?;
         let path = self.inner.files.upload(&session.upload().id);
-        Sink::new(path, held).take(body, room).await
+        Sink::new(path, held).take(body, room, Some(self)).await
     }
 
     /// How many bytes may be received, if the span starts at `offset`. Quotas do not count a blob that the repository

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use bytes::Bytes;
-use futures::{Stream, StreamExt};
+use futures::{FutureExt as _, Stream, StreamExt};
 use gossamer_oci::{Algorithm, Digest, Hasher};
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use super::files::{Files, open_write, sync_folder};
 use crate::failpoint::failpoint;
 use crate::reserve::check_write;
-use crate::{Cause, Error, Quota, blocking};
+use crate::{Cause, Error, Quota, Registry, blocking};
 
 /// Bytes collected before they are passed to a blocking thread: enough to be worth the switch, and few enough that a
 /// thousand slow uploads fit in memory.
@@ -50,8 +50,13 @@ impl Sink {
     }
 
     /// Receives a body of at most `room` bytes. Returns the sink and the last bytes, not yet absorbed, so that a small
-    /// body needs only one switch to a blocking thread, by the caller.
-    pub(crate) async fn take<S, E>(self, body: S, room: Room) -> Result<(Self, Vec<Bytes>), Error>
+    /// body needs only one switch to a blocking thread, by the caller. If the disk runs short, `registry` makes room.
+    pub(crate) async fn take<S, E>(
+        self,
+        body: S,
+        room: Room,
+        mut registry: Option<&Registry>,
+    ) -> Result<(Self, Vec<Bytes>), Error>
     where
         S: Stream<Item = Result<Bytes, E>>,
         E: Into<Cause>,
@@ -68,6 +73,11 @@ impl Sink {
             waiting += chunk.len();
             tail.push(chunk);
             if waiting >= BUFFER_BYTES {
+                if let Some(short) = registry.filter(|registry| registry.lacks_room_for_deleted()) {
+                    let has_room =
+                        short.limit_deleted().boxed().await.is_ok() && !short.lacks_room_for_deleted();
+                    registry = registry.filter(|_| has_room);
+                }
                 work = work.next(std::mem::take(&mut tail)).await?;
                 waiting = 0;
             }

@@ -11,6 +11,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::Deleted;
+use crate::catalog::sql::params;
 use crate::clean_up::{KeepRule, KeepRules, RuleSource};
 use crate::files::tests::{delete, put, tag};
 use crate::quota::teams::{TeamShare, TeamShares};
@@ -338,4 +339,20 @@ async fn the_untagged_days_of_a_rule_keep_deleted_files() {
     fixture.commit(PART, vec![delete("a")]).await.unwrap();
     fixture.collect_within(None).await;
     assert_eq!(fixture.deleted(PART).await.len(), 1);
+}
+
+#[tokio::test]
+async fn untagged_for_leaves_a_signature_that_is_stored_apart_from_its_image() {
+    let fixture = Fixture::with(|config| config.collection.grace_seconds = 0).await;
+    fixture.attach("a", Digest::sha256(b"elsewhere"), b"signature").await;
+    let untagged = digest_of(&image(b"untagged"));
+    fixture.image("a", &untagged.to_string(), b"untagged").await;
+    fixture.database().prepare_cached("UPDATE manifests SET pushed = 0").unwrap().execute(params![]).unwrap();
+    let mut rules = KeepRules::default();
+    rules.set("a", serde_json::from_value(json!({ "untagged_for": "1d" })).unwrap());
+    let cleaned = fixture.registry.clean_up("a", rules, false).await.unwrap();
+    assert_eq!(cleaned.deleted, [format!("a@{untagged}")]);
+
+    fixture.registry.delete_repository(&name("a"), author()).await.unwrap();
+    assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0, "it recreates no repository");
 }

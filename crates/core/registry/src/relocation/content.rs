@@ -42,7 +42,7 @@ impl Store {
                 let path = self.files.upload(&UploadId::random()?);
                 let progress = sink::Progress { length: 0, hasher: Some(Hasher::new(digest.algorithm())) };
                 let progress = Arc::new(Mutex::new(progress)).lock_owned().await;
-                let (mut sink, tail) = Sink::new(path, progress).take(content, room).await?;
+                let (mut sink, tail) = Sink::new(path, progress).take(content, room, None).await?;
                 let files = self.files.clone();
                 return blocking::run(move || {
                     sink.absorb(&tail)?;

@@ -111,3 +111,20 @@ async fn eviction_takes_what_was_pulled_longest_ago_and_nothing_that_was_pushed(
         assert_eq!(hub.pull(&format!("app:{tag}")).await, 1, "{tag}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_scan_keeps_no_image_in_the_cache() {
+    let hub = Hub::start("tag_seconds = 0").await;
+    let image = hub.push("app:1", &["layer"]).digest;
+    hub.pull("app:1").await;
+    hub.until_idle().await;
+    let (proxied, reference) = hub.split("app:1");
+    let last_pull = async || proxied.cache.last_pull(&proxied.local, &image).await.unwrap().unwrap();
+    let pulled = last_pull().await;
+
+    proxied.clone().without_use().manifest(&reference).await.unwrap();
+    hub.until_idle().await;
+    assert_eq!(last_pull().await, pulled);
+    proxied.manifest(&reference).await.unwrap();
+    assert!(last_pull().await > pulled);
+}
