@@ -140,6 +140,18 @@ fn an_upstreams_package_is_judged_at_its_first_download() {
     }
 }
 
+fn a_protected_signature_keeps_its_image(world: &World) {
+    let push = "oras push --plain-http -u ada -p a-long-password 127.0.0.1:5000/signed";
+    world.sh(&format!("{push}:1 kept"));
+    let signed = manifest_digest(world, "signed:1");
+    world.sh(&format!("{push}:{}.sig other", signed.replace(':', "-")));
+    assert_eq!(
+        world.status("-X DELETE", &format!("/v2/signed/manifests/{signed}")),
+        "403",
+        "its signature is protected"
+    );
+}
+
 #[test]
 fn a_protected_tag_and_a_snapshot_lose_nothing_on_any_path() {
     let Some(world) = World::new(&["oras"]) else { return };
@@ -188,15 +200,7 @@ fn a_protected_tag_and_a_snapshot_lose_nothing_on_any_path() {
     assert_eq!(world.status(&format!("-X DELETE {ADMINISTRATOR}"), marks), "409");
     world.sh("gossamer repo delete-snapshot static/frozen; gossamer repo delete-snapshot static/begun");
 
-    let push = "oras push --plain-http -u ada -p a-long-password 127.0.0.1:5000/signed";
-    world.sh(&format!("{push}:1 kept"));
-    let signed = manifest_digest(&world, "signed:1");
-    world.sh(&format!("{push}:{}.sig other", signed.replace(':', "-")));
-    assert_eq!(
-        world.status("-X DELETE", &format!("/v2/signed/manifests/{signed}")),
-        "403",
-        "its signature is protected"
-    );
+    a_protected_signature_keeps_its_image(&world);
 
     world.sh("mkdir versions; for n in $(seq 40); do echo $n >versions/app-1.$n; done; gossamer push static --repo versions versions");
     world.refuses("gossamer repo keep static/versions 1", "user/ada lacks the right `delete`");
