@@ -21,7 +21,7 @@ use crate::{Author, Error, Registry, UndoReport};
 /// How long deletions are recorded.
 pub(crate) const UNDO_MAX: Duration = Duration::WEEK;
 
-/// Of one OCI repository. Each takes about 500 bytes of memory.
+/// How many records of one OCI repository are read. Each takes about 500 bytes of memory.
 const RECORDS_MAX: usize = 100_000;
 
 /// A config such as `{}` is no content, and many repositories have it.

@@ -119,7 +119,7 @@ impl Horizon {
 }
 
 impl Stamp {
-    /// Of what the registry does by itself.
+    /// The stamp of what the registry does by itself.
     pub(crate) fn of_collector(at: OffsetDateTime) -> Self {
         let origin = Origin::External { principal: COLLECTOR.into() };
         Self { author: Author { origin, traceparent: None, fence: None }, pusher: None, clean_up: None, at }

@@ -63,7 +63,7 @@ pub struct Collection {
     pub blobs_waiting_bytes: u64,
     #[doc(hidden)]
     pub grace_seconds: u64,
-    /// Of the blobs that stay in the store only so that deletions can be undone.
+    /// The size of the blobs that stay in the store only so that deletions can be undone.
     #[doc(hidden)]
     pub undoable_bytes: u64,
     /// The blobs, orphans and uploads that were removed from the store.

@@ -24,7 +24,7 @@ pub struct Deleted {
     pub file: Option<String>,
     /// The package and the version that the file has stated.
     pub release: Option<(String, String)>,
-    /// Of its blobs, if its manifest is deleted too.
+    /// The size of its blobs, if its manifest is deleted too.
     pub bytes: u64,
     /// Whether the tag names another manifest by now.
     pub is_taken: bool,

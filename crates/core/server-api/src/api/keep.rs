@@ -59,7 +59,7 @@ answers! {
     struct Deletion {
         /// `PACKAGE@VERSION`, a file's path, a tag, or the digest of an image without one.
         name: String,
-        /// Of an image.
+        /// The digest, if this is an image.
         digest: Option<String>,
         time: String,
         principal: String,

@@ -67,7 +67,7 @@ answers! {
         blobs_waiting_bytes: u64,
         #[doc(hidden)]
         grace_seconds: u64,
-        /// Of the blobs that stay in storage only so that deletions can be undone.
+        /// The size of the blobs that stay in storage only so that deletions can be undone.
         #[serde(default)]
         undoable_bytes: u64,
         removals: Vec<Removal>,

@@ -9,7 +9,7 @@ use crate::catalog::column::{limit, maybe_parsed, parsed, unsigned};
 use crate::catalog::sql::{self, Batch, Connection, Row, params};
 use crate::retention::cascade::{Cascade, Described, Occasion};
 
-/// Of attachments of attachments. The signature of a report in an index of referrers has 4.
+/// How deep attachments of attachments are followed. The signature of a report in an index of referrers is at 4.
 const DEPTH_MAX: usize = 16;
 
 type Found = BTreeMap<Digest, Described>;
