@@ -29,7 +29,8 @@ pub use list::{Cursor, List, Query};
 pub use text::{Facts, InvalidText, Name, Package, Version};
 
 /// The annotation of a layer that has its file's name (image-spec, "Pre-Defined Annotation Keys").
-const TITLE: &str = "org.opencontainers.image.title";
+#[doc(hidden)]
+pub const TITLE: &str = "org.opencontainers.image.title";
 
 /// The annotations in which a layer states its file's package, version and facts.
 #[doc(hidden)]
@@ -174,6 +175,12 @@ impl Source<'_> {
             artifact_type: self.manifest.event_media_type()?.clone(),
         })
     }
+}
+
+/// Whether the tag is that of a file with this name or title.
+#[doc(hidden)]
+pub fn is_tag_of(tag: &Tag, title: &str) -> bool {
+    Naming::of(tag).is_some_and(|naming| hashed_name(title, tag, naming).is_some())
 }
 
 /// The end of the title whose hash is the tag. Beskar's clients put a local path in front of the name.

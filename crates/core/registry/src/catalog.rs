@@ -322,6 +322,9 @@ pub(crate) struct NewManifest {
     pub(crate) sparse: bool,
     /// When it was first pushed elsewhere. The tags that it sets get this time.
     pub(crate) dated: Option<OffsetDateTime>,
+    pub(crate) replaced: crate::Replaced,
+    /// Whether a rule of the configuration keeps replaced manifests for some days.
+    pub(crate) keeps_replaced: bool,
     pub(crate) identities: identities::Identities,
     pub(crate) stamp: Stamp,
 }

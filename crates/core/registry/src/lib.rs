@@ -57,6 +57,8 @@ pub use collection::{Collection, CollectionOptions, CollectionReport, StoreEntry
 pub use condition::{Condition, DigestMatch};
 pub use config::{Config, Limits, ObjectsConfig, SharedCatalog};
 pub use error::{Cause, Error};
+#[doc(hidden)]
+pub use manifests::Replaced;
 pub use manifests::{PutManifest, Stored};
 pub use model::{Author, StoredManifest, TaggedManifest, Upload, UploadId};
 pub use outage::Outage;

@@ -46,6 +46,16 @@ pub struct Stored {
 
 // === impl Registry ===
 
+/// What becomes of a manifest whose last tag a push takes.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replaced {
+    Stays,
+    /// It goes if it was a file, as when its format replaces it.
+    GoesIfFile,
+    Goes,
+}
+
 impl Registry {
     /// Stores a manifest, sets its tags and appends the events, in one transaction.
     ///
@@ -54,22 +64,23 @@ impl Registry {
     /// [`Error::ManifestBlobUnknown`], [`Error::ManifestBlobSize`], [`Error::Conflict`], [`Error::Fenced`],
     /// [`Error::TagKept`].
     pub async fn put_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, self.inner.sparse, None).await
+        self.store_manifest(put, self.inner.sparse, None, Replaced::Stays).await
     }
 
-    /// Like [`Registry::put_manifest`], for an image that was first pushed elsewhere, at that time.
+    /// Like [`Registry::put_manifest`], for a client's push. An image may have been first pushed elsewhere, at `dated`.
     #[doc(hidden)]
-    pub async fn put_dated_manifest(
+    pub async fn push_manifest(
         &self,
         put: PutManifest,
         dated: Option<OffsetDateTime>,
+        replaced: Replaced,
     ) -> Result<Stored, Error> {
-        self.store_manifest(put, self.inner.sparse, dated).await
+        self.store_manifest(put, self.inner.sparse, dated, replaced).await
     }
 
     /// Like [`Registry::put_manifest`], for a manifest whose blobs and children may come later, or never.
     pub async fn put_sparse_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, true, None).await
+        self.store_manifest(put, true, None, Replaced::Stays).await
     }
 
     async fn store_manifest(
@@ -77,6 +88,7 @@ impl Registry {
         put: PutManifest,
         sparse: bool,
         dated: Option<OffsetDateTime>,
+        replaced: Replaced,
     ) -> Result<Stored, Error> {
         self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
         let PutManifest { repository, reference, mut tags, content_type, condition, kept, content, author } =
@@ -95,8 +107,20 @@ impl Registry {
         let manifest = Arc::new(manifest);
         let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
         let stamp = Stamp::now(author);
-        let new =
-            NewManifest { repository, manifest, tags, condition, kept, sparse, dated, identities, stamp };
+        let keeps_replaced = self.inner.collection.keeps_untagged(&repository);
+        let new = NewManifest {
+            repository,
+            manifest,
+            tags,
+            condition,
+            kept,
+            sparse,
+            dated,
+            replaced,
+            keeps_replaced,
+            identities,
+            stamp,
+        };
         let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
         Ok(Stored { digest, subject, sequence: applied.sequence })
     }

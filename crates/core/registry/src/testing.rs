@@ -284,6 +284,8 @@ pub(crate) fn new_manifest(repository: &str, tag: &str, number: u32, sparse: boo
         kept: Vec::new(),
         sparse,
         dated: None,
+        replaced: crate::Replaced::Stays,
+        keeps_replaced: false,
         stamp: stamp(),
     }
 }

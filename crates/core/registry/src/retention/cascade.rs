@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gossamer_oci::files::is_tag_of;
 use gossamer_oci::{Digest, MediaType, Tag};
 
 /// Why some manifests are to go.
@@ -38,6 +39,8 @@ pub(crate) struct Described {
     pub(crate) named: Vec<(Tag, Digest)>,
     /// For a file, the other manifests that reference its largest blob.
     pub(crate) sharers: Vec<Digest>,
+    /// The name that the manifest gives its file. It is read only where manifests share a blob.
+    pub(crate) title: Option<String>,
 }
 
 /// What goes.
@@ -107,11 +110,13 @@ impl<'a> Going<'a> {
         }
     }
 
-    /// The other manifests with the same content.
+    /// The other manifests of the same file with the same content.
     fn twins(&self, manifest: &'a Described) -> Vec<(Digest, &'a Described)> {
         let sharers = manifest.sharers.iter().filter(|sharer| !self.all.contains(sharer));
         let sharers = sharers.filter_map(|sharer| Some((*sharer, self.described.get(sharer)?)));
-        sharers.filter(|(_, other)| other.references == manifest.references).collect()
+        sharers
+            .filter(|(_, other)| other.references == manifest.references && other.is_same_file(manifest))
+            .collect()
     }
 
     fn has_live_twin(&self, manifest: &'a Described) -> bool {
@@ -156,6 +161,15 @@ impl<'a> Going<'a> {
 }
 
 impl Described {
+    /// Titles may differ in a local path before the name, and then only a tag tells what the name is.
+    fn is_same_file(&self, other: &Self) -> bool {
+        let has_tag_of = |tagged: &Self, titled: &Self| {
+            let is_of_title = |tag| titled.title.as_ref().is_some_and(|title| is_tag_of(tag, title));
+            tagged.tags.iter().any(|(tag, _)| is_of_title(tag))
+        };
+        self.title == other.title || has_tag_of(self, other) || has_tag_of(other, self)
+    }
+
     /// A referrer stays with its subject.
     fn is_unneeded(&self) -> bool {
         self.tags.is_empty() && self.parents.is_empty() && !self.has_subject

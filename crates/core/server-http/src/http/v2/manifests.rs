@@ -1,10 +1,10 @@
 //! `/v2/<name>/manifests/<reference>`: reads, pushes and deletes manifests and tags.
 
 use axum::response::{IntoResponse, Response};
-use gossamer_events::Sequence;
+use gossamer_events::{Origin, Sequence};
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
 use gossamer_registry::clean_up::calls::PUSHED_HEADER;
-use gossamer_registry::{Author, PutManifest, Stored};
+use gossamer_registry::{Author, PutManifest, Replaced, Stored};
 use gossamer_server_access::access::Action;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderMap, HeaderName, Method, StatusCode};
@@ -63,6 +63,24 @@ pub(super) async fn answer(
     }
 }
 
+/// Earlier settings and replaced files are of no use to anybody, and no list shows them. An image is still pulled by its
+/// digest, runs of jobs name their deployment, and a plugin decides about its other manifests itself.
+fn replaced(call: &Call<'_>, put: &PutManifest) -> Replaced {
+    let is_settings =
+        |tag| call.state.guard.access().is_some_and(|access| access.is_settings(&put.repository, tag));
+    let is_by_user = matches!(put.author.origin, Origin::External { .. });
+    if !call.state.settings.deletes || put.repository.plugin().is_none() || Deployment::of_push(put).is_some()
+    {
+        Replaced::Stays
+    } else if put.tags.is_empty() && put.reference.tag().is_some_and(is_settings) {
+        Replaced::Goes
+    } else if is_by_user {
+        Replaced::GoesIfFile
+    } else {
+        Replaced::Stays
+    }
+}
+
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let repository = put.repository.clone();
     let tags = put.tags.clone();
@@ -84,7 +102,8 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
             None => Box::pin(deployment.record(call.registry(), &deployer)).await?,
         }
     }
-    let stored = match call.registry().put_dated_manifest(put, dated).await {
+    let replaced = replaced(call, &put);
+    let stored = match call.registry().push_manifest(put, dated, replaced).await {
         Ok(stored) => stored,
         Err(error) => return Err(not_stored(call, &repository, error).await),
     };

@@ -3,7 +3,7 @@
 use gossamer_oci::{Digest, RepositoryName};
 use time::{Duration, OffsetDateTime};
 
-use super::deletion::{self, Deletion};
+use super::deletion::Deletion;
 use super::{Effects, blobs};
 use crate::catalog::column::{microseconds, signed};
 use crate::catalog::fault::Fault;
@@ -124,7 +124,7 @@ fn remove(
     let mut manifests = Vec::new();
     for Removal { item, .. } in &removals {
         match item {
-            Item::Tag(tag) => sequence = deletion::tag(connection, effects, repository, tag, stamp)?.sequence,
+            Item::Tag(tag) => sequence = deletion.untag(effects, tag)?.0.sequence,
             Item::Manifest(digest) => manifests.push(*digest),
             Item::Blob(digest) => drop(blobs::unlink(connection, effects, (repository, digest), stamp.at)?),
         }

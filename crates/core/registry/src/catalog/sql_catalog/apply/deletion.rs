@@ -59,7 +59,7 @@ pub(super) fn manifest(
     Ok(deletion.carry_out(effects, &cascade, occasion)?)
 }
 
-/// Keeps the manifest.
+/// An image stays without the tag. A file is its tag, so for a user it goes as if its format had deleted it.
 pub(super) fn tag(
     connection: &Connection,
     effects: &mut Effects,
@@ -70,15 +70,14 @@ pub(super) fn tag(
     owners::check(connection, repository, stamp)?;
     let unknown = || Error::ManifestUnknown(Reference::Tag(tag.clone()));
     let deletion = Deletion::of(connection, repository, stamp)?.ok_or_else(unknown)?;
-    let mut questions = Questions::new(repository, deletion.recorder.id);
-    questions.tag_with_manifest(tag);
-    let known = questions.ask(connection)?;
-    if !known.tags.contains_key(tag) && deletion.confirm_tag(tag)? {
-        return Ok(Applied::default());
-    }
-    let mut edit = Edit::new(repository, stamp, effects, known);
-    edit.delete_tag(tag)?;
-    Ok(edit.finish(connection)?)
+    let (applied, file) = deletion.untag(effects, tag)?;
+    // A plugin that deletes a tag decides about the manifest itself.
+    let is_by_plugin = stamp.pusher.as_ref().is_some_and(|pusher| pusher.plugin.is_some());
+    let Some(file) = file.filter(|_| repository.plugin().is_some() && !is_by_plugin) else {
+        return Ok(applied);
+    };
+    let removed = deletion.remove(effects, &[file], Occasion::Untagged)?;
+    Ok(Applied { sequence: removed.sequence.or(applied.sequence), ..applied })
 }
 
 impl<'a> Deletion<'a> {
@@ -98,6 +97,20 @@ impl<'a> Deletion<'a> {
     ) -> Self {
         let recorder = Recorder { id, name: repository.as_str(), deleter: stamp.deleter() };
         Self { connection, repository, stamp, recorder }
+    }
+
+    /// Keeps the manifest, and returns it if it was a file.
+    pub(super) fn untag(&self, effects: &mut Effects, tag: &Tag) -> Result<(Applied, Option<Digest>), Fault> {
+        let mut questions = Questions::new(self.repository, self.recorder.id);
+        questions.tag_with_manifest(tag);
+        let known = questions.ask(self.connection)?;
+        if !known.tags.contains_key(tag) && self.confirm_tag(tag)? {
+            return Ok((Applied::default(), None));
+        }
+        let file = known.tags.get(tag).copied().filter(|_| known.is_file(tag));
+        let mut edit = Edit::new(self.repository, self.stamp, effects, known);
+        edit.delete_tag(tag)?;
+        Ok((edit.finish(self.connection)?, file))
     }
 
     pub(super) fn plan(&self, roots: &[Digest], occasion: Occasion) -> sql::Result<Cascade> {

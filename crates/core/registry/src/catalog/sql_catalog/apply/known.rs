@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use gossamer_oci::files::is_tag_of;
 use gossamer_oci::{Digest, MediaType, RepositoryName, Tag};
 
 use super::blobs;
@@ -140,6 +141,11 @@ pub(super) fn file_name(row: &Row<'_>) -> sql::Result<Option<String>> {
 // === impl Known ===
 
 impl Known<'_> {
+    /// Whether the tag is the hash of its file's name, as formats set it. Any other tag is an image's or an artifact's.
+    pub(super) fn is_file(&self, tag: &Tag) -> bool {
+        self.files.get(tag).is_some_and(|name| is_tag_of(tag, name))
+    }
+
     fn add_manifest(&mut self, digest: Digest, row: &Row<'_>) -> sql::Result<()> {
         let manifest = KnownManifest {
             media_type: row.get("media_type")?,

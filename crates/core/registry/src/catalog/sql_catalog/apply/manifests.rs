@@ -1,22 +1,25 @@
 //! The push of one manifest with its tags.
 
-use gossamer_oci::{Digest, Reference};
+use gossamer_oci::{Digest, Reference, Tag};
 
+use super::deletion::Deletion;
 use super::edit::Edit;
-use super::known::Questions;
+use super::known::{Known, Questions};
 use super::{Effects, make_repository, owners};
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::{Applied, NewManifest};
-use crate::{Condition, Error};
+use crate::catalog::{Applied, NewManifest, Stamp};
+use crate::retention::cascade::Occasion;
+use crate::{Condition, Error, Replaced};
 
 pub(super) fn put(
     connection: &Connection,
     effects: &mut Effects,
     new: &NewManifest,
 ) -> Result<Applied, Fault> {
-    let NewManifest { repository, manifest, tags, condition, kept, sparse, dated, identities, stamp } = new;
+    let NewManifest { repository, manifest, tags, condition, kept, sparse, dated, identities, stamp, .. } =
+        new;
     owners::check(connection, repository, stamp)?;
     let id = make_repository(connection, repository, stamp.at)?;
     if let Some((reference, condition)) = condition {
@@ -25,14 +28,38 @@ pub(super) fn put(
     let mut questions = Questions::new(repository, id);
     questions.push(manifest, None);
     tags.iter().chain(kept.iter().filter(|tag| !tags.contains(tag))).for_each(|tag| questions.tag(tag));
-    let mut edit = Edit::new(repository, stamp, effects, questions.ask(connection)?);
+    if new.replaced == Replaced::GoesIfFile {
+        tags.iter().for_each(|tag| questions.tag_with_manifest(tag));
+    }
+    let known = questions.ask(connection)?;
+    let replaced = replaced(new, &known);
+    let mut edit = Edit::new(repository, stamp, effects, known);
     edit.check(manifest, kept, *sparse)?;
     edit.put(manifest, tags)?;
     if let Some(dated) = dated {
         edit.date(manifest.digest, *dated);
     }
     edit.identify(identities);
-    Ok(edit.finish(connection)?)
+    replaced.iter().for_each(|digest| edit.mark_replaced(*digest));
+    let mut applied = edit.finish(connection)?;
+    if !replaced.is_empty() && !new.keeps_replaced {
+        let upkeep = Stamp::of_collector(stamp.at);
+        let deletion = Deletion::new(connection, (repository, id), &upkeep);
+        applied.sequence =
+            deletion.remove(effects, &replaced, Occasion::Replaced)?.sequence.or(applied.sequence);
+    }
+    Ok(applied)
+}
+
+/// The manifests that lose a tag to the push, and go unless something else needs them.
+fn replaced(new: &NewManifest, known: &Known<'_>) -> Vec<Digest> {
+    let goes = |tag: &&Tag| match new.replaced {
+        Replaced::Stays => false,
+        Replaced::GoesIfFile => known.is_file(tag),
+        Replaced::Goes => true,
+    };
+    let before = new.tags.iter().filter(goes).filter_map(|tag| known.tags.get(tag));
+    before.copied().filter(|digest| *digest != new.manifest.digest).collect()
 }
 
 /// Checks what the reference points at before the push against its condition.

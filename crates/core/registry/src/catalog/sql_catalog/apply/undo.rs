@@ -139,6 +139,8 @@ impl<'a> Target<'a> {
             identities: Default::default(),
             sparse: *sparse,
             dated: None,
+            replaced: crate::Replaced::Stays,
+            keeps_replaced: false,
             stamp: stamp.clone(),
         };
         let put = match manifests::put(self.connection, effects, &new) {

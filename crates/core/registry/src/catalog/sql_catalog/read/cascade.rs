@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::attachments::{name_of, named_after};
-use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_oci::files::TITLE;
+use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 
+use crate::catalog::ManifestRow;
 use crate::catalog::column::{limit, maybe_parsed, parsed, unsigned};
 use crate::catalog::sql::{self, Batch, Connection, Row, params};
 use crate::retention::cascade::{Cascade, Described, Occasion};
@@ -51,6 +53,7 @@ pub(in crate::catalog::sql_catalog) fn cascade(
         described.extend(found);
         unread.retain(|digest| !described.contains_key(digest));
     }
+    add_titles(connection, id, &mut described)?;
     let mut cascade = Cascade::of(roots, occasion, described);
     cascade.blobs = freed_blobs(connection, id, &cascade)?;
     Ok(cascade)
@@ -96,6 +99,34 @@ fn describe(
         manifest.named.retain(|(tag, _)| named_after(tag) == Some(name_of(digest).as_str()));
     }
     Ok(found)
+}
+
+/// Two files can have the same bytes, and only their titles tell them from two manifests of one file.
+fn add_titles(connection: &Connection, id: i64, described: &mut Found) -> sql::Result<()> {
+    let sharing = described.iter().filter(|(_, manifest)| !manifest.sharers.is_empty());
+    let sharing: BTreeSet<_> =
+        sharing.flat_map(|(digest, manifest)| manifest.sharers.iter().chain([digest])).copied().collect();
+    if sharing.is_empty() {
+        return Ok(());
+    }
+    let mut reads = Batch::<BTreeMap<Digest, Option<String>>>::default();
+    let sql = "SELECT m.digest, m.media_type, c.bytes FROM manifests m JOIN contents c ON c.digest = m.digest
+        WHERE m.repository = ?1 AND m.digest = ?2";
+    for digest in sharing {
+        reads.query(sql, params![id, digest.to_string()], move |titles, row| {
+            titles.insert(digest, title(super::manifest_row(row)?));
+            Ok(())
+        });
+    }
+    for (digest, title) in reads.run(connection)? {
+        described.entry(digest).and_modify(|manifest| manifest.title = title);
+    }
+    Ok(())
+}
+
+fn title(row: ManifestRow) -> Option<String> {
+    let manifest = Manifest::parse(&row.content, Some(&row.media_type)).ok()?;
+    manifest.layers().first()?.annotations.get(TITLE).cloned()
 }
 
 /// Adds each row to the manifest, if that exists.

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use gossamer_oci::attachments::name_of;
+use gossamer_oci::files::{TITLE, is_tag_of};
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
-use gossamer_registry::Page;
+use gossamer_registry::{Error, Page};
 use gossamer_server_access::access::{Action, Missing, Principal};
 
 use super::snapshots;
@@ -49,8 +50,26 @@ pub(in crate::http::v2) async fn tags(
 ) -> Result<(), Failure> {
     for tag in tags {
         call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
+        attachments_of_file(call, repository, tag).await?;
     }
     snapshots::require_mutable(call, repository).await
+}
+
+/// A file goes with its tag, and takes its attachments along.
+async fn attachments_of_file(call: &Call<'_>, repository: &RepositoryName, tag: &Tag) -> Result<(), Failure> {
+    if !call.state.guard.can_protect_tags() || repository.plugin().is_none() {
+        return Ok(());
+    }
+    let stored = match call.registry().manifest(repository, &Reference::Tag(tag.clone())).await {
+        Ok(stored) => stored,
+        Err(Error::ManifestUnknown(_)) => return Ok(()),
+        Err(error) => return Err(error.into()),
+    };
+    let mut titles = stored.manifest.layers().iter().filter_map(|layer| layer.annotations.get(TITLE));
+    if titles.any(|title| is_tag_of(tag, title)) {
+        attached_tags(call, repository, &stored.digest).await?;
+    }
+    Ok(())
 }
 
 /// Checks cosign's tags, which go with their subject.

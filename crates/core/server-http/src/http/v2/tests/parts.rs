@@ -270,3 +270,53 @@ async fn a_rule_for_a_nested_repository_opens_no_part_of_its_parent() {
     client.push("artifacts/notes/team/files/files", &file).await.assert_created();
     assert_eq!(client.blob_of("artifacts/other/team/files", file.content).await.status, StatusCode::OK);
 }
+
+#[tokio::test]
+async fn a_replaced_file_and_earlier_settings_go_but_an_artifact_under_another_tag_stays() {
+    let client = notes().await;
+    let settings = Naming::Sha256.tag("settings");
+    let file = Naming::Sha256.tag("app-1.0");
+    let other = "artifacts/other/team/files";
+    for (part, tag, stays) in [
+        (SETTINGS, settings.as_str(), false),
+        (other, file.as_str(), false),
+        (other, "latest", true),
+        ("app", file.as_str(), true),
+    ] {
+        let [first, second] =
+            ["first", "second"].map(|content| File::new("app-1.0", content, json!({ "facts": tag })));
+        client.push_at(part, tag, &first).await.assert_created();
+        client.push_at(part, tag, &second).await.assert_created();
+        client.send(Method::DELETE, &format!("/v2/{part}/manifests/{tag}"), &[], "").await;
+        let checked = if part == SETTINGS { vec![first] } else { vec![first, second] };
+        for file in checked {
+            let digest = Digest::sha256(file.manifest().to_string().as_bytes());
+            let found = client.get(&format!("/v2/{part}/manifests/{digest}")).await;
+            assert_eq!(found.status == StatusCode::OK, stays, "{} under {part}:{tag}", file.content);
+        }
+    }
+}
+
+/// A guard that forbids deleting signatures.
+struct Signed;
+
+impl Guard for Signed {
+    fn allows<'a>(&'a self, _: &'a Principal, action: Action, target: Target<'a>) -> BoxFuture<'a, bool> {
+        let is_signature = matches!(target, Target::Tag(_, tag) if tag.as_str().ends_with(".sig"));
+        Box::pin(ready(!(action == Action::Delete && is_signature)))
+    }
+}
+
+#[tokio::test]
+async fn deleting_the_tag_of_a_file_needs_the_right_to_delete_its_signature() {
+    let client = Client::new(Signed, Principal::Admin).await;
+    let file = File::new("app-1.0", "first", json!({}));
+    let signature = format!("sha256-{}.sig", Digest::sha256(file.manifest().to_string().as_bytes()).hex());
+    let tag = Naming::Sha256.tag(file.name);
+    client.push_at(FILES, &signature, &File::new("signature", "signed", json!({}))).await.assert_created();
+    for (tag, status) in [(tag.as_str(), StatusCode::FORBIDDEN), ("latest", StatusCode::ACCEPTED)] {
+        client.push_at(FILES, tag, &file).await.assert_created();
+        let deleted = client.send(Method::DELETE, &format!("/v2/{FILES}/manifests/{tag}"), &[], "").await;
+        assert_eq!(deleted.status, status, "{tag}");
+    }
+}
