@@ -319,10 +319,19 @@ impl Inventory {
             && (self.of_own_types.contains(manifest) || records::is_record(&self.repository, tag))
     }
 
-    /// The manifests that were pushed, or got an attachment, within the grace period.
+    /// The manifests that were pushed, or got a tag of cosign, within the grace period.
+    ///
+    /// A new referrer without a tag goes with its subject. If it stayed alone, it would stay for ever. If it spared its
+    /// subject, hourly scans would keep every image.
     fn recent(&self, attachments: &Attachments<'_>, grace: GracePeriod) -> BTreeSet<Digest> {
+        let tagged: BTreeSet<_> = self.tags.iter().map(|(_, digest, _)| digest).collect();
+        let follows_subject = |digest: &Digest| {
+            let has_subject = self.subjects.get(digest).is_some_and(|it| self.manifests.contains_key(it));
+            has_subject && !tagged.contains(digest)
+        };
         let pushed =
             self.manifests.iter().filter(|(_, pushed)| **pushed >= grace.start).map(|(digest, _)| *digest);
+        let pushed = pushed.filter(|digest| !follows_subject(digest));
         let tags = self.tags.iter().filter(|(.., moved)| *moved >= grace.start);
         pushed.chain(tags.filter_map(|(tag, ..)| *attachments.get(tag)?)).collect()
     }

@@ -114,6 +114,20 @@ fn attachments_share_the_fate_of_their_image_and_do_not_change_it() {
 }
 
 #[test]
+fn a_new_referrer_goes_with_its_old_image_and_stays_if_that_is_yet_to_come() {
+    let policy = policy(json!([{ "repositories": ".*", "keep_newest": 1 }]));
+    let now = THEN + Duration::WEEK;
+    let mut inventory = inventory(&["old", "new"]);
+    for (referrer, subject) in [("of old", "old"), ("of new", "new"), ("early", "not pushed yet")] {
+        inventory.manifests.insert(digest(referrer), now);
+        inventory.subjects.insert(digest(referrer), digest(subject));
+    }
+    let items: Vec<_> = policy.plan(&inventory, now).into_iter().map(|it| it.item).collect();
+    let goes = |name| items.contains(&Item::Manifest(digest(name)));
+    assert_eq!(["old", "of old", "new", "of new", "early"].map(goes), [true, true, false, false, false]);
+}
+
+#[test]
 fn an_image_that_is_tagged_with_its_own_digest_counts_as_an_image() {
     let mut inventory = inventory(&["old", "new"]);
     inventory.tags[1].0 = attachment("new", "").parse().unwrap();
