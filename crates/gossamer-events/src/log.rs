@@ -55,6 +55,12 @@ pub trait EventLog: Send + Sync + 'static {
         async { Ok(Details::default()) }
     }
 
+    /// Whether the event's tag names the event's manifest now.
+    #[doc(hidden)]
+    fn has_tag(&self, _event: &Event) -> impl Future<Output = Result<bool, Self::Error>> + Send {
+        async { Ok(true) }
+    }
+
     /// The manifest that an attachment is about, while that is stored.
     #[doc(hidden)]
     fn subject(

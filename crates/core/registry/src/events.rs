@@ -66,6 +66,11 @@ impl EventLog for Registry {
         self.query(move |catalog| catalog.event_details(&event)).await
     }
 
+    async fn has_tag(&self, event: &Event) -> Result<bool, Error> {
+        let tags = self.tags_of(&event.repository, &event.digest).await?;
+        Ok(event.tag.as_ref().is_some_and(|tag| tags.contains(tag)))
+    }
+
     async fn subject(&self, repository: &RepositoryName, digest: Digest) -> Result<Option<Bytes>, Error> {
         match self.manifest(repository, &digest.into()).await {
             Ok(stored) => Ok(Some(stored.content.clone())),

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input};
-use gossamer_events::{DeadLetter, Event, EventLog, Found, Holding, Lane, LetterCause, Occasion, Sequence};
+use gossamer_events::{
+    Action, DeadLetter, Event, EventLog, Found, Holding, Lane, LetterCause, Occasion, Sequence,
+};
 use gossamer_oci::PluginName;
 use gossamer_server_base::{debug, warn};
 use gossamer_server_routing::directory::Instance;
@@ -228,7 +230,15 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let due = self.log.due(lane, sequence.previous(), 1).await;
         let due = due.map_err(|error| unread(&error, lane, *sequence))?;
         let letter = due.into_iter().find(|letter| letter.sequence == *sequence).ok_or(Failure::Gone)?;
-        Arc::make_mut(&mut prepared.event).occasion = occasion(&letter);
+        let event = Arc::make_mut(&mut prepared.event);
+        event.occasion = occasion(&letter);
+        // A backfill says what exists. The manifest does, but it may have lost the tag with which it was pushed. The
+        // summary still goes by that tag, since only that tells a signature of cosign.
+        if event.occasion == Occasion::Backfill && event.action == Action::ManifestPut && event.tag.is_some()
+        {
+            let has_tag = self.log.has_tag(event).await.map_err(|error| unread(&error, lane, *sequence))?;
+            event.tag.take_if(|_| !has_tag);
+        }
         let DeadLetter { sequence, cause, attempts, reason, .. } = letter;
         let was_attempted = cause == LetterCause::HandedBack && (attempts > 0 || !reason.is_empty());
         Ok(Outgoing {
