@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use gossamer_events::owner_key;
+use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::management::{HistoryOf, UsageRow};
 use gossamer_server_access::access::{Action, Missing, Principal};
@@ -65,8 +65,8 @@ async fn usage(
                 team.downloads += downloads;
             }
             if bytes > 0 && (sees_all || team.is_some()) {
-                let repository = repositories.entry(owner_key(&name).to_owned()).or_default();
-                repository.repository = owner_key(&name).to_owned();
+                let repository = repositories.entry(counted_for(&name).to_owned()).or_default();
+                repository.repository = counted_for(&name).to_owned();
                 repository.team = team.map(|team| team.name.clone());
                 repository.bytes += bytes;
                 repository.downloads += downloads;
@@ -79,6 +79,12 @@ async fn usage(
         free_bytes: gateway.registry.free_bytes().filter(|_| is_observer),
     };
     Ok(Json(usage.build()))
+}
+
+/// The marks of a snapshot of images are no repository to users.
+fn counted_for(stored: &RepositoryName) -> &str {
+    let snapshot = stored.as_str().rsplit_once('/').filter(|_| is_marks_of_images(stored));
+    snapshot.map_or_else(|| owner_key(stored), |(snapshot, _)| snapshot)
 }
 
 async fn history(
