@@ -37,6 +37,7 @@ gossamer_presentation := {
 	"label": "RPM packages",
 	"shows": "packages",
 	"parts": `packages|files`,
+	"hidden_parts": `repodata`,
 	"packages": `packages/(?:.*/)?(?P<package>[^/]+)-(?P<version>[^/-]+-[^/-]+)\.[^./-]+\.rpm`,
 	"verbs": ["list", "get", "delete", "promote", "snapshot", "keep", "upstream", "guard"],
 	"actions": {

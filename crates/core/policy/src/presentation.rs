@@ -99,6 +99,12 @@ impl Presentation {
             && !self.hidden_parts.as_ref().is_some_and(|hidden| hidden.matches(part))
     }
 
+    /// Whether the plugin expressly shows or hides a part with this last component.
+    #[doc(hidden)]
+    pub fn names_part(&self, part: &str) -> bool {
+        [&self.parts, &self.hidden_parts].into_iter().flatten().any(|parts| parts.matches(part))
+    }
+
     /// Whether the file is content, as opposed to one of the plugin's records.
     pub fn shows_name(&self, name: &str) -> bool {
         !self.hidden_names.as_ref().is_some_and(|hidden| hidden.matches(name))

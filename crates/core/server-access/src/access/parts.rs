@@ -13,25 +13,40 @@ use gossamer_policy::parts::Part;
 use super::authz::Question;
 use super::{Access, Action, Missing, Principal};
 
-type FindPart = Box<dyn Fn(&RepositoryName) -> Option<Part> + Send + Sync>;
+type Find<T> = Box<dyn Fn(&RepositoryName) -> T + Send + Sync>;
 
 /// Empty where there are no plugins.
 #[derive(Default)]
-pub(super) struct PartFinder(OnceLock<FindPart>);
+pub(super) struct PartFinder {
+    part: OnceLock<Find<Option<Part>>>,
+    /// For the parts that a plugin presents without declaring them.
+    is_ambiguous: OnceLock<Find<bool>>,
+}
 
 impl Access {
     /// Only the first call counts.
     #[doc(hidden)]
     pub fn find_parts_by(&self, find: impl Fn(&RepositoryName) -> Option<Part> + Send + Sync + 'static) {
-        self.parts.0.get_or_init(|| Box::new(find));
+        self.parts.part.get_or_init(|| Box::new(find));
+    }
+
+    /// Only the first call counts.
+    #[doc(hidden)]
+    pub fn find_ambiguous_parts_by(&self, find: impl Fn(&RepositoryName) -> bool + Send + Sync + 'static) {
+        self.parts.is_ambiguous.get_or_init(|| Box::new(find));
     }
 
     /// None unless `stored` is a part of a repository, and its plugin declares what its parts are.
     #[doc(hidden)]
     pub fn part(&self, stored: &RepositoryName) -> Option<Part> {
-        // Every request for an image asks this, and must not wait for the directory.
-        let find = self.parts.0.get().filter(|_| stored.as_str().starts_with("artifacts/"))?;
-        find(stored)
+        ask(&self.parts.part, stored)?
+    }
+
+    /// Whether `stored` is a part of a repository, and its name can also be that of a nested repository.
+    #[doc(hidden)]
+    pub fn is_ambiguous_part(&self, stored: &RepositoryName) -> bool {
+        let declared = self.part(stored).map(|part| part.is_ambiguous);
+        declared.or_else(|| ask(&self.parts.is_ambiguous, stored)).unwrap_or(false)
     }
 
     /// Whether `principal` may perform `action` on a plugin's repository as a whole, as its users name it.
@@ -69,9 +84,14 @@ impl Access {
         action: Action,
         stored: Option<&'a RepositoryName>,
     ) -> Question<'a> {
-        let is_part = stored.and_then(|stored| self.part(stored)).is_some_and(|part| part.is_ambiguous);
+        let is_part = stored.is_some_and(|stored| self.is_ambiguous_part(stored));
         Question { is_part, is_stored: true, ..Question::of(principal, action, stored) }
     }
+}
+
+/// Every request for an image asks, and must not wait for the directory.
+fn ask<T>(find: &OnceLock<Find<T>>, stored: &RepositoryName) -> Option<T> {
+    find.get().filter(|_| stored.as_str().starts_with("artifacts/")).map(|find| find(stored))
 }
 
 impl fmt::Debug for PartFinder {

@@ -49,6 +49,15 @@ impl Snapshot {
         part.is_covered().then_some(part)
     }
 
+    /// Whether its plugin presents `stored` as a part of a repository, and a nested repository can have that name too.
+    #[doc(hidden)]
+    pub fn presents_ambiguous_part(&self, stored: &RepositoryName) -> bool {
+        let (Some((_, name)), Some(Active { policy, .. })) = (split(stored), self.declaring(stored)) else {
+            return false;
+        };
+        policy.presentation().is_some_and(|it| it.names_part(name)) && !policy.has_flat_repositories()
+    }
+
     /// Whether `stored` is a part that has packages, settings or indexes, by what its plugin declares or presents.
     #[doc(hidden)]
     pub fn keeps_tags(&self, stored: &RepositoryName) -> bool {

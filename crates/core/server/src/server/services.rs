@@ -168,6 +168,10 @@ impl Routing {
         let directory = self.directory.clone();
         local.access.find_parts_by(move |stored| directory.snapshot().part(stored));
         let directory = self.directory.clone();
+        local
+            .access
+            .find_ambiguous_parts_by(move |stored| directory.snapshot().presents_ambiguous_part(stored));
+        let directory = self.directory.clone();
         local.registry.keep_tags_where(move |stored| directory.snapshot().keeps_tags(stored));
     }
 

@@ -81,7 +81,12 @@ pub(super) async fn artifacts(
     wanted: QueryOf<api::ArtifactsQuery>,
 ) -> Result<Json<api::Artifacts>, Problem> {
     let (repository, registry): (RepositoryName, _) = (field("name", &name)?, &admin.gateway.registry);
-    if !admin.gateway.access.may(&principal, Action::Pull, &repository).await {
+    let access = &admin.gateway.access;
+    if !access.may(&principal, Action::Pull, &repository).await {
+        // To whoever reads a nested repository, the part of its parent that has the same name does not exist.
+        if access.may_on_whole(&principal, Action::Pull, &repository).await {
+            return Err(failed(&Error::NameUnknown(repository)));
+        }
         return Err(Problem::missing(&Missing::new(&principal, Action::Pull, Some(&repository))));
     }
     let page = Page { after: query(wanted)?.after, limit: Some(TAGS_MAX) };

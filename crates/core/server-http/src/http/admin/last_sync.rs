@@ -21,7 +21,7 @@ pub(super) async fn show(
     wanted: QueryOf<api::LastSyncQuery>,
 ) -> Result<Json<api::LastSync>, Problem> {
     let repository: RepositoryName = field("repository", &query(wanted)?.repository)?;
-    if !admin.gateway.access.may(&principal, Action::Pull, &repository).await {
+    if !admin.gateway.access.may_on_whole(&principal, Action::Pull, &repository).await {
         return Err(Problem::missing(&Missing::new(&principal, Action::Pull, Some(&repository))));
     }
     let contact = caches.and_then(|caches| caches.last_contact(&repository));

@@ -147,7 +147,8 @@ async fn may_affect(
     affected: &RepositoryName,
 ) -> bool {
     // The name of the repository that `stored` belongs to means that repository, and no part of its parent.
-    let is_part_too = call.state.guard.access().is_some_and(|access| access.part(affected).is_some());
+    let access = call.state.guard.access();
+    let is_part_too = access.is_some_and(|it| it.part(affected).is_some() || it.is_ambiguous_part(affected));
     if !is_part_too || affected.as_str() != owner_key(stored) {
         return call.holder_may(action, affected).await;
     }
