@@ -3,6 +3,7 @@
 //! A publisher can state any date, and the time of storing changes with an edit or a restore. So a group records the
 //! owner when it first meets a name, and goes by the time of storing only if it has no record.
 
+use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::Expected;
 use time::OffsetDateTime;
 use tracing::warn;
@@ -14,8 +15,18 @@ use crate::host::row::{self, Row};
 use crate::host::store::{OWNERS, Repository, hashed};
 use crate::{Facts, File, Result};
 
-/// In the cache: a name has its record, or the registry has refused that.
-struct Recorded;
+/// In the cache: the registry has refused to record the owner of a name.
+struct Unrecorded;
+
+/// How many owners of one name may have left a group, each after it had taken the place of the one before.
+const ABSENT_OWNERS_MAX: usize = 16;
+
+/// The record that decides about a name now.
+struct Record {
+    name: String,
+    /// None if there is no record yet.
+    stored: Option<(Digest, String)>,
+}
 
 impl Group {
     pub(super) async fn owners<'a>(
@@ -49,7 +60,7 @@ impl Group {
             .filter(|group| is_common(group))
             .collect();
         for group in groups {
-            let recorded = self.recorded(group, package).await?;
+            let recorded = self.current_record(group, package).await?.stored.map(|(_, mark)| mark);
             if let Some(owner) = publications.iter().find(|it| Some(mark(it.member, package)) == recorded) {
                 return Ok(Some(owner.member));
             }
@@ -96,39 +107,49 @@ impl Group {
         }
     }
 
-    async fn recorded(&self, group: &Repository, package: &str) -> Result<Option<String>> {
-        let row = self.host.row(group.metadata(), &record_name(package)).await?;
-        Ok(row.and_then(|row| row.file.facts.parse().ok()))
+    /// A member that leaves the group keeps its record, for its return. Meanwhile a further record names the owner.
+    async fn current_record(&self, group: &Repository, package: &str) -> Result<Record> {
+        let members = member::concerned(&self.members, package);
+        let mut name = record_name(package);
+        for _ in 0..ABSENT_OWNERS_MAX {
+            let Some(row) = self.host.row(group.metadata(), &name).await? else { break };
+            let recorded: String = row.file.facts.parse().unwrap_or_default();
+            if members.iter().any(|member| mark(member, package) == recorded) {
+                return Ok(Record { name, stored: Some((row.manifest, recorded)) });
+            }
+            name = record_name(&format!("{name} {recorded}"));
+        }
+        Ok(Record { name, stored: None })
     }
 
-    /// A member that has forgotten a name loses its record. One that leaves the group keeps it, for its return.
+    /// A member that has forgotten a name loses its record.
+    ///
+    /// That a record exists is never cached: it goes when the group is deleted or restored, and changes with the owner.
     pub(super) async fn record(&self, package: &str, owner: &Member) {
         let key = format!("{} {:?} {package} {}", self.repository, self.settings.revision, owner.name());
-        if self.host.cache.get::<Recorded>(&key).is_some() {
+        if self.host.cache.get::<Unrecorded>(&key).is_some() {
             return;
         }
-        self.host.cache.put(&key, 0, Recorded);
         // A full disk must not stop downloads.
-        if let Err(error) = self.write_record(package, owner).await {
+        let written = match self.current_record(&self.repository, package).await {
+            Ok(current) => {
+                let written = self.write_record(current, mark(owner, package)).await;
+                written.inspect_err(|_| drop(self.host.cache.put(&key, 0, Unrecorded)))
+            }
+            Err(unread) => Err(unread),
+        };
+        if let Err(error) = written {
             warn!(repository = %self.repository, package, %error, "Cannot record which member had a name first");
         }
     }
 
-    async fn write_record(&self, package: &str, owner: &Member) -> Result<()> {
-        let old = self.host.row(self.repository.metadata(), &record_name(package)).await?;
-        if let Some(old) = &old {
-            let recorded: String = old.file.facts.parse()?;
-            let former = member::concerned(&self.members, package)
-                .into_iter()
-                .find(|it| mark(it, package) == recorded);
-            if former.is_none_or(|former| former == owner) {
-                return Ok(());
-            }
+    async fn write_record(&self, Record { name, stored }: Record, owner: String) -> Result<()> {
+        if stored.as_ref().is_some_and(|(_, recorded)| *recorded == owner) {
+            return Ok(());
         }
-        let record =
-            File { facts: Facts::new(&mark(owner, package))?, ..File::new(record_name(package), "", "") };
+        let record = File { facts: Facts::new(&owner)?, ..File::new(name, "", "") };
         let mut put = row::put(&row::of_content(record, b""))?;
-        put.expected = Some(old.map_or(Expected::Absent, |old| Expected::Manifest(old.manifest)));
+        put.expected = Some(stored.map_or(Expected::Absent, |(manifest, _)| Expected::Manifest(manifest)));
         let commit = self.host.commit("index")?.with(put);
         match gossamer_sdk::without_quota(
             self.host.as_plugin.commit_files(self.repository.metadata(), &commit),
