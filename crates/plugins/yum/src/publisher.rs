@@ -131,6 +131,8 @@ impl Publisher {
             let name = repository.clone();
             self.context.database.read(move |c| repositories::progress(c, &name))
         };
+        // After a restore, a package may be known here and count as no change, although the metadata is lost.
+        compare(&self.context, repository).await.map_err(ApiError::internal)?;
         let change = progress().await?.changes;
         let since = now();
         let waiting = async {
