@@ -206,10 +206,23 @@ async fn the_most_specific_rule_applies_also_to_a_new_repository() {
     }
     assert!(olga.run("repo keep shop/ci/web").contains("by the rule of shop/ci/**"));
     olga.is_refused("repo keep shop/ci/own 0", "--yes");
+    let admin = Person::admin(&mesh);
+    admin.run("repo keep static/docs/** 5 --yes");
+    admin.run("repo keep /static/** 6 --yes");
+    assert!(admin.run("repo keep static/docs").contains("by the rule of static/docs/**"));
+    assert!(!admin.run("repo keep static/other").contains("by the rule of"));
+    let exported = admin.run("export");
+    assert!(
+        exported.contains("\"/static/**\"") && exported.contains("\"artifacts/static/docs/**\""),
+        "{exported}"
+    );
+    std::fs::write(mesh.path("all.toml"), exported).unwrap();
+    assert_eq!(admin.run("apply -f all.toml --prune"), "Nothing to change.\n");
 
     for name in ["app-1.1.tar", "app-1.2.tar"] {
         std::fs::write(mesh.path(name), name).unwrap();
     }
+    olga.is_refused("push static --repo shop/file/private app-1.1.tar", "cannot be a repository");
     olga.run("push static --repo shop app-1.1.tar app-1.2.tar");
     let status = async |name| olga.status(Method::GET, &format!("/artifacts/static/shop/file/{name}")).await;
     mesh.until("the team's rule is applied", async || status("app-1.1.tar").await == 404).await;

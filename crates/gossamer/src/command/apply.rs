@@ -35,7 +35,12 @@ pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     let mut resources: Resources =
         serde_json::from_value(exported).context("the core is newer than this program")?;
     for repository in &mut resources.repositories {
-        repository.name = names::short(&repository.name).to_owned();
+        // The short form of `artifacts/npm/shop/**` would name one repository.
+        repository.name = if repository.name.contains('*') {
+            names::literal(&repository.name, &stored)
+        } else {
+            names::short(&repository.name).to_owned()
+        };
     }
     println!("# For `gossamer apply -f FILE`. It has no passwords or other secrets.");
     if resources.stamp.is_some() {
@@ -166,8 +171,12 @@ async fn expand(api: &Api, resources: &mut Resources) -> anyhow::Result<()> {
     for pattern in of_rules.chain(of_webhooks) {
         *pattern = names::of_file(pattern, &parts);
     }
-    for repository in &mut resources.repositories {
-        if !repository.name.starts_with("artifacts/") && !names::is_image(api, &repository.name).await? {
+    for repository in resources.repositories.iter_mut().filter(|it| !it.name.starts_with("team:")) {
+        if repository.name.contains('*') {
+            repository.name = super::repo::keep::pattern_of(api, &repository.name).await?;
+        } else if !repository.name.starts_with("artifacts/")
+            && !names::is_image(api, &repository.name).await?
+        {
             repository.name.insert_str(0, "artifacts/");
         }
     }

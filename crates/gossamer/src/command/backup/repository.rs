@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_oci::attachments::{name_of, named_after};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Digest, RepositoryName};
 use gossamer_server::api::PUSHED_HEADER;
@@ -164,6 +165,7 @@ impl Restorer {
         let mut progress =
             Progress { stage: "tags", done: 0, total: phases.values().flatten().count() as u64 };
         let mut plan = Plan::new();
+        let mut left_out = Vec::new();
         for (phase, entries) in phases {
             let mut items = stream::iter(entries).map(|entry| self.look_up(entry)).buffered(AT_ONCE);
             while let Some(item) = items.try_next().await? {
@@ -176,6 +178,7 @@ impl Restorer {
                     plan.entry(phase).or_default().push(item);
                 } else if self.options.only_missing {
                     report.kept.push(name(&item.entry));
+                    left_out.push(item.entry);
                 } else {
                     report.conflicts.push(name(&item.entry));
                 }
@@ -187,7 +190,46 @@ impl Restorer {
         if let Some(indexes) = plan.get_mut(&Phase::Index) {
             indexes.retain(|item| !report.kept.iter().any(|kept| name(&item.entry) == format!("{kept}.sig")));
         }
+        self.leave_out_attachments(&mut plan, left_out).await?;
         Ok(plan)
+    }
+
+    /// Without its file, an attachment would be in no list, and count for ever.
+    async fn leave_out_attachments(
+        &self,
+        plan: &mut Plan,
+        mut left_out: Vec<SnapshotEntry>,
+    ) -> anyhow::Result<()> {
+        left_out.retain(|entry| entry.repository.starts_with("artifacts/"));
+        while !left_out.is_empty() {
+            let mut missing = BTreeSet::new();
+            for SnapshotEntry { repository, digest, .. } in left_out.drain(..) {
+                if resolve(&self.api, &repository, &digest.to_string()).await?.is_none() {
+                    missing.insert((repository, name_of(&digest)));
+                }
+            }
+            // The manifest may come back under another tag.
+            for Item { entry, .. } in plan.values().flatten() {
+                missing.remove(&(entry.repository.clone(), name_of(&entry.digest)));
+            }
+            let is_orphan = |item: &mut Item| {
+                let subject = self.subject_name(&item.entry);
+                subject.is_some_and(|subject| missing.contains(&(item.entry.repository.clone(), subject)))
+            };
+            for items in plan.values_mut() {
+                left_out.extend(items.extract_if(.., is_orphan).map(|item| item.entry));
+            }
+        }
+        Ok(())
+    }
+
+    /// The subject of an attachment, as cosign's tags name it.
+    fn subject_name(&self, entry: &SnapshotEntry) -> Option<String> {
+        let Some(tag) = &entry.tag else {
+            let stored = self.snapshot.manifest(&entry.repository, entry.digest).ok()??;
+            return stored.manifest.subject().map(|subject| name_of(&subject.digest));
+        };
+        named_after(&tag.parse().ok()?).map(str::to_owned)
     }
 
     fn file_name(&self, entry: &SnapshotEntry) -> Option<String> {

@@ -159,12 +159,35 @@ pub(in crate::command) fn confirm(name: &str, question: &str) -> anyhow::Result<
     Ok(())
 }
 
-/// Whether `name` is a repository of pypi, by the OCI repositories that are `stored`. The OCI repository of that very name
-/// is then a project of its parent, and does not belong to it.
+/// The bundled formats whose repositories can be nested.
+const NESTING_FORMATS: [&str; 5] = ["mirror", "ostree", "pypi", "static", "yum"];
+
+/// Whether `name` is a format's repository below another, by the OCI repositories that are `stored`. The OCI repository of
+/// that very name is then a part of its parent, such as a project of pypi, and does not belong to it.
 pub(in crate::command) fn is_nested_repository<'a>(
     name: &str,
     mut stored: impl Iterator<Item = &'a str>,
 ) -> bool {
-    let is_nested = name.strip_prefix("artifacts/pypi/").is_some_and(|path| path.contains('/'));
+    let placed = name.strip_prefix("artifacts/").and_then(|rest| rest.split_once('/'));
+    let is_nested =
+        placed.is_some_and(|(plugin, path)| NESTING_FORMATS.contains(&plugin) && path.contains('/'));
     is_nested && stored.any(|part| part.rsplit_once('/').is_some_and(|(repository, _)| repository == name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_format_that_nests_has_nested_repositories() {
+        for (name, is_nested) in [
+            ("artifacts/pypi/shop/lib", true),
+            ("artifacts/yum/shop/packages", true),
+            ("artifacts/yum/shop", false),
+            ("artifacts/acme/team/tool", false),
+        ] {
+            let below = format!("{name}/files");
+            assert_eq!(is_nested_repository(name, [name, &below].into_iter()), is_nested, "{name}");
+        }
+    }
 }

@@ -38,7 +38,7 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     let (name, keeper) = if given.starts_with("team:") {
         (given.to_owned(), Keeper::Wide(api, given.to_owned()))
     } else if given.contains('*') {
-        (given.to_owned(), Keeper::Wide(api, crate::command::guard::name_of(api, given).await?))
+        (given.to_owned(), Keeper::Wide(api, pattern_of(api, &options.repository).await?))
     } else if names::is_image(api, given).await? {
         (given.to_owned(), Keeper::Core(api, given))
     } else {
@@ -87,6 +87,14 @@ pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value,
     let sentences = keeper.sentences(&format!("{name} {keeps}"), &rule, &answer);
     let text = format!("{}{sentences}", lines(&answer, options.dry_run));
     Ok((answer, text))
+}
+
+/// The stored form of a pattern. With a slash before it, it is for images even if it begins like a format.
+pub(in crate::command) async fn pattern_of(api: &Api, given: &str) -> anyhow::Result<String> {
+    if given.starts_with('/') {
+        return Ok(given.trim_matches('/').to_owned());
+    }
+    crate::command::guard::name_of(api, given).await
 }
 
 /// For an import or a restore, whose images keep their dates unless the core is older or `are_dated` is false. They would
@@ -168,7 +176,7 @@ impl Keeper<'_> {
             Self::Wide(_, name) if *rule == KeepRule::default() => {
                 format!(
                     "{} has no rule. Its repositories keep what their other rules keep.",
-                    names::short(name)
+                    answer::shown(name)
                 )
             }
             Self::Core(..) | Self::Plugin(_) | Self::Wide(..) => sentences(beginning, rule, answer),

@@ -19,10 +19,15 @@ pub(super) fn inherited(answer: &Value) -> Option<(&str, KeepRule)> {
     Some((answer.get("inherited_from")?.as_str()?, rule))
 }
 
+/// A pattern as `repo keep` takes it. Without its `/**`, it would name one repository.
+pub(super) fn shown(pattern: &str) -> String {
+    pattern.strip_prefix("artifacts/").map_or_else(|| names::literal(pattern, &[]), str::to_owned)
+}
+
 /// What is kept, all that the rule covers, and what it leaves. `beginning` ends with the verb.
 pub(super) fn sentences(beginning: &str, own: &KeepRule, answer: &Value) -> String {
     let (mut text, rule) = match inherited(answer) {
-        Some((from, rule)) => (format!("{beginning} {rule}, by the rule of {}.", names::short(from)), rule),
+        Some((from, rule)) => (format!("{beginning} {rule}, by the rule of {}.", shown(from)), rule),
         None => (format!("{beginning} {own}."), own.clone()),
     };
     text = print::visible(&text).to_string();
