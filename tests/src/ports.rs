@@ -1,7 +1,9 @@
 //! Ports for servers that must have the same one after a restart, or cannot be asked which one the kernel gave them.
 
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicU32, Ordering};
+
+use tokio::net::TcpSocket;
 
 /// Servers with well-known ports have lower ones.
 const FIRST: u32 = 10_000;
@@ -25,6 +27,9 @@ fn first_of_kernel() -> u32 {
 }
 
 fn is_free(port: &u16) -> bool {
-    let address = (Ipv4Addr::UNSPECIFIED, *port);
-    TcpListener::bind(address).is_ok() && UdpSocket::bind(address).is_ok()
+    let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, *port));
+    // It must not listen: a child that another thread is starting has a copy for a moment, which would keep the port.
+    let tcp = TcpSocket::new_v4().unwrap();
+    tcp.set_reuseaddr(true).unwrap();
+    tcp.bind(address).is_ok() && UdpSocket::bind(address).is_ok()
 }
