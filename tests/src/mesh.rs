@@ -138,10 +138,15 @@ impl TestMesh {
 
     /// Starts a private core with these lines in `[access]`. The mesh's client is the administrator.
     pub async fn start_private(programs: Programs, settings: &str, access: &str) -> Self {
-        let mut mesh = Self::of_mode(programs, settings, Environment::loopback(), true);
+        let mut mesh = Self::private(programs, settings);
         mesh.set_access(access);
         mesh.start_core();
         mesh
+    }
+
+    /// A private mesh whose core has not been started.
+    pub fn private(programs: Programs, settings: &str) -> Self {
+        Self::of_mode(programs, settings, Environment::loopback(), true)
     }
 
     fn of_mode(programs: Programs, settings: &str, environment: Environment, is_private: bool) -> Self {

@@ -1,0 +1,316 @@
+//! Chooses the steps of a run from its seed.
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+
+use crate::model::{Model, Verdict};
+use crate::names::{Build, Form, Grant, Item, Kind, Package, Place, Repo, Role, Scope, Team, Version, Who};
+use crate::step::{Change, Deleting, Keep, Operation, Setting, Step, Way};
+
+/// How many looks follow a step.
+const LOOKS: usize = 4;
+
+/// The builds that upstreams have.
+pub const PUBLIC_BUILDS: [Build; 2] = [8, 9];
+
+/// Draws a step for a repository, if its kind has such a step.
+type Draw = fn(&mut Generator, Repo) -> Option<Step>;
+
+/// Each action with how often it is chosen.
+const ACTIONS: &[(u32, Draw)] = &[
+    (120, |it, repo| {
+        it.change(repo, |it| Change::Publish(it.item(repo), it.random.random_range(repo.0.builds())))
+    }),
+    (12, |it, repo| it.change(repo, |it| Change::MoveLatest(it.item(repo))).filter(|_| repo.0 == Kind::Npm)),
+    (30, |it, repo| it.change(repo, |it| Change::Attach(it.item(repo), it.one(Form::ALL)))),
+    (50, Generator::delete),
+    (10, |it, repo| it.change(repo, |it| Change::Forget(it.item(repo).0)).filter(|_| repo.0.has_groups())),
+    (4, |it, repo| it.change(repo, |_| Change::DeleteRepository)),
+    (6, |it, repo| {
+        it.change(it.cache(repo)?, |it| Change::Purge(it.item(repo).0)).filter(|_| repo.0.has_groups())
+    }),
+    (35, |it, repo| it.change(repo, |it| Change::Undo(it.item(repo)))),
+    (35, Generator::promote),
+    (8, |it, repo| it.change(repo.beside(Place::Snapshot), |_| Change::Snapshot { from: repo.1 })),
+    (5, |it, repo| it.change(repo.beside(Place::Snapshot), |_| Change::DeleteSnapshot)),
+    (6, |it, repo| it.change(repo, |it| Change::Restore { overwrites: it.chance(0.5) })),
+    (40, |it, repo| Some(Step::Look(it.one(Who::ALL), repo, Way::File(it.item(repo))))),
+    (12, |it, repo| {
+        it.set(|it| Setting::Role(repo.team(), it.one(Who::USERS), it.maybe(0.8, |it| it.one(Role::ALL))))
+    }),
+    (8, |it, repo| {
+        it.set(|it| Setting::Quota(repo.team(), it.maybe(0.6, |it| it.random.random_range(2..14))))
+    }),
+    (8, |it, repo| {
+        it.set(|it| Setting::Rule(it.one(Who::USERS), it.maybe(0.8, |it| (repo, it.one(Grant::ALL)))))
+    }),
+    (10, |it, repo| it.set(|it| Setting::Reader(repo, it.one(&[Who::Eve, Who::Visitor]), it.chance(0.6)))),
+    (5, |it, repo| it.set(|it| Setting::Upstream(repo.0, it.chance(0.8))).filter(|_| repo.0.has_upstream())),
+    (10, Generator::include),
+    (14, Generator::keep),
+    (10, Generator::block),
+    (12, |it, _| Some(Step::Operate(Operation::Wait { hours: it.one(&[2, 2, 72, 120]) }))),
+    (10, |it, _| Some(Step::Operate(Operation::Collect { has_grace: it.chance(0.7) }))),
+    (2, |_, _| Some(Step::Operate(Operation::Export))),
+    (2, |_, _| Some(Step::Operate(Operation::Apply))),
+    (3, |_, _| Some(Step::Operate(Operation::Backup))),
+    (1, |_, _| Some(Step::Operate(Operation::Restore))),
+    (1, |it, _| Some(Step::Operate(Operation::RestartCore { is_killed: it.chance(0.5) }))),
+    (2, |_, repo| (repo.0 != Kind::Image).then_some(Step::Operate(Operation::RestartPlugin(repo.0)))),
+    (25, Generator::offer),
+    (3, |it, repo| repo.0.has_upstream().then(|| Step::Operate(Operation::Outage(it.chance(0.15))))),
+    (8, |it, _| Some(Step::Operate(Operation::Subscriber { is_late: it.chance(0.3) }))),
+];
+
+pub struct Generator {
+    random: StdRng,
+    pub kinds: Vec<Kind>,
+    /// Each run prefers some actions and leaves out others, which reaches states that an even mix would undo too soon.
+    actions: Vec<(u32, Draw)>,
+    /// Whether the run begins with upstreams, and nobody publishes `ui`. A published name hides the upstream's for good,
+    /// so other runs soon stop fetching.
+    is_about_caches: bool,
+}
+
+impl Generator {
+    /// Six seeds in a row have every kind. Half of them have a second kind, which shares the teams' quotas and rules.
+    pub fn new(seed: u64) -> Self {
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut kinds = vec![Kind::ALL[seed as usize % Kind::ALL.len()]];
+        if random.random_bool(0.5) {
+            kinds.push(*Kind::ALL.choose(&mut random).unwrap());
+            kinds.dedup();
+        }
+        let mut actions = ACTIONS.to_vec();
+        for (weight, _) in &mut actions[1..] {
+            *weight *= [0, 1, 1, 1, 1, 3].choose(&mut random).unwrap();
+        }
+        let is_about_caches = random.random_bool(0.35) && kinds.iter().any(|kind| kind.has_upstream());
+        Self { random, kinds, actions, is_about_caches }
+    }
+
+    /// The roles and upstreams with which a run begins.
+    pub fn opening(&self) -> Vec<Step> {
+        let role = |team, user, role| Step::Set(Who::Admin, Setting::Role(team, user, Some(role)));
+        let mut steps = vec![
+            role(Team::Shop, Who::Ann, Role::Owner),
+            role(Team::Shop, Who::Bob, Role::Developer),
+            role(Team::Web, Who::Bob, Role::Maintainer),
+        ];
+        for kind in self.kinds.iter().copied().filter(|kind| self.is_about_caches && kind.has_upstream()) {
+            let offer = |item| Step::Operate(Operation::Offer(kind, item, Some(PUBLIC_BUILDS[0])));
+            steps.extend(Package::Ui.items().map(offer));
+            steps.push(Step::Set(Who::Admin, Setting::Upstream(kind, true)));
+        }
+        steps
+    }
+
+    /// Most steps would be refused if they were drawn blindly, so three in four are drawn until the model accepts one.
+    pub fn action(&mut self, model: &Model) -> Step {
+        loop {
+            let (_, draw) = *self.actions.choose_weighted(&mut self.random, |(weight, _)| *weight).unwrap();
+            let may_be_refused = self.chance(0.25);
+            for _ in 0..30 {
+                let repo = self.one(&model.repos());
+                let Some(step) = draw(self, repo) else { continue };
+                let publishes_ui =
+                    matches!(step, Step::Change(_, _, Change::Publish(Item(Package::Ui, _), _)));
+                if publishes_ui && self.is_about_caches {
+                    continue;
+                }
+                let is_idle =
+                    matches!(step, Step::Look(who, repo, way) if model.fetches(who, repo, way).is_none());
+                match model.judge(step) {
+                    Verdict::Accept if !is_idle => return step,
+                    Verdict::Accept | Verdict::Either | Verdict::Refuse(_) if may_be_refused => return step,
+                    Verdict::Accept | Verdict::Either | Verdict::Refuse(_) | Verdict::Skip => {}
+                }
+            }
+        }
+    }
+
+    /// Some looks at what a step has touched, or should have left alone. None of them fetches.
+    pub fn looks(&mut self, model: &Model, step: Step) -> Vec<Step> {
+        let mut looks = Vec::new();
+        let (near, item) = touched(step);
+        for _ in 0..LOOKS * 3 {
+            let mut repos = model.repos();
+            repos.retain(|repo| step.kind().is_none_or(|kind| repo.0 == kind));
+            let repo = near.filter(|_| self.chance(0.6)).unwrap_or(self.one(&repos));
+            let item = item.filter(|_| self.chance(0.7)).unwrap_or(self.item(repo));
+            let who = if self.chance(0.4) { Who::Admin } else { self.one(Who::ALL) };
+            let way = self.one(&ways(repo, item));
+            if looks.len() < LOOKS && model.fetches(who, repo, way).is_none() {
+                looks.push(Step::Look(who, repo, way));
+            }
+        }
+        looks
+    }
+
+    fn delete(&mut self, repo: Repo) -> Option<Step> {
+        let how = self.one(&[
+            Deleting::Plain,
+            Deleting::Plain,
+            Deleting::Forget,
+            Deleting::Forever,
+            Deleting::ThroughV2,
+        ]);
+        let change = match (repo.0, how) {
+            (Kind::Image, Deleting::Forget | Deleting::Forever) => Change::DeleteImage {
+                build: self.random.random_range(repo.0.builds()),
+                is_forever: self.chance(0.25),
+            },
+            // A version of Maven has two tags there, and only packages keep their names.
+            (Kind::Maven, Deleting::ThroughV2) | (Kind::Yum | Kind::Static, Deleting::Forget) => return None,
+            _ => Change::Delete(self.item(repo), how),
+        };
+        self.change(repo, |_| change)
+    }
+
+    fn promote(&mut self, repo: Repo) -> Option<Step> {
+        let from = self.one(&repo.0.places());
+        self.change(repo, |it| Change::Promote { from, item: it.item(repo), is_forced: it.chance(0.5) })
+    }
+
+    fn include(&mut self, Repo(kind, place): Repo) -> Option<Step> {
+        self.set(|it| Setting::Include(kind, place, it.chance(0.8)))
+            .filter(|_| kind.has_groups() && place != Place::Group)
+    }
+
+    fn keep(&mut self, repo: Repo) -> Option<Step> {
+        let scope = self.scope(repo);
+        let has_older_than = self.chance(0.35);
+        let has_untagged_for = repo.0 == Kind::Image && self.chance(0.5);
+        let versions =
+            self.maybe(if has_older_than || has_untagged_for { 0.5 } else { 1.0 }, |it| it.one(&[1, 1, 2]));
+        let rule = Keep {
+            versions,
+            has_older_than,
+            has_untagged_for,
+            protect: self.maybe(0.2, |it| it.one(Version::ALL)),
+            is_only_fetched: repo.0.has_upstream() && self.chance(0.15),
+        };
+        self.set(|it| Setting::Keep(scope, it.maybe(0.6, |_| rule)))
+    }
+
+    fn block(&mut self, repo: Repo) -> Option<Step> {
+        let setting = Setting::Block(self.scope(repo), repo.0, self.item(repo), self.chance(0.15));
+        self.set(|_| setting).filter(|_| repo.0.has_blocks())
+    }
+
+    fn offer(&mut self, repo: Repo) -> Option<Step> {
+        let build = self.maybe(0.7, |it| PUBLIC_BUILDS[usize::from(it.chance(0.15))]);
+        repo.0.has_upstream().then_some(Step::Operate(Operation::Offer(repo.0, self.item(repo), build)))
+    }
+
+    fn change(&mut self, repo: Repo, change: impl FnOnce(&mut Self) -> Change) -> Option<Step> {
+        Some(Step::Change(self.one(Who::ALL), repo, change(self)))
+    }
+
+    fn set(&mut self, setting: impl FnOnce(&mut Self) -> Setting) -> Option<Step> {
+        Some(Step::Set(self.one(Who::ALL), setting(self)))
+    }
+
+    fn cache(&self, repo: Repo) -> Option<Repo> {
+        repo.0.has_upstream().then_some(repo.beside(Place::Shop))
+    }
+
+    fn scope(&mut self, repo: Repo) -> Scope {
+        if self.chance(0.25) { Scope::Team(repo.team()) } else { Scope::Repo(repo) }
+    }
+
+    fn item(&mut self, repo: Repo) -> Item {
+        self.one(&repo.0.items())
+    }
+
+    fn one<T: Copy>(&mut self, all: &[T]) -> T {
+        *all.choose(&mut self.random).unwrap()
+    }
+
+    fn chance(&mut self, chance: f64) -> bool {
+        self.random.random_bool(chance)
+    }
+
+    fn maybe<T>(&mut self, chance: f64, draw: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        self.chance(chance).then(|| draw(self))
+    }
+}
+
+/// The looks that end a run: the administrator's at everything, and everybody's at each repository by each way.
+pub fn last_looks(model: &Model) -> Vec<Step> {
+    let mut looks = Vec::new();
+    for repo in model.repos() {
+        let published = model.at(repo).published();
+        let shown = published.keys().next().copied().unwrap_or(repo.0.items()[0]);
+        for item in repo.0.items() {
+            looks.extend(
+                [Way::File(item), Way::Attachments(item)].map(|way| Step::Look(Who::Admin, repo, way)),
+            );
+        }
+        looks.extend(
+            repo.0.packages().iter().map(|package| Step::Look(Who::Admin, repo, Way::Index(*package))),
+        );
+        let is_other_build =
+            |way: &Way| matches!(way, Way::Digest { build, .. } if published.get(&shown) != Some(build));
+        for way in ways(repo, shown).into_iter().filter(|way| !is_other_build(way)) {
+            looks.extend(Who::ALL.iter().map(|who| Step::Look(*who, repo, way)));
+        }
+    }
+    looks.retain(
+        |look| !matches!(look, Step::Look(who, repo, way) if model.fetches(*who, *repo, *way).is_some()),
+    );
+    looks.extend([false, true].map(|is_late| Step::Operate(Operation::Subscriber { is_late })));
+    looks
+}
+
+/// The ways to an item.
+fn ways(repo: Repo, item: Item) -> Vec<Way> {
+    let mut ways = vec![Way::File(item), Way::Index(item.0)];
+    if repo.1 != Place::Group {
+        ways.extend([
+            Way::Manifest(item),
+            Way::Attachments(item),
+            Way::Console(item.0),
+            Way::Search,
+            Way::Deletions,
+        ]);
+        let public =
+            PUBLIC_BUILDS.into_iter().take(usize::from(repo.1 == Place::Shop && repo.0.has_upstream()));
+        for build in repo.0.builds().chain(public) {
+            ways.push(Way::Digest { item, build, is_in_console: build % 2 == 1 });
+        }
+    }
+    ways
+}
+
+/// The repository and the item that a step names.
+pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
+    match step {
+        Step::Change(
+            _,
+            repo,
+            Change::Publish(item, _)
+            | Change::MoveLatest(item)
+            | Change::Attach(item, _)
+            | Change::Delete(item, _)
+            | Change::Undo(item)
+            | Change::Promote { item, .. },
+        )
+        | Step::Look(_, repo, Way::File(item))
+        | Step::Set(_, Setting::Block(Scope::Repo(repo), _, item, _)) => (Some(repo), Some(item)),
+        Step::Change(_, repo, _)
+        | Step::Look(_, repo, _)
+        | Step::Set(
+            _,
+            Setting::Reader(repo, ..)
+            | Setting::Keep(Scope::Repo(repo), _)
+            | Setting::Rule(_, Some((repo, _))),
+        ) => (Some(repo), None),
+        Step::Set(_, Setting::Block(_, _, item, _)) => (None, Some(item)),
+        Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
+        Step::Set(_, Setting::Upstream(kind, _)) => (Some(Repo(kind, Place::Shop)), None),
+        Step::Operate(Operation::Offer(kind, item, _)) => (Some(Repo(kind, Place::Shop)), Some(item)),
+        Step::Set(..) | Step::Operate(_) => (None, None),
+    }
+}

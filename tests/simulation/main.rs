@@ -1,0 +1,110 @@
+//! A seeded simulation of the registry as users see it. `README.md` beside this file explains it.
+
+mod generate;
+mod model;
+mod names;
+mod play;
+mod product;
+mod report;
+mod run;
+mod shrink;
+mod step;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Mutex;
+
+use gossamer_test_stores::Postgres;
+
+use crate::generate::Generator;
+use crate::names::Kind;
+use crate::product::Storage;
+use crate::run::Record;
+use crate::step::Step;
+
+/// The actions of one run. Longer runs would find little more, and take longer to shrink.
+const ACTIONS: usize = 250;
+
+/// A run also waits for restarts and outages, so this many keep one processor busy.
+const RUNS_PER_PROCESSOR: usize = 2;
+
+/// Between them, these have every kind.
+const USUAL_SEEDS: [u64; 3] = [5, 6, 21];
+
+#[test]
+fn the_usual_seeds_have_every_kind() {
+    let kinds = |seed| Generator::new(seed).kinds;
+    let usual: BTreeSet<_> = USUAL_SEEDS.into_iter().flat_map(kinds).collect();
+    let choice: Vec<_> = (0..40).map(|seed| (seed, kinds(seed))).collect();
+    assert_eq!(usual.len(), Kind::ALL.len(), "choose others from {choice:?}");
+}
+
+#[test]
+fn the_registry_agrees_with_the_model() {
+    simulate(Storage::Local);
+}
+
+#[test]
+#[ignore = "`.ci/full simulation` runs it"]
+fn two_cores_with_postgresql_agree_with_the_model() {
+    Postgres::shared().expect("PostgreSQL is installed");
+    simulate(Storage::Shared);
+}
+
+/// Each file in `found` has the shrunk steps of a fault that is mended.
+#[test]
+fn no_fault_that_the_simulation_has_found_comes_back() {
+    let files = match std::env::var_os("GOSSAMER_REPLAY") {
+        Some(file) => vec![file.into()],
+        None => {
+            let found = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation/found"));
+            found.unwrap().map(|entry| entry.unwrap().path()).collect()
+        }
+    };
+    let storage =
+        if std::env::var_os("GOSSAMER_SHARED").is_some() { Storage::Shared } else { Storage::Local };
+    each(files, storage, |file| {
+        let text = std::fs::read_to_string(&file).unwrap();
+        let steps: Vec<Step> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        (file.file_stem().unwrap().display().to_string(), run::of_steps(&steps, storage))
+    });
+}
+
+fn simulate(storage: Storage) {
+    let seeds = match (number("GOSSAMER_SEED"), number("GOSSAMER_STEPS")) {
+        (None, None) => USUAL_SEEDS.to_vec(),
+        (first, steps) => {
+            (first.unwrap_or(0)..).take((steps.unwrap_or(1) as usize).div_ceil(ACTIONS)).collect()
+        }
+    };
+    each(seeds, storage, |seed| (format!("GOSSAMER_SEED={seed}"), run::of_seed(seed, ACTIONS, storage)));
+}
+
+/// Makes all runs, and then fails if any has found a fault.
+fn each<T: Send>(all: Vec<T>, storage: Storage, run: impl Fn(T) -> (String, Record) + Sync) {
+    let (count, waiting, failed) = (all.len(), Mutex::new(all.into_iter()), Mutex::new(Vec::new()));
+    let next = || waiting.lock().unwrap().next();
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().unwrap().get() * RUNS_PER_PROCESSOR {
+            scope.spawn(|| {
+                while let Some((name, record)) = next().map(&run) {
+                    report::progress(&name, &record);
+                    failed.lock().unwrap().extend(record.fault.is_some().then_some((name, record)));
+                }
+            });
+        }
+    });
+    let failed = failed.into_inner().unwrap();
+    let reports: Vec<_> =
+        failed.into_iter().map(|(name, record)| report::shrunk(&name, record, storage)).collect();
+    assert!(
+        reports.is_empty(),
+        "{} of {count} runs have found a fault\n\n{}",
+        reports.len(),
+        reports.join("\n")
+    );
+}
+
+fn number(variable: &str) -> Option<u64> {
+    std::env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
+}

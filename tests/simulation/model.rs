@@ -1,0 +1,139 @@
+//! The registry as the manual describes it. It shares no code with the product, and does no input or output.
+//!
+//! [`Model::judge`] says how the product must answer a step, and [`Model::apply`] follows a step that it has accepted.
+//! `reading` says what a look must find. All that the manual leaves open is in `exceptions`.
+
+mod changes;
+mod clean_up;
+mod copies;
+mod deleting;
+pub mod exceptions;
+mod operations;
+pub mod quota;
+pub mod reading;
+mod repository;
+mod rights;
+mod settings;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use self::repository::Repository;
+use self::settings::Settings;
+use crate::names::{Build, Item, Kind, Package, Place, Repo, Team};
+use crate::step::Step;
+
+#[derive(Clone, Debug)]
+pub struct Model {
+    pub kinds: Vec<Kind>,
+    now: Time,
+    settings: Settings,
+    repositories: BTreeMap<Repo, Repository>,
+    upstream: Upstream,
+    /// The member from which a group has served a package.
+    served_from: BTreeMap<(Kind, Package), Place>,
+    /// The repositories that a group has ever included.
+    former_members: BTreeSet<Repo>,
+    exported: Option<Settings>,
+    backup: Option<(Settings, BTreeMap<Repo, Repository>)>,
+    /// The bytes that the product has last reported, which were found to agree with the model.
+    pub usage: BTreeMap<Team, u64>,
+}
+
+/// A run takes far less than an hour, so only waiting makes things older. The number of the step orders the rest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Time {
+    hours: u64,
+    step: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Upstream {
+    offers: BTreeMap<(Kind, Item), Build>,
+    ever_offered: BTreeSet<(Kind, Item)>,
+    ever_withdrawn: BTreeSet<(Kind, Item)>,
+    is_down: bool,
+}
+
+/// How the product must answer a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Accept,
+    Refuse(&'static str),
+    /// Both answers are right. The model follows the product.
+    Either,
+    /// The model could not tell what the step has done, so it is not played.
+    Skip,
+}
+
+/// Lets a judgement end early with `?`. `Ok` holds whether the step is certain to be accepted.
+type Judgement = Result<bool, Verdict>;
+
+impl Model {
+    pub fn new(kinds: &[Kind]) -> Self {
+        let repos = kinds.iter().flat_map(|kind| kind.repos());
+        Self {
+            kinds: kinds.to_vec(),
+            now: Time::default(),
+            settings: Settings::default(),
+            repositories: repos.map(|repo| (repo, Repository::new(repo.0))).collect(),
+            upstream: Upstream::default(),
+            served_from: BTreeMap::new(),
+            former_members: BTreeSet::new(),
+            exported: None,
+            backup: None,
+            usage: BTreeMap::new(),
+        }
+    }
+
+    pub fn judge(&self, step: Step) -> Verdict {
+        let judgement = match step {
+            Step::Change(who, repo, change) => self.judge_change(who, repo, change),
+            Step::Set(who, setting) => self.judge_setting(who, setting),
+            Step::Operate(operation) => self.judge_operation(operation),
+            Step::Look(who, repo, way) => self.judge_look(who, repo, way),
+        };
+        match judgement {
+            Ok(true) => Verdict::Accept,
+            Ok(false) => Verdict::Either,
+            Err(verdict) => verdict,
+        }
+    }
+
+    pub fn apply(&mut self, step: Step) {
+        self.now.step += 1;
+        let members = self.settings.members.clone();
+        match step {
+            Step::Change(who, repo, change) => self.change(who, repo, change),
+            Step::Set(_, setting) => self.set(setting),
+            Step::Operate(operation) => self.operate(operation),
+            Step::Look(who, repo, way) => self.look(who, repo, way),
+        }
+        self.forget_lapsed_suppliers();
+        self.doubt_suppliers(&members);
+        self.doubt_deletions();
+    }
+
+    pub fn repos(&self) -> Vec<Repo> {
+        self.repositories.keys().copied().collect()
+    }
+
+    pub fn at(&self, repo: Repo) -> &Repository {
+        &self.repositories[&repo]
+    }
+
+    fn at_mut(&mut self, repo: Repo) -> &mut Repository {
+        self.repositories.get_mut(&repo).unwrap()
+    }
+
+    fn hours_since(&self, time: Time) -> u64 {
+        self.now.hours - time.hours
+    }
+}
+
+fn refuse_if(holds: bool, reason: &'static str) -> Result<(), Verdict> {
+    if holds { Err(Verdict::Refuse(reason)) } else { Ok(()) }
+}
+
+fn skip_if(holds: bool) -> Result<(), Verdict> {
+    if holds { Err(Verdict::Skip) } else { Ok(()) }
+}

@@ -1,0 +1,186 @@
+//! Changes of content: which module decides about each, and publishing.
+
+use std::collections::BTreeSet;
+
+use super::repository::Artifact;
+use super::rights::Right;
+use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
+use crate::names::{Blob, Build, Form, Item, Kind, Place, Repo, Who};
+use crate::step::Change;
+
+impl Model {
+    pub(super) fn judge_change(&self, who: Who, repo: Repo, change: Change) -> Judgement {
+        let is_about_snapshot = matches!(change, Change::Snapshot { .. } | Change::DeleteSnapshot);
+        skip_if(repo.1 == Place::Group && change != Change::DeleteRepository)?;
+        if repo.1 == Place::Snapshot && !is_about_snapshot {
+            refuse_if(
+                self.at(repo).snapshot_of.is_some() && self.would_change(repo, change),
+                "it is a snapshot",
+            )?;
+            return Err(Verdict::Skip);
+        }
+        match change {
+            Change::Publish(item, build) => self.judge_publish(who, repo, item, build),
+            Change::MoveLatest(item) => {
+                skip_if(self.at(repo).latest.get(&item.0) == Some(&item.1))?;
+                self.need(who, &[Right::Update], repo)?;
+                refuse_if(self.at(repo).own(item).is_none(), "it is not published here")?;
+                Ok(true)
+            }
+            Change::Attach(item, form) => self.judge_attach(who, repo, item, form),
+            Change::Delete(item, how) => self.judge_delete(who, repo, item, how),
+            Change::Forget(package) => {
+                self.need(who, &[Right::Delete], repo)?;
+                Ok(self.at(repo).claims(package))
+            }
+            Change::DeleteImage { build, is_forever } => {
+                self.judge_delete_image(who, repo, build, is_forever)
+            }
+            Change::DeleteRepository => self.judge_delete_repository(who, repo),
+            Change::Purge(package) => {
+                self.need(who, &[Right::Delete], repo)?;
+                Ok(self.at(repo).has_fetched(package))
+            }
+            Change::Undo(item) => self.judge_undo(who, repo, item),
+            Change::Promote { from, item, is_forced } => {
+                self.judge_promote(who, [repo.beside(from), repo], item, is_forced)
+            }
+            Change::Snapshot { from } => self.judge_snapshot(who, repo.beside(from), repo),
+            Change::DeleteSnapshot => {
+                self.need(who, &[Right::Delete], repo)?;
+                refuse_if(self.at(repo).snapshot_of.is_none(), "it is no snapshot")?;
+                Ok(true)
+            }
+            Change::Restore { .. } => self.judge_restore(who, repo),
+        }
+    }
+
+    pub(super) fn change(&mut self, who: Who, repo: Repo, change: Change) {
+        let now = self.now;
+        match change {
+            Change::Publish(item, build) => {
+                self.publish(repo, item, build);
+                if repo.0 != Kind::Image && !self.may_be_paused(repo) {
+                    self.clean_up(repo, true);
+                }
+            }
+            Change::MoveLatest(Item(package, version)) => {
+                self.at_mut(repo).latest.insert(package, version);
+            }
+            Change::Attach(item, form) => {
+                let subject = self.at_mut(repo).own_mut(item);
+                subject.attachments.insert(form);
+                if form == Form::Tag {
+                    subject.attached = now;
+                }
+            }
+            Change::Delete(item, how) => self.delete(repo, item, how),
+            Change::Forget(package) => self.forget(repo, package),
+            Change::DeleteImage { build, is_forever } => self.delete_image(repo, build, is_forever),
+            Change::DeleteRepository => {
+                self.empty(repo);
+                self.settings.reset(repo);
+            }
+            Change::Purge(package) => {
+                self.at_mut(repo).delete(now, |file| file.is_fetched && file.item().0 == package);
+            }
+            Change::Undo(item) => self.undo(repo, item),
+            Change::Promote { from, item, .. } => self.promote(who, [repo.beside(from), repo], item),
+            Change::Snapshot { from } => self.snapshot(repo.beside(from), repo),
+            Change::DeleteSnapshot => self.empty(repo),
+            Change::Restore { overwrites } => self.restore(repo, overwrites),
+        }
+    }
+
+    /// The blob of an upload that was refused may stay behind.
+    pub fn refuse(&mut self, who: Who, repo: Repo, change: Change) {
+        let blob = if let Change::Publish(item, build) = change {
+            Some(Blob::of(repo.0, item, build))
+        } else if let Change::Attach(item, form) = change {
+            self.at(repo).own(item).map(|subject| Blob::attached(repo.0, item, subject.build, form))
+        } else {
+            None
+        };
+        if self.may(who, Right::Create, repo) {
+            self.at_mut(repo).leftovers.extend(blob);
+            self.at_mut(repo).remains.extend(blob);
+        }
+    }
+
+    /// A snapshot may accept what it has already.
+    fn would_change(&self, repo: Repo, change: Change) -> bool {
+        let own = |item| self.at(repo).own(item);
+        match change {
+            Change::Publish(item, build) => own(item).is_none_or(|present| present.build != build),
+            Change::MoveLatest(item) => self.at(repo).latest.get(&item.0) != Some(&item.1),
+            Change::Attach(item, form) => {
+                own(item).is_some_and(|subject| !subject.attachments.contains(&form))
+            }
+            Change::Promote { item, .. } | Change::Undo(item) => own(item).is_none(),
+            Change::Delete(item, _) => own(item).is_some(),
+            Change::DeleteImage { build, .. } => self.at(repo).image(build).is_some(),
+            Change::Forget(package) => package.items().any(|item| own(item).is_some()),
+            Change::DeleteRepository => true,
+            Change::Purge(_) | Change::Snapshot { .. } | Change::DeleteSnapshot | Change::Restore { .. } => {
+                false
+            }
+        }
+    }
+
+    fn judge_publish(&self, who: Who, repo: Repo, item: Item, build: Build) -> Judgement {
+        self.need(who, &[Right::Create], repo)?;
+        let repository = self.at(repo);
+        let present = repository.own(item);
+        let replaced = present.filter(|present| present.build != build);
+        if replaced.is_some() {
+            refuse_if(repo.0.has_groups(), "a published name never has other content")?;
+            self.need(who, &[Right::Update], repo)?;
+        }
+        let taken = repository.taken.get(&item);
+        refuse_if(taken.is_some_and(|taken| *taken != build), "the name of a deleted version stays taken")?;
+        refuse_if(
+            repo.0 == Kind::Npm && (present.is_some() || taken.is_some()),
+            "npm takes each version once",
+        )?;
+        if present.is_none() {
+            self.check_not_hiding(repo, item)?;
+            refuse_if(
+                self.is_too_old_to_add(repo, item, repo.0 == Kind::Npm),
+                "the clean-up would delete it at once",
+            )?;
+        }
+        let freed = replaced.map_or(0, |replaced| replaced.blobs(repo.0).len());
+        let has_room = self.room(repo, &BTreeSet::from([Blob::of(repo.0, item, build)]), freed)?;
+        skip_if(!has_room && exceptions::may_stop_halfway(repo.0))?;
+        Ok(has_room)
+    }
+
+    /// Builds would break if a package hid the one that an upstream has served, here or through the group.
+    pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
+        let cache = repo.beside(Place::Shop);
+        let is_beside = repo == cache || [repo, cache].iter().all(|it| self.settings.members.contains(it));
+        let has_served =
+            repo.0.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(item.0);
+        let hides = is_beside && has_served && !self.at(repo).claims(item.0);
+        refuse_if(hides, "it would hide what the upstream has served")
+    }
+
+    fn publish(&mut self, repo: Repo, item: Item, build: Build) {
+        let now = self.now;
+        let repository = self.at_mut(repo);
+        if repo.0 == Kind::Image || repository.own(item).is_none_or(|present| present.build != build) {
+            repository.put(Artifact::new(item, build, now), now);
+        } else if exceptions::renews_unchanged_upload(repo.0) {
+            repository.own_mut(item).names.insert(item, now);
+        }
+        if repo.0 == Kind::Npm {
+            repository.latest.insert(item.0, item.1);
+        }
+    }
+
+    fn judge_attach(&self, who: Who, repo: Repo, item: Item, form: Form) -> Judgement {
+        let subject = self.at(repo).own(item).ok_or(Verdict::Skip)?;
+        self.need(who, &[Right::Create], repo)?;
+        self.room(repo, &BTreeSet::from([Blob::attached(repo.0, item, subject.build, form)]), 0)
+    }
+}

@@ -1,0 +1,108 @@
+//! What the rules of `repo keep` give up.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::repository::{Artifact, Repository};
+use super::{Model, Time};
+use crate::names::{Build, Item, Kind, Repo, Scope, Who};
+use crate::step::{Keep, Setting, Step};
+
+impl Model {
+    /// A repository's own rule comes before its team's.
+    pub(super) fn rule_of(&self, repo: Repo) -> Option<(Scope, Keep)> {
+        let rule = |scope| Some((scope, *self.settings.keep.get(&scope)?));
+        let rule = rule(Scope::Repo(repo)).or_else(|| rule(Scope::Team(repo.team())));
+        rule.filter(|_| self.at(repo).snapshot_of.is_none())
+    }
+
+    /// `repo keep` applies a rule at once. If it lifts a repository's own, that is the team's.
+    pub(super) fn apply_rule(&mut self, scope: Scope) {
+        for repo in self.repos() {
+            if self.rule_of(repo).is_some_and(|(source, _)| source == scope || scope == Scope::Repo(repo)) {
+                self.clean_up(repo, true);
+            }
+        }
+        if let (Scope::Repo(repo), true) = (scope, self.settings.keep.contains_key(&scope)) {
+            self.free_leftovers(repo);
+        }
+    }
+
+    pub(super) fn clean_up(&mut self, repo: Repo, has_grace: bool) {
+        let Some((_, rule)) = self.rule_of(repo) else { return };
+        let now = self.now;
+        if repo.0 == Kind::Image {
+            let images = self.surplus_images(self.at(repo), rule, has_grace);
+            self.at_mut(repo).delete(now, |image| images.contains(&image.build));
+        } else {
+            let files = self.surplus_files(self.at(repo), rule);
+            self.at_mut(repo).delete_versions(now, |file| files.contains(&(file.item(), file.is_fetched)));
+        }
+    }
+
+    /// A format also cleans up every hour, by a timer that a wait does not move. This step takes the place of that.
+    pub fn hourly_clean_up(&self) -> Option<Step> {
+        self.repos().into_iter().filter(|repo| repo.0 != Kind::Image).find_map(|repo| {
+            let (scope, rule) = self.rule_of(repo)?;
+            let is_due = !self.surplus_files(self.at(repo), rule).is_empty();
+            is_due.then_some(Step::Set(Who::Admin, Setting::Keep(scope, Some(rule))))
+        })
+    }
+
+    pub(super) fn is_too_old_to_add(&self, repo: Repo, item: Item, is_latest: bool) -> bool {
+        let Some((_, rule)) = self.rule_of(repo).filter(|_| repo.0.has_groups() && !is_latest) else {
+            return false;
+        };
+        let mut repository = self.at(repo).clone();
+        repository.put(Artifact::new(item, 0, self.now), self.now);
+        self.surplus_files(&repository, rule).contains(&(item, false))
+    }
+
+    /// Each with whether it was fetched.
+    fn surplus_files(&self, repository: &Repository, rule: Keep) -> BTreeSet<(Item, bool)> {
+        let origins: &[bool] = match (rule.is_only_fetched, rule.has_older_than) {
+            (true, _) => &[true],
+            (false, true) => &[false, true],
+            (false, false) => &[false],
+        };
+        let mut surplus = BTreeSet::new();
+        for (is_fetched, package) in
+            origins.iter().flat_map(|it| crate::names::Package::ALL.iter().map(|p| (*it, p)))
+        {
+            let highest_first = package.items().rev().filter_map(|item| repository.find(item, is_fetched));
+            let is_latest =
+                |file: &Artifact| !is_fetched && repository.latest.get(package) == Some(&file.item().1);
+            let files = self.beyond(rule, highest_first).into_iter().filter(|file| !is_latest(file));
+            surplus.extend(files.map(|file| (file.item(), is_fetched)));
+        }
+        surplus
+    }
+
+    fn surplus_images(&self, repository: &Repository, rule: Keep, has_grace: bool) -> BTreeSet<Build> {
+        if rule.is_only_fetched {
+            return BTreeSet::new();
+        }
+        let (mut untagged, mut tagged): (Vec<_>, Vec<_>) =
+            repository.live.iter().partition(|it| it.names.is_empty());
+        tagged.sort_by_key(|image| Reverse(image.names.values().max()));
+        untagged.retain(|image| {
+            let is_abandoned = self.hours_since(image.pushed.max(image.lost_tag)) >= Keep::HOURS;
+            rule.has_untagged_for && is_abandoned
+        });
+        let is_spared =
+            |image: &&Artifact| has_grace && self.hours_since(image.pushed.max(image.attached)) == 0;
+        let surplus = self.beyond(rule, tagged.into_iter()).into_iter().chain(untagged);
+        surplus.filter(|image| !is_spared(image)).map(|image| image.build).collect()
+    }
+
+    /// Those that no part of the rule keeps. The ones to keep come first.
+    fn beyond<'a>(&self, rule: Keep, all: impl Iterator<Item = &'a Artifact>) -> Vec<&'a Artifact> {
+        if rule.versions.is_none() && !rule.has_older_than {
+            return Vec::new();
+        }
+        let is_protected = |it: &&Artifact| it.names.keys().any(|name| Some(name.1) == rule.protect);
+        let is_young = |time: &Time| rule.has_older_than && self.hours_since(*time) < Keep::HOURS;
+        let uncounted = all.filter(|it| !is_protected(it)).skip(rule.versions.unwrap_or(0).into());
+        uncounted.filter(|it| !it.names.values().any(is_young)).collect()
+    }
+}

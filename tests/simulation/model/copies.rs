@@ -1,0 +1,168 @@
+//! Promotions, snapshots, and the restore of one repository.
+
+use std::collections::BTreeSet;
+
+use super::repository::{Artifact, Repository};
+use super::rights::Right;
+use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
+use crate::names::{Form, Item, Kind, Repo, Scope, Who};
+
+impl Model {
+    pub(super) fn judge_promote(
+        &self,
+        who: Who,
+        [source, target]: [Repo; 2],
+        item: Item,
+        is_forced: bool,
+    ) -> Judgement {
+        skip_if(source == target)?;
+        self.need(who, &[Right::Pull], source)?;
+        self.need(who, &[Right::Promote], target)?;
+        let artifact = self.at(source).own(item).ok_or(Verdict::Refuse("the source has not published it"))?;
+        let present = self.at(target).own(item);
+        let replaced = present.filter(|present| present.build != artifact.build);
+        if replaced.is_some() {
+            refuse_if(!is_forced || target.0.has_groups(), "the target has other content")?;
+            self.need(who, &[Right::Update], target)?;
+        }
+        let is_taken = self.at(target).taken.get(&item).is_some_and(|taken| *taken != artifact.build);
+        refuse_if(is_taken, "the name of a deleted version stays taken")?;
+        let is_blocked = self.is_blocked(source, item) || self.is_blocked(target, item);
+        let is_new = present.is_none() || replaced.is_some();
+        // Such a promotion copies little or nothing, so a guard or a quota may have nothing to refuse.
+        if !is_new {
+            skip_if(is_blocked || self.room(target, &artifact.blobs(target.0), 0) != Ok(true))?;
+            skip_if(self.check_not_hiding(target, item).is_err())?;
+        }
+        refuse_if(is_blocked, "a guard refuses it")?;
+        let is_latest = self.moves_latest(who, [source, target], item);
+        refuse_if(
+            present.is_none() && self.is_too_old_to_add(target, item, is_latest),
+            "the clean-up would delete it",
+        )?;
+        self.check_not_hiding(target, item)?;
+        let freed = replaced.map_or(0, |replaced| replaced.blobs(target.0).len());
+        skip_if(!self.room(target, &artifact.blobs(target.0), freed)?)?;
+        Ok(true)
+    }
+
+    pub(super) fn promote(&mut self, who: Who, [source, target]: [Repo; 2], item: Item) {
+        let now = self.now;
+        let moves_latest = self.moves_latest(who, [source, target], item);
+        let artifact = self.at(source).own(item).unwrap().clone();
+        let repository = self.at_mut(target);
+        if repository.own(item).is_some_and(|present| present.build == artifact.build) {
+            let present = repository.own_mut(item);
+            if exceptions::is_same_manifest(target.0, [present.upload, artifact.upload]) {
+                if artifact.attachments.contains(&Form::Tag) && !present.attachments.contains(&Form::Tag) {
+                    present.attached = now;
+                }
+                present.attachments.extend(artifact.attachments);
+            }
+        } else {
+            let copy = Artifact::new(item, artifact.build, now);
+            repository
+                .put(Artifact { upload: artifact.upload, attachments: artifact.attachments, ..copy }, now);
+        }
+        if moves_latest {
+            repository.latest.insert(item.0, item.1);
+        }
+    }
+
+    /// A tag never moves to a lower version, and only for whoever may move tags.
+    fn moves_latest(&self, who: Who, [source, target]: [Repo; 2], Item(package, version): Item) -> bool {
+        let may_move = |from: &_| *from < version && self.may(who, Right::Update, target);
+        self.at(source).latest.get(&package) == Some(&version)
+            && self.at(target).latest.get(&package).is_none_or(may_move)
+    }
+
+    pub(super) fn judge_snapshot(&self, who: Who, source: Repo, target: Repo) -> Judgement {
+        skip_if(source == target)?;
+        self.need(who, &[Right::Pull], source)?;
+        self.need(who, &[Right::Create], target)?;
+        if let Some(place) = self.at(target).snapshot_of {
+            skip_if(place == source.1)?;
+            return Err(Verdict::Refuse("it is the snapshot of another repository"));
+        }
+        let blobs: BTreeSet<_> =
+            named(self.at(source)).flat_map(|artifact| artifact.blobs(source.0)).collect();
+        skip_if(blobs.is_empty() || self.has_signature_apart(source))?;
+        let is_refused = |artifact: &Artifact| self.is_blocked(target, artifact.item());
+        skip_if(named(self.at(source)).any(is_refused))?;
+        skip_if(!self.room(target, &blobs, 0)? || self.may_lack_room_for_index(target, blobs.len()))?;
+        Ok(true)
+    }
+
+    pub(super) fn snapshot(&mut self, source: Repo, target: Repo) {
+        let original = self.at(source).clone();
+        let repository = self.at_mut(target);
+        repository.live = named(&original).cloned().collect();
+        repository.latest = original.latest;
+        repository.taken = original.taken;
+        repository.snapshot_of = Some(source.1);
+    }
+
+    pub(super) fn judge_restore(&self, who: Who, repo: Repo) -> Judgement {
+        let (settings, repositories) = self.backup.as_ref().ok_or(Verdict::Skip)?;
+        skip_if(who != Who::Admin || self.settings.quotas.contains_key(&repo.team()))?;
+        skip_if(repositories[&repo].live.is_empty())?;
+        for repo in repo.with_nested() {
+            // The model does not know how settings come back, and the manual says to turn a clean-up off first.
+            skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
+            skip_if(self.rule_of(repo).is_some())?;
+            let (then, now) = (&repositories[&repo], self.at(repo));
+            skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
+        }
+        Ok(true)
+    }
+
+    /// It deletes nothing. Images keep their dates, and files get new ones.
+    pub(super) fn restore(&mut self, repo: Repo, overwrites: bool) {
+        let now = self.now;
+        for repo in repo.with_nested() {
+            let then = self.backup.as_ref().unwrap().1[&repo].clone();
+            let repository = self.at_mut(repo);
+            for mut artifact in then.live {
+                let present = |item: &Item| repository.find(*item, artifact.is_fetched);
+                let is_same = |present: &Artifact| {
+                    present.build == artifact.build
+                        && exceptions::is_same_manifest(repo.0, [present.upload, artifact.upload])
+                };
+                let same: Vec<_> = artifact
+                    .names
+                    .keys()
+                    .copied()
+                    .filter(|item| present(item).is_some_and(is_same))
+                    .collect();
+                let mut names = artifact.names.clone();
+                names.retain(|item, _| !same.contains(item) && (overwrites || present(item).is_none()));
+                artifact.names = names;
+                if repo.0 == Kind::Image {
+                    repository.put(artifact, now);
+                } else if !artifact.names.is_empty() {
+                    artifact.names.values_mut().for_each(|time| *time = now);
+                    repository.put(artifact, now);
+                } else if let Some(item) = same.first().filter(|_| !artifact.is_fetched) {
+                    repository.own_mut(*item).attachments.extend(artifact.attachments);
+                }
+            }
+            repository.packages.extend(then.packages);
+            repository.ever_taken.extend(then.ever_taken);
+            for (item, build) in then.taken {
+                if repository.own(item).is_none() {
+                    repository.taken.insert(item, build);
+                }
+            }
+            for (package, version) in then.latest {
+                if overwrites || !repository.latest.contains_key(&package) {
+                    repository.latest.insert(package, version);
+                }
+            }
+        }
+    }
+}
+
+/// A copy leaves out what was fetched, and images without a tag.
+fn named(repository: &Repository) -> impl Iterator<Item = &Artifact> {
+    repository.live.iter().filter(|artifact| !artifact.is_fetched && !artifact.names.is_empty())
+}

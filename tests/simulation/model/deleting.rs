@@ -1,0 +1,208 @@
+//! Deleting, and bringing back.
+
+use std::collections::BTreeMap;
+
+use super::repository::{Artifact, Deletion};
+use super::rights::Right;
+use super::{Judgement, Model, Verdict, refuse_if, skip_if};
+use crate::names::{Build, Item, Kind, Package, Repo, Who};
+use crate::step::Deleting;
+
+/// What an undo of one name would bring back.
+struct Return {
+    /// The position of the deletion.
+    position: usize,
+    artifact: Artifact,
+    is_kept: bool,
+}
+
+impl Model {
+    pub(super) fn judge_delete(&self, who: Who, repo: Repo, item: Item, how: Deleting) -> Judgement {
+        self.need(who, &[Right::Delete], repo)?;
+        let repository = self.at(repo);
+        skip_if(how == Deleting::ThroughV2 && self.leaves_name_taken(repo, item))?;
+        if repository.own(item).is_some() {
+            return Ok(true);
+        }
+        match how {
+            Deleting::Forget if repository.taken.contains_key(&item) => Ok(true),
+            Deleting::Forever if repository.deleted.iter().any(|deletion| deletion.artifact.has(item)) => {
+                Ok(false)
+            }
+            Deleting::Plain | Deleting::Forget | Deleting::Forever | Deleting::ThroughV2 => {
+                Err(Verdict::Refuse("it is not published here"))
+            }
+        }
+    }
+
+    pub(super) fn delete(&mut self, repo: Repo, item: Item, how: Deleting) {
+        let now = self.now;
+        let is_meant = |file: &Artifact| file.has(item) && !file.is_fetched;
+        self.free_leftovers(repo);
+        let repository = self.at_mut(repo);
+        match how {
+            _ if repo.0 == Kind::Image => repository.delete_tag(item, now),
+            Deleting::Plain => repository.delete_versions(now, is_meant),
+            Deleting::ThroughV2 => drop(repository.delete(now, is_meant)),
+            Deleting::Forget => {
+                repository.delete(now, is_meant);
+                repository.taken.remove(&item);
+                if item
+                    .0
+                    .items()
+                    .all(|other| repository.own(other).is_none() && !repository.taken.contains_key(&other))
+                {
+                    repository.packages.remove(&item.0);
+                }
+            }
+            Deleting::Forever => {
+                repository.delete_versions(now, is_meant);
+                repository.deleted.retain(|deletion| !deletion.artifact.has(item));
+            }
+        }
+    }
+
+    pub(super) fn forget(&mut self, repo: Repo, package: Package) {
+        let now = self.now;
+        let repository = self.at_mut(repo);
+        repository.delete(now, |file| file.item().0 == package && !file.is_fetched);
+        repository.taken.retain(|item, _| item.0 != package);
+        repository.packages.remove(&package);
+    }
+
+    pub(super) fn judge_delete_image(
+        &self,
+        who: Who,
+        repo: Repo,
+        build: Build,
+        is_forever: bool,
+    ) -> Judgement {
+        self.need(who, &[Right::Delete], repo)?;
+        let repository = self.at(repo);
+        let was_deleted = repository.deleted.iter().any(|deletion| deletion.artifact.build == build);
+        let is_live = repository.image(build).is_some();
+        refuse_if(!(is_live || (is_forever && was_deleted)), "there is no such image")?;
+        Ok(is_live)
+    }
+
+    pub(super) fn delete_image(&mut self, repo: Repo, build: Build, is_forever: bool) {
+        let now = self.now;
+        self.free_leftovers(repo);
+        let repository = self.at_mut(repo);
+        repository.delete(now, |image| image.build == build);
+        if is_forever {
+            repository.deleted.retain(|deletion| deletion.artifact.build != build);
+        }
+    }
+
+    pub(super) fn judge_delete_repository(&self, who: Who, repo: Repo) -> Judgement {
+        self.need(who, &[Right::Delete], repo)?;
+        if repo.0 == Kind::Image {
+            self.need(who, &[Right::Administer], repo)?;
+        }
+        refuse_if(self.settings.members.contains(&repo), "a group includes it")?;
+        Ok(!self.at(repo).live.is_empty())
+    }
+
+    pub(super) fn empty(&mut self, repo: Repo) {
+        let now = self.now;
+        let repository = self.at_mut(repo);
+        repository.delete(now, |_| true);
+        repository.taken.clear();
+        repository.packages.clear();
+        repository.leftovers.clear();
+        repository.snapshot_of = None;
+    }
+
+    /// Where a quota applies, whoever deletes also gets back the room of refused uploads.
+    pub(super) fn free_leftovers(&mut self, repo: Repo) {
+        if self.settings.quotas.contains_key(&repo.team()) {
+            self.at_mut(repo).leftovers.clear();
+        }
+    }
+
+    pub(super) fn judge_undo(&self, who: Who, repo: Repo, item: Item) -> Judgement {
+        self.need(who, &[Right::Delete], repo)?;
+        let returns = self.returns(repo, item);
+        // An own file and a fetched one come back one after the other, so one may fail alone.
+        skip_if(returns.len() > 1)?;
+        let Return { artifact, is_kept, .. } =
+            returns.first().ok_or(Verdict::Refuse("it was not deleted"))?;
+        let repository = self.at(repo);
+        if let Some(present) = repository.find(item, artifact.is_fetched) {
+            refuse_if(present.build != artifact.build, "something newer has the name")?;
+            return Err(Verdict::Skip);
+        }
+        let is_taken = repository.taken.get(&item).is_some_and(|taken| *taken != artifact.build);
+        refuse_if(is_taken && !artifact.is_fetched, "the name belongs to other content")?;
+        Ok(self.room(repo, &artifact.blobs(repo.0), 0)? && *is_kept)
+    }
+
+    pub(super) fn undo(&mut self, repo: Repo, item: Item) {
+        let now = self.now;
+        for Return { position, mut artifact, .. } in self.returns(repo, item) {
+            let repository = self.at_mut(repo);
+            // The image's other tags come back if they are free.
+            let is_free = |name: &Item| repository.own(*name).is_none();
+            let (free, taken): (BTreeMap<_, _>, _) =
+                artifact.names.clone().into_iter().partition(|(name, _)| *name == item || is_free(name));
+            let mut deletion = repository.deleted.remove(position);
+            if deletion.was_latest {
+                repository.latest.entry(item.0).or_insert(item.1);
+            }
+            if !taken.is_empty() {
+                let is_back =
+                    |name: &Item| repository.own(*name).is_some_and(|it| it.build == artifact.build);
+                deletion.is_kept &= !taken.keys().any(is_back);
+                deletion.artifact.names = taken;
+                repository.deleted.insert(position, deletion);
+            }
+            // Of the same content, the registry remembers only the last deletion of a name.
+            for earlier in repository.deleted.iter_mut().filter(|it| it.artifact.build == artifact.build) {
+                earlier.is_kept &= !free.keys().any(|name| earlier.artifact.has(*name));
+            }
+            artifact.names = free;
+            artifact.pushed = now;
+            repository.undone = Some(now);
+            repository.put(artifact, now);
+        }
+    }
+
+    /// The names that `repo undo` must list, and those that it may list.
+    pub fn undoable(&self, repo: Repo) -> [Vec<Item>; 2] {
+        let is_due = |item: &Item| {
+            let is_missing = |it: &Return| self.at(repo).find(*item, it.artifact.is_fetched).is_none();
+            self.returns(repo, *item).iter().any(|it| it.is_kept && is_missing(it))
+        };
+        let was_deleted =
+            |item: &Item| self.at(repo).deleted.iter().any(|deletion| deletion.artifact.has(*item));
+        let items = repo.0.items().into_iter();
+        [items.clone().filter(is_due).collect(), items.filter(was_deleted).collect()]
+    }
+
+    /// The last deletion of the own file, and that of the fetched one.
+    fn returns(&self, repo: Repo, item: Item) -> Vec<Return> {
+        let last = |is_fetched| {
+            let deletions = self.at(repo).deleted.iter().enumerate().rev();
+            let mut meant =
+                deletions.filter(|(_, it)| it.artifact.has(item) && it.artifact.is_fetched == is_fetched);
+            meant.find_map(|(position, deletion)| self.return_of(repo, position, deletion))
+        };
+        [false, true].into_iter().filter_map(last).collect()
+    }
+
+    /// A tag comes back with its image as that is now, or as it was when it was last deleted.
+    fn return_of(&self, repo: Repo, position: usize, deletion: &Deletion) -> Option<Return> {
+        let Deletion { artifact, is_kept, .. } = deletion;
+        if repo.0 != Kind::Image {
+            return Some(Return { position, artifact: artifact.clone(), is_kept: *is_kept });
+        }
+        let repository = self.at(repo);
+        let last =
+            repository.deleted.iter().rfind(|it| it.artifact.build == artifact.build && !it.is_only_tag);
+        let live = repository.image(artifact.build).map(|image| (image, true));
+        let (image, has_image) = live.or(last.map(|last| (&last.artifact, last.is_kept)))?;
+        let artifact = Artifact { names: artifact.names.clone(), ..image.clone() };
+        Some(Return { position, artifact, is_kept: *is_kept && has_image })
+    }
+}

@@ -1,0 +1,70 @@
+//! Time, collections, exports, backups and the upstream. A restart changes nothing.
+
+use super::settings::assign;
+use super::{Judgement, Model, Upstream, skip_if};
+use crate::names::{Item, Kind, Scope, Team, Who};
+use crate::step::{Operation, Setting, Step};
+
+impl Model {
+    pub(super) fn judge_operation(&self, operation: Operation) -> Judgement {
+        skip_if(operation == Operation::Apply && self.exported.is_none())?;
+        skip_if(operation == Operation::Restore && self.backup.is_none())?;
+        skip_if(operation == Operation::Outage(self.upstream.is_down))?;
+        Ok(true)
+    }
+
+    pub(super) fn operate(&mut self, operation: Operation) {
+        match operation {
+            Operation::Wait { hours } => self.now.hours += hours,
+            Operation::Collect { has_grace } => self.collect(has_grace),
+            Operation::Export => self.exported = Some(self.settings.clone()),
+            Operation::Apply => self.settings = self.exported.clone().unwrap(),
+            Operation::Backup => self.backup = Some((self.settings.clone(), self.repositories.clone())),
+            Operation::Restore => {
+                (self.settings, self.repositories) = self.backup.clone().unwrap();
+                self.served_from.clear();
+                // A backup has only what is live.
+                self.repositories.values_mut().for_each(|repository| repository.deleted.clear());
+            }
+            Operation::Offer(kind, item, build) => {
+                assign(&mut self.upstream.offers, (kind, item), build);
+                let Upstream { ever_offered, ever_withdrawn, .. } = &mut self.upstream;
+                if build.is_some() { ever_offered } else { ever_withdrawn }.insert((kind, item));
+            }
+            Operation::Outage(is_down) => self.upstream.is_down = is_down,
+            Operation::RestartCore { .. } | Operation::RestartPlugin(_) | Operation::Subscriber { .. } => {}
+        }
+    }
+
+    fn collect(&mut self, has_grace: bool) {
+        for repo in self.repos() {
+            if repo.0 == Kind::Image {
+                self.clean_up(repo, has_grace);
+            }
+            if !has_grace {
+                let repository = self.at_mut(repo);
+                repository.leftovers.clear();
+                repository.remains.clear();
+                repository.deleted.iter_mut().for_each(|deletion| deletion.is_kept = false);
+            }
+        }
+    }
+
+    /// Formats learn of a team's rule from `apply` only within an hour, and at once from these steps.
+    pub fn rules_of_teams(&self) -> Vec<Step> {
+        let set =
+            |scope| Step::Set(Who::Admin, Setting::Keep(scope, self.settings.keep.get(&scope).copied()));
+        Team::ALL.iter().map(|team| set(Scope::Team(*team))).collect()
+    }
+
+    /// What the upstream of a kind has now.
+    pub fn offers(&self, kind: Kind) -> Vec<(Item, u8)> {
+        let offers = self.upstream.offers.iter().filter(|((other, _), _)| *other == kind);
+        offers.map(|((_, item), build)| (*item, *build)).collect()
+    }
+
+    /// The kinds whose upstream is set, and answers.
+    pub fn reachable_upstreams(&self) -> Vec<Kind> {
+        self.settings.upstreams.iter().copied().filter(|_| !self.upstream.is_down).collect()
+    }
+}

@@ -1,0 +1,278 @@
+//! What each look must find.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::repository::Artifact;
+use super::rights::Right;
+use super::{Judgement, Model, skip_if};
+use crate::names::{Blob, Build, Form, Item, Kind, Package, Place, Repo, Version, Who};
+use crate::step::Way;
+
+/// The answer to a look.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Found {
+    Refused,
+    Missing,
+    Unavailable,
+    Content(Build),
+    Attachments(BTreeSet<Form>),
+    List(List),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct List {
+    /// Each with its content, if the list has checksums.
+    pub names: BTreeMap<Item, Option<Build>>,
+    pub latest: Option<Version>,
+}
+
+/// A right answer.
+#[derive(Clone, Debug)]
+pub enum Expected {
+    Exactly(Found),
+    /// A list with all of `must`, and perhaps some of `may`. One without names may also be missing.
+    List {
+        must: List,
+        may: BTreeSet<Item>,
+    },
+}
+
+/// Where the answers for a name come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Supplier {
+    Nobody,
+    Published(Repo),
+    /// The repository that has the upstream.
+    Cache(Repo),
+    /// Several members of a group have published it, and nobody has asked the group yet.
+    Undecided,
+}
+
+use Expected::Exactly;
+
+impl Expected {
+    pub fn admits(&self, found: &Found) -> bool {
+        match (self, found) {
+            (Exactly(expected), _) => expected == found,
+            (Self::List { must, .. }, Found::Missing) => must.names.is_empty(),
+            (Self::List { must, may }, Found::List(List { names, latest })) => {
+                let agrees = |(item, build): (&Item, &Option<Build>)| {
+                    names
+                        .get(item)
+                        .is_some_and(|listed| listed.is_none() || build.is_none() || listed == build)
+                };
+                let is_known = |item: &Item| must.names.contains_key(item) || may.contains(item);
+                let has_latest = must.latest.is_none() || must.latest == *latest;
+                must.names.iter().all(agrees) && names.keys().all(is_known) && has_latest
+            }
+            (Self::List { .. }, _) => false,
+        }
+    }
+
+    fn names(must: impl IntoIterator<Item = Item>, may: impl IntoIterator<Item = Item>) -> Self {
+        let names = must.into_iter().map(|item| (item, None)).collect();
+        Self::List { must: List { names, latest: None }, may: may.into_iter().collect() }
+    }
+}
+
+impl Model {
+    pub(super) fn judge_look(&self, who: Who, repo: Repo, way: Way) -> Judgement {
+        skip_if(self.expect(who, repo, way).is_empty())?;
+        if let Some((cache, item, build)) = self.fetches(who, repo, way) {
+            skip_if(self.room_to_fetch(cache, item, build) == Ok(false) || self.is_blocked(repo, item))?;
+            skip_if(self.is_blocked(cache, item))?;
+            skip_if(self.room_to_fetch(cache, item, build).is_err() && self.may_be_judged(cache))?;
+        }
+        Ok(true)
+    }
+
+    pub(super) fn look(&mut self, who: Who, repo: Repo, way: Way) {
+        let now = self.now;
+        if let Some((cache, item, build)) = self.fetches(who, repo, way) {
+            // Above its quota, a cache passes the file on.
+            if self.room_to_fetch(cache, item, build) == Ok(true) {
+                self.at_mut(cache).put(Artifact { is_fetched: true, ..Artifact::new(item, build, now) }, now);
+            }
+        }
+        if let (Way::File(Item(package, _)) | Way::Index(package), Place::Group) = (way, repo.1)
+            && let Supplier::Published(member) = self.supplier(repo, Item(package, Version::V1))
+            && [repo, member].iter().all(|repo| self.may(who, Right::Pull, *repo))
+        {
+            self.served_from.insert((repo.0, package), member.1);
+        }
+    }
+
+    /// The right answers. Without any, the manual does not say.
+    pub fn expect(&self, who: Who, repo: Repo, way: Way) -> Vec<Expected> {
+        let right = if way == Way::Deletions { Right::Delete } else { Right::Pull };
+        let repository = self.at(repo);
+        let stored = || repository.live.iter().flat_map(|artifact| artifact.names.keys().copied());
+        match way {
+            Way::Search if !self.may(who, right, repo) => {
+                vec![Exactly(Found::Refused), Expected::names([], [])]
+            }
+            _ if !self.may(who, right, repo) => vec![Exactly(Found::Refused)],
+            Way::File(item) => self.through(who, repo, item, |supplier| self.file(repo, supplier, item)),
+            Way::Index(package) if repo.0 == Kind::Static => vec![self.own_index(repo, package)],
+            Way::Index(package) => {
+                self.through(who, repo, Item(package, Version::V1), |supplier| self.index(supplier, package))
+            }
+            Way::Manifest(item) => self.file(repo, Supplier::Published(repo), item),
+            Way::Digest { item, build, .. } => self.blob(repo, item, build),
+            Way::Attachments(item) => {
+                let subject = repository.own(item).filter(|_| !self.is_blocked(repo, item));
+                subject
+                    .map(|subject| Exactly(Found::Attachments(subject.attachments.clone())))
+                    .into_iter()
+                    .collect()
+            }
+            Way::Console(_) if self.may_mean_parent(repo) => Vec::new(),
+            Way::Console(package) => vec![Expected::names(stored().filter(|item| item.0 == package), [])],
+            Way::Search => vec![Expected::names(stored(), [])],
+            Way::Deletions => {
+                let [must, may] = self.undoable(repo);
+                vec![Expected::names(must, may)]
+            }
+        }
+    }
+
+    /// Where a look would store which file of the upstream.
+    pub fn fetches(&self, who: Who, repo: Repo, way: Way) -> Option<(Repo, Item, Build)> {
+        let Way::File(item) = way else { return None };
+        let Supplier::Cache(cache) = self.supplier(repo, item) else { return None };
+        let build = self.upstream.offers.get(&(repo.0, item)).filter(|_| !self.upstream.is_down)?;
+        let may_pull = [repo, cache].iter().all(|repo| self.may(who, Right::Pull, *repo));
+        (may_pull && self.at(cache).find(item, true).is_none()).then_some((cache, item, *build))
+    }
+
+    fn room_to_fetch(&self, cache: Repo, item: Item, build: Build) -> Judgement {
+        self.room(cache, &BTreeSet::from([Blob::of(cache.0, item, build)]), 0)
+    }
+
+    /// A name stays with a member only while the group includes it, and while it has that name.
+    pub(super) fn forget_lapsed_suppliers(&mut self) {
+        let (members, repositories) = (&self.settings.members, &self.repositories);
+        self.served_from.retain(|(kind, package), place| {
+            let member = Repo(*kind, *place);
+            members.contains(&member) && repositories[&member].claims(*package)
+        });
+    }
+
+    /// A published name comes before any upstream.
+    fn supplier(&self, repo: Repo, item: Item) -> Supplier {
+        let is_member = |member: &Repo| repo.1 == Place::Group && self.settings.members.contains(member);
+        let members: Vec<_> = repo.0.repos().into_iter().filter(|it| *it == repo || is_member(it)).collect();
+        let has_published = |member: &&Repo| {
+            let repository = self.at(**member);
+            if repo.0 == Kind::Static { repository.own(item).is_some() } else { repository.claims(item.0) }
+        };
+        match members.iter().filter(has_published).collect::<Vec<_>>()[..] {
+            [] => members
+                .iter()
+                .find(|it| self.has_upstream(**it))
+                .map_or(Supplier::Nobody, |it| Supplier::Cache(*it)),
+            [member] => Supplier::Published(*member),
+            _ => {
+                let first = self.served_from.get(&(repo.0, item.0));
+                first.map_or(Supplier::Undecided, |place| Supplier::Published(repo.beside(*place)))
+            }
+        }
+    }
+
+    /// Each member of a group keeps its own rights.
+    fn through(
+        &self,
+        who: Who,
+        repo: Repo,
+        item: Item,
+        answer: impl Fn(Supplier) -> Vec<Expected>,
+    ) -> Vec<Expected> {
+        let supplier = self.supplier(repo, item);
+        match supplier {
+            Supplier::Undecided => Vec::new(),
+            Supplier::Published(member) if !self.may(who, Right::Pull, member) => {
+                vec![Exactly(Found::Refused)]
+            }
+            // The upstream is still asked whether it has the package.
+            Supplier::Cache(cache) if !self.may(who, Right::Pull, cache) => {
+                let failure = self.upstream.is_down.then_some(Found::Unavailable);
+                [Found::Refused, Found::Missing].into_iter().chain(failure).map(Exactly).collect()
+            }
+            Supplier::Nobody | Supplier::Published(_) | Supplier::Cache(_) => answer(supplier),
+        }
+    }
+
+    fn file(&self, asked: Repo, supplier: Supplier, item: Item) -> Vec<Expected> {
+        let (source, build) = match supplier {
+            Supplier::Nobody | Supplier::Undecided => (asked, None),
+            Supplier::Published(member) => (member, self.at(member).own(item).map(|file| file.build)),
+            Supplier::Cache(cache) => {
+                let offered = self.upstream.offers.get(&(asked.0, item)).filter(|_| !self.upstream.is_down);
+                (cache, self.at(cache).find(item, true).map(|file| file.build).or(offered.copied()))
+            }
+        };
+        let is_blocked = self.is_blocked(asked, item) || self.is_blocked(source, item);
+        let is_unknown = matches!(supplier, Supplier::Cache(_)) && self.upstream.is_down;
+        let found = match build {
+            Some(_) if is_blocked => vec![Found::Refused],
+            Some(build) => vec![Found::Content(build)],
+            None if is_unknown => vec![Found::Missing, Found::Unavailable],
+            None => vec![Found::Missing],
+        };
+        found.into_iter().map(Exactly).collect()
+    }
+
+    fn blob(&self, repo: Repo, item: Item, build: Build) -> Vec<Expected> {
+        let blob = Blob::of(repo.0, item, build);
+        let repository = self.at(repo);
+        let found = if repository.blobs().contains(&blob) {
+            vec![if self.is_blocked(repo, item) { Found::Refused } else { Found::Content(build) }]
+        } else if repository.remains.contains(&blob) {
+            vec![Found::Missing, Found::Refused, Found::Content(build)]
+        } else {
+            vec![Found::Missing]
+        };
+        found.into_iter().map(Exactly).collect()
+    }
+
+    fn index(&self, supplier: Supplier, package: Package) -> Vec<Expected> {
+        match supplier {
+            Supplier::Nobody | Supplier::Undecided => vec![Expected::names([], [])],
+            Supplier::Published(member) => vec![self.own_index(member, package)],
+            Supplier::Cache(cache) => self.upstreams_index(cache, package),
+        }
+    }
+
+    fn own_index(&self, repo: Repo, package: Package) -> Expected {
+        let published = self.at(repo).published().into_iter().filter(|(item, _)| item.0 == package);
+        let names: BTreeMap<_, _> = published.map(|(item, build)| (item, Some(build))).collect();
+        let highest = names.keys().next_back().map(|item| item.1);
+        let latest = self.at(repo).latest.get(&package).copied().or(highest).filter(|_| repo.0 == Kind::Npm);
+        Expected::List { must: List { names, latest }, may: BTreeSet::new() }
+    }
+
+    fn upstreams_index(&self, cache: Repo, package: Package) -> Vec<Expected> {
+        let stored = |item| self.at(cache).find(item, true).map(|file| file.build);
+        let offered = self.offers(cache.0).into_iter().filter(|(item, _)| item.0 == package);
+        let mut names: BTreeMap<_, _> =
+            offered.map(|(item, build)| (item, stored(item).or(Some(build)))).collect();
+        if let Some(stale) = self.stale_index(cache, package, names.is_empty()) {
+            return stale;
+        }
+        let may = names
+            .extract_if(.., |item, _| self.may_be_left_out(cache, *item))
+            .map(|(item, _)| item)
+            .collect();
+        vec![Expected::List { must: List { names, latest: None }, may }]
+    }
+
+    /// In an outage, and once the upstream has lost a package that was fetched, clients get the stored index.
+    fn stale_index(&self, cache: Repo, package: Package, is_lost: bool) -> Option<Vec<Expected>> {
+        let was_offered = |item: &Item| self.upstream.ever_offered.contains(&(cache.0, *item));
+        let stored = Expected::names([], package.items().filter(was_offered));
+        if self.upstream.is_down {
+            return Some(vec![stored, Exactly(Found::Unavailable)]);
+        }
+        (is_lost && self.at(cache).has_fetched(package)).then(|| vec![stored])
+    }
+}

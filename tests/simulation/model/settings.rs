@@ -1,0 +1,145 @@
+//! All that `gossamer export` writes, and who may change it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::rights::Right;
+use super::{Judgement, Model, refuse_if, skip_if};
+use crate::names::{Grant, Item, Kind, Place, Repo, Role, Scope, Team, Who};
+use crate::step::{Keep, Setting};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Settings {
+    pub roles: BTreeMap<(Team, Who), Role>,
+    pub quotas: BTreeMap<Team, u8>,
+    pub rules: BTreeMap<Who, (Repo, Grant)>,
+    pub readers: BTreeSet<(Repo, Who)>,
+    /// The kinds whose repository `Shop` has the upstream.
+    pub upstreams: BTreeSet<Kind>,
+    /// The members of the groups.
+    pub members: BTreeSet<Repo>,
+    pub keep: BTreeMap<Scope, Keep>,
+    pub blocks: BTreeSet<(Scope, Kind, Item)>,
+}
+
+impl Settings {
+    /// A guard outlasts its repository.
+    pub fn reset(&mut self, repo: Repo) {
+        self.readers.retain(|(other, _)| *other != repo);
+        self.keep.remove(&Scope::Repo(repo));
+        self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
+        self.members.retain(|member| member.beside(Place::Group) != repo);
+    }
+}
+
+impl Model {
+    pub(super) fn judge_setting(&self, who: Who, setting: Setting) -> Judgement {
+        let settings = &self.settings;
+        let need_role = |team, role| refuse_if(!self.has_role(who, team, role), "the role is too low");
+        let need_administrator = || refuse_if(who != Who::Admin, "that is for administrators");
+        let need_authority = |scope, rights: &[Right]| match scope {
+            Scope::Team(team) => need_role(team, Role::Owner),
+            Scope::Repo(repo) => self.need(who, rights, repo),
+        };
+        // To take away what is not there changes nothing, whatever the answer is.
+        match setting {
+            Setting::Role(team, user, role) => {
+                need_role(team, Role::Owner)?;
+                Ok(role.is_some() || settings.roles.contains_key(&(team, user)))
+            }
+            Setting::Quota(team, quota) if settings.quotas.get(&team) == quota.as_ref() => Ok(false),
+            Setting::Quota(..) => need_administrator().map(|()| true),
+            Setting::Rule(user, rule) => {
+                need_administrator()?;
+                Ok(rule.is_some() || settings.rules.contains_key(&user))
+            }
+            Setting::Reader(repo, reader, is_set) if settings.readers.contains(&(repo, reader)) == is_set => {
+                Ok(false)
+            }
+            Setting::Reader(repo, _, false) => {
+                self.need(who, &[Right::Configure, Right::Delete], repo).map(|()| true)
+            }
+            Setting::Reader(repo, ..) => need_role(repo.team(), Role::Owner).map(|()| true),
+            Setting::Upstream(kind, is_set) if settings.upstreams.contains(&kind) == is_set => Ok(false),
+            // The upstream is on this machine, and only an administrator may allow its address.
+            Setting::Upstream(_, true) => need_administrator().map(|()| true),
+            Setting::Upstream(kind, false) => {
+                self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
+            }
+            Setting::Include(kind, place, is_set) => {
+                let member = Repo(kind, place);
+                self.need(who, &[Right::Configure], member.beside(Place::Group))?;
+                if settings.members.contains(&member) == is_set {
+                    return Ok(false);
+                }
+                if is_set {
+                    self.need(who, &[Right::Pull], member)?;
+                }
+                // A member that one may not read shows as hidden.
+                skip_if(!self.may(who, Right::Pull, member))?;
+                Ok(true)
+            }
+            Setting::Keep(scope, rule) => {
+                let allowed = need_authority(scope, &[Right::Configure, Right::Delete]);
+                skip_if(allowed.is_err() && rule.is_none() && !settings.keep.contains_key(&scope))?;
+                allowed?;
+                if let Scope::Repo(repo @ Repo(_, Place::Snapshot)) = scope {
+                    skip_if(self.at(repo).snapshot_of.is_none() || rule.is_none())?;
+                    refuse_if(true, "a snapshot keeps all that it has")?;
+                }
+                Ok(true)
+            }
+            Setting::Block(scope, kind, item, is_set) => {
+                need_authority(scope, &[Right::Configure])?;
+                Ok(settings.blocks.contains(&(scope, kind, item)) != is_set)
+            }
+        }
+    }
+
+    pub(super) fn set(&mut self, setting: Setting) {
+        let settings = &mut self.settings;
+        match setting {
+            Setting::Role(team, user, role) => assign(&mut settings.roles, (team, user), role),
+            Setting::Quota(team, quota) => assign(&mut settings.quotas, team, quota),
+            Setting::Rule(user, rule) => assign(&mut settings.rules, user, rule),
+            Setting::Reader(repo, reader, is_set) => switch(&mut settings.readers, (repo, reader), is_set),
+            Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
+            Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),
+            Setting::Block(scope, kind, item, is_set) => {
+                switch(&mut settings.blocks, (scope, kind, item), is_set)
+            }
+            Setting::Keep(scope, rule) => {
+                assign(&mut settings.keep, scope, rule);
+                self.apply_rule(scope);
+            }
+        }
+    }
+
+    pub(super) fn has_upstream(&self, repo: Repo) -> bool {
+        repo.1 == Place::Shop && self.settings.upstreams.contains(&repo.0)
+    }
+
+    /// A snapshot stays under the guards of its source.
+    pub(super) fn is_blocked(&self, repo: Repo, item: Item) -> bool {
+        let source = self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place));
+        let covers = |scope: &Scope| scope.covers(repo) || scope.covers(source);
+        self.settings
+            .blocks
+            .iter()
+            .any(|(scope, kind, blocked)| (*kind, *blocked) == (repo.0, item) && covers(scope))
+    }
+}
+
+pub(super) fn assign<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
+}
+
+fn switch<K: Ord>(set: &mut BTreeSet<K>, key: K, is_set: bool) {
+    if is_set {
+        set.insert(key);
+    } else {
+        set.remove(&key);
+    }
+}

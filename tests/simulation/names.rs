@@ -1,0 +1,188 @@
+//! The few teams, people, repositories and versions of a simulation. There are so few that actions keep meeting.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// Declares an enum without fields, with the list of its values and the word by which commands name each.
+macro_rules! words {
+    ($(#[$about:meta])* $name:ident { $($(#[$note:meta])* $value:ident = $word:literal,)* }) => {
+        $(#[$about])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum $name { $($(#[$note])* $value,)* }
+
+        impl $name {
+            pub const ALL: &[Self] = &[$(Self::$value),*];
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(match self { $(Self::$value => $word,)* })
+            }
+        }
+    };
+}
+
+words!(Kind { Image = "image", Npm = "npm", Maven = "maven", Pypi = "pypi", Yum = "yum", Static = "static", });
+words!(Team { Shop = "shop", Web = "web", });
+words!(Who { Admin = "admin", Ann = "ann", Bob = "bob", Eve = "eve", Visitor = "anonymous", });
+words!(Role { Reader = "reader", Developer = "developer", Maintainer = "maintainer", Owner = "owner", });
+words!(Package { Lib = "lib", Ui = "ui", });
+words!(Version { V1 = "1.1.0", V2 = "1.2.0", V3 = "1.3.0", });
+
+words!(
+    /// What an access rule grants.
+    Grant { Pull = "pull", Create = "pull,create", Push = "pull,push", Delete = "pull,delete", All = "*", }
+);
+
+words!(
+    /// How an attachment names its subject.
+    Form { Referrer = "referrer", Tag = "cosign tag", }
+);
+
+words!(
+    /// One of the repositories that a kind has.
+    Place {
+        /// The only one that gets an upstream.
+        Shop = "shop",
+        /// Below `Shop`, with the name of one of its parts.
+        Nested = "shop/",
+        Prod = "shop-prod",
+        Snapshot = "shop-snap",
+        Web = "web",
+        Group = "web-all",
+    }
+);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Repo(pub Kind, pub Place);
+
+/// A version of a package. Of images, the version is a tag, and the package is always the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Item(pub Package, pub Version);
+
+/// Tells apart the contents that one name can have.
+pub type Build = u8;
+
+/// The bytes of a file, of an image's layer or of an attachment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Blob {
+    pub kind: Kind,
+    /// None if the bytes do not depend on their name, so that several names can share them.
+    pub item: Option<Item>,
+    pub build: Build,
+    pub attachment: Option<Form>,
+}
+
+/// The repositories that a guard or a clean-up is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Scope {
+    Team(Team),
+    Repo(Repo),
+}
+
+impl Kind {
+    pub fn places(self) -> Vec<Place> {
+        let lacking = if self.has_groups() { None } else { Some(Place::Group) };
+        let is_flat = matches!(self, Self::Npm | Self::Maven);
+        let exists = |place: &Place| Some(*place) != lacking && !(is_flat && *place == Place::Nested);
+        Place::ALL.iter().copied().filter(exists).collect()
+    }
+
+    pub fn repos(self) -> Vec<Repo> {
+        self.places().into_iter().map(|place| Repo(self, place)).collect()
+    }
+
+    pub fn packages(self) -> &'static [Package] {
+        if self == Self::Image { &[Package::Lib] } else { Package::ALL }
+    }
+
+    pub fn items(self) -> Vec<Item> {
+        self.packages().iter().flat_map(|package| package.items()).collect()
+    }
+
+    /// The builds that users publish. Those of upstreams follow them.
+    pub fn builds(self) -> std::ops::Range<Build> {
+        if matches!(self, Self::Image | Self::Static) { 0..4 } else { 0..2 }
+    }
+
+    pub fn has_groups(self) -> bool {
+        matches!(self, Self::Npm | Self::Maven | Self::Pypi)
+    }
+
+    pub fn has_upstream(self) -> bool {
+        self.has_groups() || self == Self::Static
+    }
+
+    pub fn has_blocks(self) -> bool {
+        self.has_groups() || self == Self::Yum
+    }
+}
+
+impl Who {
+    pub const USERS: &[Self] = &[Self::Ann, Self::Bob, Self::Eve];
+
+    pub fn principal(self) -> String {
+        if Self::USERS.contains(&self) { format!("user/{self}") } else { self.to_string() }
+    }
+}
+
+impl Package {
+    pub fn items(self) -> impl DoubleEndedIterator<Item = Item> {
+        Version::ALL.iter().map(move |version| Item(self, *version))
+    }
+}
+
+impl Repo {
+    pub fn team(self) -> Team {
+        if matches!(self.1, Place::Web | Place::Group) { Team::Web } else { Team::Shop }
+    }
+
+    pub fn beside(self, place: Place) -> Self {
+        Self(self.0, place)
+    }
+
+    /// Itself, and the repository below its name.
+    pub fn with_nested(self) -> Vec<Self> {
+        let is_below = |other: &Self| self.1 == Place::Shop && other.1 == Place::Nested;
+        self.0.repos().into_iter().filter(|other| *other == self || is_below(other)).collect()
+    }
+
+    /// The name in URLs and in the API.
+    pub fn long(self) -> String {
+        if self.0 == Kind::Image { self.to_string() } else { format!("artifacts/{self}") }
+    }
+}
+
+impl fmt::Display for Repo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self(Kind::Image, Place::Nested) => f.write_str("shop/app/base"),
+            Self(Kind::Image, Place::Prod) => f.write_str("shop/prod"),
+            Self(Kind::Image, Place::Snapshot) => f.write_str("shop/snap"),
+            Self(Kind::Image, place) => write!(f, "{place}/app"),
+            Self(Kind::Pypi, Place::Nested) => f.write_str("pypi/shop/lib"),
+            Self(Kind::Yum, Place::Nested) => f.write_str("yum/shop/packages"),
+            Self(Kind::Static, Place::Nested) => f.write_str("static/shop/files"),
+            Self(kind, place) => write!(f, "{kind}/{place}"),
+        }
+    }
+}
+
+impl Blob {
+    pub fn of(kind: Kind, item: Item, build: Build) -> Self {
+        let item = Some(item).filter(|_| !matches!(kind, Kind::Image | Kind::Static));
+        Self { kind, item, build, attachment: None }
+    }
+
+    /// An image has the same attachment under each of its tags.
+    pub fn attached(kind: Kind, item: Item, build: Build, form: Form) -> Self {
+        Self { kind, item: Some(item).filter(|_| kind != Kind::Image), build, attachment: Some(form) }
+    }
+}
+
+impl Scope {
+    pub fn covers(self, repo: Repo) -> bool {
+        self == Self::Repo(repo) || self == Self::Team(repo.team())
+    }
+}

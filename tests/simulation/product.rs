@@ -1,0 +1,217 @@
+//! The real registry of a run: its processes, its calendar, and how people reach it.
+
+mod commands;
+pub mod formats;
+mod looking;
+mod operating;
+mod publishing;
+mod storage;
+pub mod subscriber;
+mod upstream;
+
+use std::fmt;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+use bytes::Bytes;
+use gossamer_test_stores::Upstream;
+use gossamer_tests::mesh::{ADMIN_TOKEN, Environment, Programs, TestMesh};
+use gossamer_tests::receiver::Receiver;
+use gossamer_tests::tool;
+use reqwest::header::HeaderMap;
+use reqwest::{Client, Method, RequestBuilder};
+use serde_json::Value;
+
+pub use self::commands::describe;
+pub use self::storage::Storage;
+use self::storage::Stores;
+use crate::model::{Model, exceptions};
+use crate::names::{Kind, Team, Who};
+use crate::step::Step;
+
+const PROGRAMS: Programs = Programs {
+    gossamer: env!("CARGO_BIN_EXE_gossamer-simulated"),
+    guest: env!("CARGO_BIN_EXE_guest-plugin"),
+};
+
+/// Certificates outlast any run, and only steps collect garbage.
+const SETTINGS: &str = "safe_defaults = true\ncertificate_seconds = 200_000_000\n";
+const REGISTRY: &str = "collect_seconds = 0, scrub_seconds = 0";
+
+const PASSWORD: &str = "the-password-of-all";
+
+pub struct Product {
+    mesh: TestMesh,
+    stores: Stores,
+    kinds: Vec<Kind>,
+    upstream: Upstream,
+    subscriber: Receiver,
+    /// The events that it had got before the last restore.
+    outdated_events: usize,
+    client: Client,
+    /// The base URL of each core, and which of them the present step uses.
+    cores: Vec<String>,
+    core: usize,
+    hours_ahead: u64,
+}
+
+/// What a command or a request has returned.
+#[derive(Debug, Default)]
+pub struct Answer {
+    /// A status of HTTP, or the exit code of a command.
+    pub status: u16,
+    headers: HeaderMap,
+    pub body: Bytes,
+    complaint: String,
+}
+
+impl Product {
+    pub async fn start(kinds: &[Kind], storage: Storage) -> Self {
+        let stores = Stores::new(storage);
+        let mut mesh = TestMesh::private(PROGRAMS, &stores.settings());
+        std::fs::write(mesh.path("clock"), 0_i64.to_ne_bytes()).unwrap();
+        let enter = vec!["env".to_owned(), format!("SIMULATED_CLOCK={}", mesh.path("clock").display())];
+        mesh.set_environment(Environment { ip: "127.0.0.1".to_owned(), enter });
+        mesh.start_core();
+        let mut cores = vec![mesh.base()];
+        if storage == Storage::Shared {
+            mesh.start_further_core("second").await;
+            cores.push(mesh.further_core("second").base());
+        }
+        let product = Self {
+            mesh,
+            stores,
+            kinds: kinds.iter().copied().filter(|kind| *kind != Kind::Image).collect(),
+            upstream: Upstream::start(),
+            subscriber: Receiver::start().await,
+            outdated_events: 0,
+            client: Client::builder().tls_certs_only([]).build().unwrap(),
+            cores,
+            core: 0,
+            hours_ahead: 0,
+        };
+        product.set_up().await
+    }
+
+    async fn set_up(mut self) -> Self {
+        for kind in self.kinds.clone() {
+            self.mesh.start_plugin(&kind.to_string(), &kind.to_string()).await;
+        }
+        std::fs::write(self.mesh.path("password"), PASSWORD).unwrap();
+        for user in Who::USERS {
+            self.administer(&format!("user create {user} --password-file password"));
+        }
+        for team in Team::ALL {
+            self.administer(&format!("team create {team} --own */{team}-*"));
+        }
+        self.subscribe("first", &self.subscriber);
+        self.until_routed().await;
+        self
+    }
+
+    /// Plays a step that is no look. A preview that differs from its run is an error.
+    pub async fn act(&mut self, model: &Model, step: Step) -> Result<Answer, String> {
+        if let Step::Change(who, repo, change) = step
+            && let Some(answer) = self.change_as_client(model, who, repo, change).await
+        {
+            return Ok(answer);
+        }
+        if let Step::Operate(operation) = step {
+            self.operate(model, operation).await?;
+        }
+        match commands::of(step) {
+            Some((who, command)) if exceptions::may_preview_without_rights(step, model.judge(step)) => {
+                Ok(self.run(who, &command))
+            }
+            Some((who, command)) => {
+                self.previewed(who, &command.replace("UPSTREAM/", &self.upstream.url("")), step)
+            }
+            None => Ok(Answer::default()),
+        }
+    }
+
+    /// A step goes to the same core in a shrunk run.
+    pub fn choose_core(&mut self, step: Step) {
+        self.core = BuildHasherDefault::<DefaultHasher>::default().hash_one(step) as usize % self.cores.len();
+    }
+
+    fn run(&self, who: Who, command: &str) -> Answer {
+        let mut program = self.mesh.command();
+        program.args(command.split(' ')).args(["--output", "json"]).current_dir(self.mesh.path(""));
+        program
+            .env("GOSSAMER_ADDRESS", &self.cores[self.core])
+            .env("XDG_CONFIG_HOME", self.mesh.path("home"));
+        // Reading the machine's certificates would take longer than the rest of a command.
+        program.env("SSL_CERT_FILE", "/dev/null").env("SSL_CERT_DIR", "");
+        match who {
+            Who::Admin => program.env("GOSSAMER_TOKEN", ADMIN_TOKEN),
+            Who::Visitor => program.env_remove("GOSSAMER_TOKEN"),
+            Who::Ann | Who::Bob | Who::Eve => program.env("GOSSAMER_TOKEN", format!("{who}:{PASSWORD}")),
+        };
+        let output = tool::output(&mut program);
+        Answer {
+            status: output.status.code().map_or(u16::MAX, |code| code as u16),
+            body: output.stdout.into(),
+            complaint: String::from_utf8_lossy(&output.stderr).into_owned(),
+            ..Answer::default()
+        }
+    }
+
+    fn administer(&self, command: &str) -> Answer {
+        let answer = self.run(Who::Admin, command);
+        assert!(answer.is_success(), "gossamer {command}: {answer}");
+        answer
+    }
+
+    fn request(&self, who: Who, method: Method, path: &str) -> RequestBuilder {
+        let request = self.client.request(method, format!("{}{path}", self.cores[self.core]));
+        match who {
+            Who::Admin => request.bearer_auth(ADMIN_TOKEN),
+            Who::Visitor => request,
+            Who::Ann | Who::Bob | Who::Eve => request.basic_auth(who, Some(PASSWORD)),
+        }
+    }
+
+    pub async fn get(&self, who: Who, path: &str) -> Answer {
+        Answer::to(self.request(who, Method::GET, path)).await
+    }
+}
+
+impl Answer {
+    /// Like a client, it asks again while a guard awaits a verdict.
+    async fn to(request: RequestBuilder) -> Self {
+        gossamer_tests::wait::until("the guard has a verdict", async || {
+            let response = request.try_clone().unwrap().send().await.unwrap();
+            let (status, headers) = (response.status().as_u16(), response.headers().clone());
+            let answer =
+                Self { status, headers, body: response.bytes().await.unwrap(), complaint: String::new() };
+            if answer.header("gossamer-code") == "awaiting_verdict" { Err(answer) } else { Ok(answer) }
+        })
+        .await
+    }
+
+    pub fn is_success(&self) -> bool {
+        matches!(self.status, 0 | 200..300)
+    }
+
+    /// Whether the product has failed or could not understand, rather than refused.
+    pub fn is_fault(&self) -> bool {
+        matches!(self.status, 2 | 5..200 | 500..)
+    }
+
+    pub fn json(&self) -> Value {
+        serde_json::from_slice(&self.body).unwrap_or_default()
+    }
+
+    fn header(&self, name: &str) -> &str {
+        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let body = std::str::from_utf8(&self.body).unwrap_or("(a file)");
+        let words: Vec<_> =
+            [self.complaint.as_str(), body].into_iter().flat_map(str::split_whitespace).collect();
+        write!(f, "{} {:.700}", self.status, words.join(" "))
+    }
+}

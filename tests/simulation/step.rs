@@ -1,0 +1,157 @@
+//! What can happen in a simulation. Any list of steps can be played, so that a shrunk list can too.
+
+use serde::{Deserialize, Serialize};
+
+use crate::names::{Build, Form, Grant, Item, Kind, Package, Place, Repo, Role, Scope, Team, Version, Who};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Step {
+    Change(Who, Repo, Change),
+    Set(Who, Setting),
+    Operate(Operation),
+    /// Looks are steps too, since a fault may need an earlier look that has filled a cache.
+    Look(Who, Repo, Way),
+}
+
+/// A change of a repository's content.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Change {
+    /// Also moves an image's tag, and npm's `latest`.
+    Publish(Item, Build),
+    MoveLatest(Item),
+    Attach(Item, Form),
+    Delete(Item, Deleting),
+    /// Deletes a whole package, and frees its names.
+    Forget(Package),
+    DeleteImage {
+        build: Build,
+        is_forever: bool,
+    },
+    DeleteRepository,
+    Purge(Package),
+    Undo(Item),
+    Promote {
+        from: Place,
+        item: Item,
+        is_forced: bool,
+    },
+    Snapshot {
+        from: Place,
+    },
+    DeleteSnapshot,
+    /// From the latest backup.
+    Restore {
+        overwrites: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Deleting {
+    Plain,
+    Forget,
+    Forever,
+    ThroughV2,
+}
+
+/// `None` and `false` take a setting away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Setting {
+    Role(Team, Who, Option<Role>),
+    /// With room for so many blobs.
+    Quota(Team, Option<u8>),
+    /// Each user can have one access rule.
+    Rule(Who, Option<(Repo, Grant)>),
+    Reader(Repo, Who, bool),
+    Upstream(Kind, bool),
+    Include(Kind, Place, bool),
+    Keep(Scope, Option<Keep>),
+    Block(Scope, Kind, Item, bool),
+}
+
+/// A rule of `repo keep`. Its times are [`Keep::HOURS`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Keep {
+    pub versions: Option<u8>,
+    pub has_older_than: bool,
+    pub has_untagged_for: bool,
+    pub protect: Option<Version>,
+    pub is_only_fetched: bool,
+}
+
+/// What an administrator does to the whole registry, or what happens to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Operation {
+    Wait {
+        hours: u64,
+    },
+    Collect {
+        has_grace: bool,
+    },
+    Export,
+    Apply,
+    Backup,
+    Restore,
+    RestartCore {
+        is_killed: bool,
+    },
+    RestartPlugin(Kind),
+    /// The upstream gains, rebuilds or withdraws a version.
+    Offer(Kind, Item, Option<Build>),
+    Outage(bool),
+    /// Compares what the first subscriber, or a new one with a backfill, has been told with what exists.
+    Subscriber {
+        is_late: bool,
+    },
+}
+
+/// A way to read a repository.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Way {
+    /// The URL of a file, which may fetch it from the upstream.
+    File(Item),
+    Index(Package),
+    /// The manifest under its tag on `/v2`, and then its layer.
+    Manifest(Item),
+    /// A blob by its digest, on `/v2` or in the console's API.
+    Digest {
+        item: Item,
+        build: Build,
+        is_in_console: bool,
+    },
+    Attachments(Item),
+    Console(Package),
+    Search,
+    Deletions,
+}
+
+impl Keep {
+    pub const HOURS: u64 = 48;
+}
+
+impl Step {
+    pub fn is_look(self) -> bool {
+        matches!(self, Self::Look(..))
+    }
+
+    /// None for a step that concerns all kinds.
+    pub fn kind(self) -> Option<Kind> {
+        match self {
+            Self::Change(_, repo, _) | Self::Look(_, repo, _) => Some(repo.0),
+            Self::Set(_, setting) => setting.kind(),
+            Self::Operate(Operation::RestartPlugin(kind) | Operation::Offer(kind, ..)) => Some(kind),
+            Self::Operate(_) => None,
+        }
+    }
+}
+
+impl Setting {
+    fn kind(self) -> Option<Kind> {
+        match self {
+            Self::Rule(_, Some((repo, _))) | Self::Reader(repo, ..) | Self::Keep(Scope::Repo(repo), _) => {
+                Some(repo.0)
+            }
+            Self::Upstream(kind, _) | Self::Include(kind, ..) | Self::Block(_, kind, ..) => Some(kind),
+            Self::Role(..) | Self::Quota(..) | Self::Rule(_, None) | Self::Keep(Scope::Team(_), _) => None,
+        }
+    }
+}
