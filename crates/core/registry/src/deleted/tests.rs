@@ -165,9 +165,7 @@ async fn a_yank_keeps_the_signature_of_a_file_until_the_file_goes() {
     let fixture = Fixture::new().await;
     fixture.store_files(PART, &["file"], "content").await;
     let signature = fixture.attach(PART, fixture.manifest_of("file").await, b"signature").await;
-    // Another name gives the same content another manifest, as other facts do.
-    let yank = crate::files::Write { tag: tag("file"), ..put("yanked", "content") };
-    fixture.commit(PART, vec![yank]).await.unwrap();
+    fixture.commit(PART, vec![crate::files::tests::yank("file", "content")]).await.unwrap();
     fixture.collect_within(Some(0)).await;
     assert!(fixture.registry.manifest(&name(PART), &signature.into()).await.is_ok());
     let before = fixture.used().await;

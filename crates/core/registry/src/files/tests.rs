@@ -29,6 +29,14 @@ pub(crate) fn put(file: &str, content: &str) -> Write {
     write_of(&put)
 }
 
+/// The same file with other facts.
+pub(crate) fn yank(file: &str, content: &str) -> Write {
+    let mut put =
+        PutFile::new(file.parse().unwrap(), Digest::sha256(content.as_bytes()), content.len() as u64);
+    put.facts = Some(json!({ "yanked": true }).to_string().parse().unwrap());
+    write_of(&put)
+}
+
 pub(crate) fn copy(file: &str, content: &str, from: &str) -> Write {
     let mut write = put(file, content);
     write.put.as_mut().unwrap().from = Some(name(from));
