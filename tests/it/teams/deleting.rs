@@ -208,14 +208,11 @@ async fn the_most_specific_rule_applies_also_to_a_new_repository() {
     olga.is_refused("repo keep shop/ci/own 0", "--yes");
     let admin = Person::admin(&mesh);
     admin.run("repo keep static/docs/** 5 --yes");
-    admin.run("repo keep /static/** 6 --yes");
+    admin.is_refused("repo keep /static/** 6 --yes", "begins with the name of a format");
     assert!(admin.run("repo keep static/docs").contains("by the rule of static/docs/**"));
     assert!(!admin.run("repo keep static/other").contains("by the rule of"));
     let exported = admin.run("export");
-    assert!(
-        exported.contains("\"/static/**\"") && exported.contains("\"artifacts/static/docs/**\""),
-        "{exported}"
-    );
+    assert!(exported.contains("\"artifacts/static/docs/**\""), "{exported}");
     std::fs::write(mesh.path("all.toml"), exported).unwrap();
     assert_eq!(admin.run("apply -f all.toml --prune"), "Nothing to change.\n");
 
