@@ -140,8 +140,10 @@ impl Product {
         program
             .env("GOSSAMER_ADDRESS", &self.cores[self.core])
             .env("XDG_CONFIG_HOME", self.mesh.path("home"));
-        // Reading the machine's certificates would take longer than the rest of a command.
-        program.env("SSL_CERT_FILE", "/dev/null").env("SSL_CERT_DIR", "");
+        // Reading the machine's certificates would take longer than the rest of a command. A bucket's client needs some.
+        if !self.stores.is_shared() {
+            program.env("SSL_CERT_FILE", "/dev/null").env("SSL_CERT_DIR", "");
+        }
         match who {
             Who::Admin => program.env("GOSSAMER_TOKEN", ADMIN_TOKEN),
             Who::Visitor => program.env_remove("GOSSAMER_TOKEN"),
