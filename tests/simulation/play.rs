@@ -180,7 +180,7 @@ impl Game {
     }
 }
 
-/// Of the entry of a list of `gossamer usage` that has this name.
+/// The bytes that a list of `gossamer usage` states for this name, or 0 if it lacks the name.
 fn bytes_in(list: &Value, field: &str, name: &str) -> u64 {
     let entry = list.as_array().unwrap().iter().find(|entry| entry[field] == name);
     entry.map_or(0, |entry| entry["bytes"].as_u64().unwrap())

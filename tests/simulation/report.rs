@@ -15,7 +15,7 @@ const SHRINK_SECONDS: u64 = 240;
 /// Many attempts wait in vain, and by then nothing else runs.
 const PATIENCE_WHILE_SHRINKING: Duration = Duration::from_secs(3);
 
-/// Of a run that is not shrunk, the file has the earlier steps.
+/// The most steps that a report prints. The saved file has all.
 const LINES_MAX: usize = 40;
 
 pub fn progress(name: &str, record: &Record) {

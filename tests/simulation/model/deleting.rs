@@ -157,7 +157,7 @@ impl Model {
                 deletion.artifact.names = taken;
                 repository.deleted.insert(position, deletion);
             }
-            // Of the same content, the registry remembers only the last deletion of a name.
+            // If a name was deleted twice with the same content, the registry remembers only the last deletion.
             for earlier in repository.deleted.iter_mut().filter(|it| it.artifact.build == artifact.build) {
                 earlier.is_kept &= !free.keys().any(|name| earlier.artifact.has(*name));
             }
