@@ -162,6 +162,16 @@ impl Registry {
         self.undo_selection(repository, Selection::Named { required, optional }, stamp).await
     }
 
+    /// The tags of the attachments that a deletion of the manifest would take along.
+    pub async fn attached_tags(
+        &self,
+        repository: &RepositoryName,
+        manifest: Digest,
+    ) -> Result<Vec<Tag>, Error> {
+        let repository = repository.clone();
+        self.query(move |catalog| catalog.attached_tags(&repository, &manifest)).await
+    }
+
     /// Gives up deleted manifests with what went with them, and removes their blobs from the store at once.
     pub async fn forget(&self, repository: &RepositoryName, manifests: &[Digest]) -> Result<Keepers, Error> {
         let mut blobs = BTreeSet::new();
@@ -170,6 +180,7 @@ impl Registry {
                 repository: repository.clone(),
                 manifests: manifests.to_vec(),
                 bytes: u64::MAX,
+                spares_later: false,
             };
             let forgotten = self.inner.catalog.apply(Change::Deleted(change)).await?.forgotten;
             let forgotten = forgotten.into_iter().filter(|(_, stored)| stored.size > TRIVIAL_BYTES_MAX);

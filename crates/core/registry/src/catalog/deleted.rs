@@ -18,6 +18,9 @@ pub(crate) trait DeletedCatalog {
     /// What users and rules have deleted and is not there again: the newest `limit` tags, and as many manifests.
     fn deletions(&self, repository: &RepositoryName, limit: usize) -> Result<Records, Error>;
 
+    /// The tags of the attachments that a deletion of the manifest would take along.
+    fn attached_tags(&self, repository: &RepositoryName, manifest: &Digest) -> Result<Vec<Tag>, Error>;
+
     /// A blob that upkeep has taken from the repository, and that clients may still be about to read.
     fn replaced_blob(
         &self,
@@ -54,7 +57,13 @@ pub(crate) enum DeletedChange {
     Undo(Undo),
     /// Gives up these deletions in their order, with what went with them, until that has freed `bytes`. Counts the
     /// bytes, and returns the blobs that they referenced in `Applied::forgotten`.
-    Forget { repository: RepositoryName, manifests: Vec<Digest>, bytes: u64 },
+    Forget {
+        repository: RepositoryName,
+        manifests: Vec<Digest>,
+        bytes: u64,
+        /// Whether to keep what was deleted after them, such as the tag of an image that was pushed again.
+        spares_later: bool,
+    },
     /// Removes some of the records that are older than this, and counts them.
     Expire { by: DeletedBy, before: OffsetDateTime },
     /// Stops counting those of these blobs that no manifest references. A push in progress can still use them.

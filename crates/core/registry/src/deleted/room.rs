@@ -126,8 +126,12 @@ impl Registry {
         for same in oldest.chunk_by(|one, other| one.repository == other.repository) {
             let Some(Oldest { repository, .. }) = same.first().filter(|_| freed < bytes) else { break };
             let manifests = same.iter().map(|deleted| deleted.manifest).collect();
-            let change =
-                DeletedChange::Forget { repository: repository.clone(), manifests, bytes: bytes - freed };
+            let change = DeletedChange::Forget {
+                repository: repository.clone(),
+                manifests,
+                bytes: bytes - freed,
+                spares_later: true,
+            };
             let applied = self.inner.catalog.apply(Change::Deleted(change)).await?;
             info!(%repository, bytes = applied.count, "Gave up what was deleted or replaced, to make room");
             freed += applied.count;

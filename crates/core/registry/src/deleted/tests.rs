@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use gossamer_events::Origin;
 use gossamer_oci::attachments::name_of;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use rand::rngs::StdRng;
@@ -17,7 +18,7 @@ use crate::files::tests::{delete, put, tag};
 use crate::quota::teams::{TeamShare, TeamShares};
 use crate::quota::tests::check_usage;
 use crate::testing::{Fixture, IMAGE, INDEX, author, descriptor, digest_of, image, name};
-use crate::{CollectionOptions, Config, Error, Quota};
+use crate::{Author, CollectionOptions, Config, Error, Quota};
 
 const PART: &str = "artifacts/static/a/files";
 
@@ -53,6 +54,13 @@ impl Fixture {
     async fn deleted(&self, repository: &str) -> Vec<Deleted> {
         let all = self.registry.with_deletions(name(repository)).await.unwrap();
         if all.is_empty() { Vec::new() } else { self.registry.deletions(name(repository)).await.unwrap().0 }
+    }
+
+    /// The oldest first.
+    async fn deleted_tags(&self, repository: &str) -> Vec<String> {
+        let mut deleted = self.deleted(repository).await;
+        deleted.sort_by_key(|it| it.at);
+        deleted.iter().map(|it| it.tag.as_ref().unwrap().to_string()).collect()
     }
 
     async fn undo(&self, repository: &str, deleted: &Deleted) -> Result<u64, Error> {
@@ -237,6 +245,23 @@ async fn a_new_registry_keeps_deletions_within_the_quota_once_more_until_they_ar
 }
 
 #[tokio::test]
+async fn giving_up_an_old_deletion_of_an_image_spares_a_tag_that_was_deleted_after_its_return() {
+    let fixture = Fixture::with(quota(5_000)).await;
+    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    for number in 1..=4 {
+        let image = fixture.image("a", &format!("v{number}"), &[number; 2_000]).await.digest;
+        fixture.remove("a", &image).await;
+    }
+    fixture.image("a", "again", &[1; 2_000]).await;
+    fixture.registry.delete_tag(&name("a"), &"again".parse().unwrap(), author()).await.unwrap();
+    fixture.registry.limit_deleted().await.unwrap();
+    assert_eq!(fixture.deleted_tags("a").await, ["v3", "v4", "again"]);
+
+    fixture.registry.forget(&name("a"), &[digest_of(&image(&[1; 2_000]))]).await.unwrap();
+    assert_eq!(fixture.deleted_tags("a").await, ["v3", "v4"]);
+}
+
+#[tokio::test]
 async fn a_deleted_repository_of_any_size_comes_back_by_name() {
     let fixture = Fixture::new().await;
     let files: Vec<_> = (0..300).map(|number| format!("package/{number}")).collect();
@@ -353,4 +378,36 @@ async fn untagged_for_leaves_a_signature_that_is_stored_apart_from_its_image() {
 
     fixture.registry.delete_repository(&name("a"), author()).await.unwrap();
     assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0, "it recreates no repository");
+}
+
+#[tokio::test]
+async fn giving_up_an_old_index_spares_what_its_platforms_have_lost_since() {
+    let fixture = Fixture::with(quota(3_000)).await;
+    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    let live = fixture.image("a", "live", b"live").await.digest;
+    let deleted = fixture.image("a", "deleted", b"deleted").await.digest;
+    let index = index(&[&image(b"live"), &image(b"deleted")]);
+    fixture.put("a", "index", INDEX, &index).await.unwrap();
+    fixture.remove("a", &digest_of(&index)).await;
+    for number in 1..=2 {
+        let image = fixture.image("a", &format!("v{number}"), &[number; 2_000]).await.digest;
+        fixture.remove("a", &image).await;
+    }
+    fixture.registry.delete_tag(&name("a"), &"live".parse().unwrap(), author()).await.unwrap();
+    fixture.remove("a", &deleted).await;
+    fixture.registry.limit_deleted().await.unwrap();
+    assert_eq!(fixture.deleted_tags("a").await, ["v2", "live", "deleted"]);
+
+    fixture.registry.forget(&name("a"), &[live]).await.unwrap();
+    assert_eq!(fixture.deleted_tags("a").await, ["v2", "deleted"]);
+}
+
+#[tokio::test]
+async fn a_plugin_that_deletes_the_tag_of_a_file_keeps_its_manifest() {
+    let fixture = Fixture::new().await;
+    fixture.store_files(PART, &["file".to_owned()], "content").await;
+    let plugin = Author { origin: Origin::Plugin { name: "static".parse().unwrap() }, ..author() };
+    fixture.registry.delete_tag(&name(PART), &tag("file"), plugin).await.unwrap();
+    assert_ne!(fixture.used().await, 0);
+    assert!(fixture.serves(PART, b"content").await);
 }

@@ -1,6 +1,6 @@
 //! Reads the records of deletions.
 
-use gossamer_oci::{Digest, RepositoryName};
+use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use super::{SqlCatalog, apply, read};
@@ -11,6 +11,7 @@ use crate::catalog::deleted::{DeletedCatalog, Horizon, Oldest};
 use crate::catalog::file_rows::text;
 use crate::catalog::sql::{self, Connection, Row, params};
 use crate::model::deleted::{Deleted, DeletedBy, ManifestRecord, Records, TagRecord};
+use crate::retention::cascade::Occasion;
 
 const REPOSITORY: &str = "(SELECT id FROM repositories WHERE name = ?1)";
 
@@ -28,6 +29,15 @@ impl DeletedCatalog for SqlCatalog {
 
     fn deletions(&self, repository: &RepositoryName, entries: usize) -> Result<Records, Error> {
         self.readers.with(|connection| connection.reading(|| records(connection, repository, entries)))
+    }
+
+    fn attached_tags(&self, repository: &RepositoryName, manifest: &Digest) -> Result<Vec<Tag>, Error> {
+        let tags = |connection: &Connection| {
+            let Some(id) = read::repository_id(connection, repository)? else { return Ok(Vec::new()) };
+            let cascade = read::cascade(connection, (repository, id), &[*manifest], Occasion::Deleted)?;
+            Ok(cascade.tags.into_keys().collect())
+        };
+        self.readers.with(|connection| connection.reading(|| tags(connection)))
     }
 
     fn replaced_blob(

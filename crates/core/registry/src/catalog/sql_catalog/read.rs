@@ -168,7 +168,10 @@ pub(super) fn tags(
     Ok(Some(tags))
 }
 
-fn repository_id(connection: &Connection, repository: &RepositoryName) -> sql::Result<Option<i64>> {
+pub(super) fn repository_id(
+    connection: &Connection,
+    repository: &RepositoryName,
+) -> sql::Result<Option<i64>> {
     connection
         .prepare_cached("SELECT id FROM repositories WHERE name = ?1")?
         .query_row([repository.as_str()], |row| row.get("id"))

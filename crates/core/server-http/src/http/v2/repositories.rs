@@ -37,7 +37,7 @@ pub(in crate::http) async fn undo(
 ) -> Result<u64, Failure> {
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
-    deletes::tags(&call, repository, &tags_of(&references)).await?;
+    deletes::names(&call, repository, &tags_of(&references)).await?;
     Ok(call.registry().undo(repository.clone(), references, manifests::author(&call)).await?.not_restored)
 }
 
@@ -51,7 +51,7 @@ pub(in crate::http) async fn forget(
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
     call.require_deletes("GET")?;
-    deletes::tags(&call, repository, &tags_of(&references)).await?;
+    deletes::names(&call, repository, &tags_of(&references)).await?;
     let [named, others] = references.map(|all| all.into_iter().map(|(digest, _)| digest).collect::<Vec<_>>());
     let keepers = call.registry().forget(repository, &named).await?;
     call.registry().forget(repository, &others).await?;

@@ -1,6 +1,6 @@
 //! Deletes tags and manifests with all that goes with them. Every way of deleting passes here.
 
-use gossamer_events::Action;
+use gossamer_events::{Action, Origin};
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 
 use super::edit::Edit;
@@ -72,7 +72,7 @@ pub(super) fn tag(
     let deletion = Deletion::of(connection, repository, stamp)?.ok_or_else(unknown)?;
     let (applied, file) = deletion.untag(effects, tag)?;
     // A plugin that deletes a tag decides about the manifest itself.
-    let is_by_plugin = stamp.pusher.as_ref().is_some_and(|pusher| pusher.plugin.is_some());
+    let is_by_plugin = matches!(stamp.author.origin, Origin::Plugin { .. });
     let Some(file) = file.filter(|_| repository.plugin().is_some() && !is_by_plugin) else {
         return Ok(applied);
     };

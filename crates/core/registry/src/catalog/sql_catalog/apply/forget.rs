@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::{Effects, blobs, undo};
 use crate::catalog::column::{microseconds, parsed};
 use crate::catalog::fault::Fault;
-use crate::catalog::sql::{self, Connection, params};
+use crate::catalog::sql::{self, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, DeletedChange};
 use crate::model::deleted::DeletedBy;
@@ -20,11 +20,16 @@ pub(super) fn apply(
 ) -> Result<Applied, Fault> {
     match change {
         DeletedChange::Undo(change) => undo::restore(connection, effects, change),
-        DeletedChange::Forget { repository, manifests, bytes } => {
+        DeletedChange::Forget { repository, manifests, bytes, spares_later } => {
             let mut applied = Applied::default();
             for manifest in manifests {
-                if applied.count < *bytes {
-                    forget(connection, repository, *manifest, &mut applied)?;
+                let until = if *spares_later {
+                    deleted_at(connection, repository, manifest)?
+                } else {
+                    Some(i64::MAX)
+                };
+                if let Some(until) = until.filter(|_| applied.count < *bytes) {
+                    forget(connection, repository, (*manifest, until), &mut applied)?;
                 }
             }
             Ok(applied)
@@ -36,11 +41,21 @@ pub(super) fn apply(
     }
 }
 
-/// With the attachments that went with it, and the platforms that no other deleted index lists.
+fn deleted_at(
+    connection: &Connection,
+    repository: &RepositoryName,
+    manifest: &Digest,
+) -> sql::Result<Option<i64>> {
+    let sql = "SELECT at FROM deleted_manifests WHERE repository = ?1 AND digest = ?2";
+    connection.query_row(sql, [repository.as_str(), &manifest.to_string()], |row| row.get("at")).optional()
+}
+
+/// With the attachments that went with it, and the platforms that no other deleted index lists. Records of a time after
+/// `until` stay.
 fn forget(
     connection: &Connection,
     repository: &RepositoryName,
-    root: Digest,
+    (root, until): (Digest, i64),
     applied: &mut Applied,
 ) -> sql::Result<()> {
     let select = |sql, digest: &Digest| -> sql::Result<Vec<Digest>> {
@@ -52,6 +67,9 @@ fn forget(
     let mut blobs = BTreeSet::new();
     let mut open = vec![root];
     while let Some(digest) = open.pop() {
+        if deleted_at(connection, repository, &digest)?.is_some_and(|at| at > until) {
+            continue;
+        }
         let sql = "SELECT digest FROM deleted_manifests WHERE subject = ?2 AND repository = ?1
             AND at = (SELECT at FROM deleted_manifests WHERE repository = ?1 AND digest = ?2)";
         open.extend(select(sql, &digest)?);
@@ -60,8 +78,12 @@ fn forget(
         let sql = "SELECT target AS digest FROM deleted_references WHERE repository = ?1 AND manifest = ?2 AND is_blob = 0";
         let children = select(sql, &digest)?;
         for table in ["deleted_tags", "deleted_manifests"] {
-            let sql = format!("DELETE FROM {table} WHERE repository = ?1 AND digest = ?2");
-            connection.prepare_cached(&sql)?.execute([repository.as_str(), &digest.to_string()])?;
+            let sql = format!("DELETE FROM {table} WHERE repository = ?1 AND digest = ?2 AND at <= ?3");
+            connection.prepare_cached(&sql)?.execute(params![
+                repository.as_str(),
+                digest.to_string(),
+                until
+            ])?;
         }
         for child in children {
             open.extend(select(listed, &child)?.is_empty().then_some(child));

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use gossamer_oci::attachments::name_of;
 use gossamer_oci::files::{TITLE, is_tag_of};
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, Page};
@@ -25,7 +24,7 @@ pub(in crate::http::v2) async fn manifest(
         Reference::Tag(tag) => tags(call, repository, std::slice::from_ref(tag)).await,
         Reference::Digest(digest) => {
             call.require(Action::Delete, repository).await?;
-            tags(call, repository, &call.registry().tags_of(repository, digest).await?).await?;
+            names(call, repository, &call.registry().tags_of(repository, digest).await?).await?;
             attached_tags(call, repository, digest).await?;
             dependents(call, repository, digest).await
         }
@@ -48,9 +47,21 @@ pub(in crate::http::v2) async fn tags(
     repository: &RepositoryName,
     tags: &[Tag],
 ) -> Result<(), Failure> {
+    names(call, repository, tags).await?;
+    for tag in tags {
+        attachments_of_file(call, repository, tag).await?;
+    }
+    Ok(())
+}
+
+/// Checks only the tags themselves, and not what they name now. An undo or a drop leaves that alone.
+pub(in crate::http::v2) async fn names(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+) -> Result<(), Failure> {
     for tag in tags {
         call.refuse(call.check(Action::Delete, repository, Some(tag)).await).await?;
-        attachments_of_file(call, repository, tag).await?;
     }
     snapshots::require_mutable(call, repository).await
 }
@@ -72,7 +83,7 @@ async fn attachments_of_file(call: &Call<'_>, repository: &RepositoryName, tag: 
     Ok(())
 }
 
-/// Checks cosign's tags, which go with their subject.
+/// Checks the tags that go with the manifest, such as cosign's for it or for a file's earlier manifest.
 async fn attached_tags(
     call: &Call<'_>,
     repository: &RepositoryName,
@@ -81,13 +92,8 @@ async fn attached_tags(
     if !call.state.guard.can_protect_tags() {
         return Ok(());
     }
-    let name = name_of(subject);
-    for tag in
-        ["", ".sig", ".att", ".sbom"].iter().filter_map(|end| format!("{name}{end}").parse::<Tag>().ok())
-    {
-        if call.registry().tag_time(repository, &tag).await?.is_some()
-            && let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await
-        {
+    for tag in call.registry().attached_tags(repository, *subject).await? {
+        if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
             let missing = missing.needed_to(format!("delete {subject}, to which it is attached"));
             return Err(call.refusal(Box::new(missing)).await);
         }

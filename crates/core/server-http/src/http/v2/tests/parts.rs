@@ -320,3 +320,17 @@ async fn deleting_the_tag_of_a_file_needs_the_right_to_delete_its_signature() {
         assert_eq!(deleted.status, status, "{tag}");
     }
 }
+
+#[tokio::test]
+async fn deleting_a_file_needs_the_right_to_delete_the_signature_of_its_earlier_manifest() {
+    let client = Client::new(Signed, Principal::Admin).await;
+    let [signed, yanked] =
+        [false, true].map(|is_yanked| File::new("app-1.0", "first", json!({ "yanked": is_yanked })));
+    let signature = format!("sha256-{}.sig", Digest::sha256(signed.manifest().to_string().as_bytes()).hex());
+    let tag = Naming::Sha256.tag(signed.name);
+    client.push_at(FILES, tag.as_str(), &signed).await.assert_created();
+    client.push_at(FILES, &signature, &File::new("signature", "signed", json!({}))).await.assert_created();
+    client.push_at(FILES, tag.as_str(), &yanked).await.assert_created();
+    let deleted = client.send(Method::DELETE, &format!("/v2/{FILES}/manifests/{tag}"), &[], "").await;
+    assert_eq!(deleted.status, StatusCode::FORBIDDEN);
+}
