@@ -6,6 +6,7 @@ mod rules;
 mod setting;
 mod storage;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,14 +65,22 @@ impl Upstreams {
 
     /// The projects with files, in order. Those of a group may be in its members.
     pub(crate) async fn projects(&self, repository: &Repository) -> Result<Vec<Place>, ApiError> {
-        let all = match self.proxy.packages_of_group(repository.as_str()).await? {
-            Some(all) => all,
-            None => {
-                let names = self.stored.index.project_names(repository).await?;
-                names.into_iter().map(|name| (name, repository.to_string())).collect()
-            }
+        let Some(taken) = self.proxy.packages_of_group(repository.as_str()).await? else {
+            return self.own_projects(repository).await;
         };
-        all.iter().map(|(name, repository)| storage::place(repository, name)).collect()
+        let taken = taken.iter().map(|(name, member)| storage::place(member, name));
+        let mut taken = taken.collect::<Result<Vec<_>, _>>()?;
+        let mut with_files = BTreeSet::new();
+        for member in BTreeSet::from_iter(taken.iter().map(|place| &place.repository)) {
+            with_files.extend(self.own_projects(member).await?);
+        }
+        taken.retain(|place| with_files.contains(place));
+        Ok(taken)
+    }
+
+    async fn own_projects(&self, repository: &Repository) -> Result<Vec<Place>, ApiError> {
+        let names = self.stored.index.project_names(repository).await?;
+        names.iter().map(|name| storage::place(repository.as_str(), name)).collect()
     }
 
     /// The list of a group's projects.

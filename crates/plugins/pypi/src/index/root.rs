@@ -1,6 +1,6 @@
 //! The list of a repository's projects: written once for all concurrent changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 
 use gossamer_sdk::{Digest, Reference};
@@ -27,6 +27,20 @@ impl Index {
     pub(crate) async fn project_names(&self, repository: &Repository) -> Result<Vec<String>, IndexError> {
         let (_, page) = self.read::<RootPage>(repository.content()).await?.unzip();
         Ok(page.flatten().unwrap_or_default().names())
+    }
+
+    /// Those, and the projects that keep their names although all their files are deleted.
+    pub(crate) async fn taken_names(&self, repository: &Repository) -> Result<Vec<String>, IndexError> {
+        let mut names = BTreeSet::from_iter(self.project_names(repository).await?);
+        let page = Reference::Tag(page_tag()?);
+        for part in self.registry.repositories(&format!("{repository}/")).await? {
+            let Some(place) = Place::of(&part) else { continue };
+            let is_unlisted = place.repository == *repository && !names.contains(place.project.as_str());
+            if is_unlisted && self.registry.manifest(&part, &page).await?.is_some() {
+                names.insert(place.project.to_string());
+            }
+        }
+        Ok(names.into_iter().collect())
     }
 
     /// Adds the project to the list or removes it.

@@ -63,7 +63,7 @@ impl Storage for Stored {
     fn own_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>> {
         async move {
             let repository = repository.parse().map_err(Error::invalid)?;
-            Ok(self.index.project_names(&repository).await.map_err(ApiError::from)?)
+            Ok(self.index.taken_names(&repository).await.map_err(ApiError::from)?)
         }
         .boxed()
     }
