@@ -1,6 +1,6 @@
 //! Tells a person what a run has found.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
@@ -23,6 +23,19 @@ pub fn progress(name: &str, record: &Record) {
     let changes = record.steps.iter().filter(|(_, has_changed)| *has_changed).count();
     let end = record.fault.as_ref().map_or("no fault", |fault| fault.promise);
     eprintln!("{name}: {} actions, {changes} accepted, {looks} looks: {end}", record.steps.len() - looks);
+    // Shrinking begins only when all runs have ended, which can take an hour.
+    if let Some(fault) = &record.fault {
+        eprintln!("  {}\n  {} has all steps", fault.detail, save(name, record).display());
+    }
+}
+
+fn save(name: &str, record: &Record) -> PathBuf {
+    let name = name.replace("GOSSAMER_SEED=", "seed-");
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.jsonl"));
+    let lines: String =
+        record.steps.iter().map(|(step, _)| serde_json::to_string(step).unwrap() + "\n").collect();
+    std::fs::write(&file, lines).unwrap();
+    file
 }
 
 /// Shrinks a failed run, saves its steps, and describes them.
@@ -35,11 +48,7 @@ pub fn shrunk(name: &str, mut record: Record, storage: Storage) -> String {
     if !record.steps.is_empty() {
         record = shrink(record, |steps| (*END > Instant::now()).then(|| run::of_steps(steps, storage)));
     }
-    let file = Path::new(env!("CARGO_TARGET_TMPDIR"))
-        .join(format!("{}.jsonl", name.replace("GOSSAMER_SEED=", "seed-")));
-    let saved: String =
-        record.steps.iter().map(|(step, _)| serde_json::to_string(step).unwrap() + "\n").collect();
-    std::fs::write(&file, saved).unwrap();
+    let file = save(name, &record);
 
     let is_short = record.steps.len() <= LINES_MAX;
     let shown = record.steps.iter().filter(|(_, has_changed)| is_short || *has_changed);

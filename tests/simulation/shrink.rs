@@ -3,6 +3,7 @@
 //! Each attempt starts a registry, so the attempts must be few: whole classes of steps go first, and then halves,
 //! quarters and so on. `proptest-state-machine` would try one step at a time, and draws all steps before it plays any.
 
+use crate::generate::touched;
 use crate::run::Record;
 use crate::step::Step;
 
@@ -11,14 +12,27 @@ pub fn shrink(mut best: Record, mut play: impl FnMut(&[Step]) -> Option<Record>)
     let (last, _) = *best.steps.last().unwrap();
     let is_related =
         |step: Step| step.kind().is_none() || last.kind().is_none() || step.kind() == last.kind();
-    let classes: [&dyn Fn(Step, bool) -> bool; 4] = [
+    let (last_repo, last_item) = touched(last);
+    let is_other_repo = |step| touched(step).0.zip(last_repo).is_some_and(|(one, other)| one != other);
+    let is_other_package = |step| touched(step).1.zip(last_item).is_some_and(|(one, other)| one.0 != other.0);
+    let classes: [&dyn Fn(Step, bool) -> bool; 7] = [
         &|step, has_changed| has_changed && is_related(step),
         &|_, has_changed| has_changed,
         &|step, _| is_related(step),
         &|step, has_changed| has_changed || !step.is_look(),
+        &|step, has_changed| has_changed || step.is_look(),
+        &|step, _| !is_other_repo(step),
+        &|step, _| !is_other_package(step),
     ];
     for is_kept in classes {
         attempt(&mut best, &mut play, |_, step, has_changed| is_kept(step, has_changed));
+    }
+    let mut tried = Vec::<Step>::new();
+    while let Some(&(example, _)) =
+        best.steps.iter().find(|(step, _)| !tried.iter().any(|it| it.is_like(*step)))
+    {
+        attempt(&mut best, &mut play, |_, step, _| !step.is_like(example));
+        tried.push(example);
     }
     let mut length = best.steps.len();
     loop {

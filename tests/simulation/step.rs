@@ -1,5 +1,7 @@
 //! What can happen in a simulation. Any list of steps can be played, so that a shrunk list can too.
 
+use std::mem::discriminant;
+
 use serde::{Deserialize, Serialize};
 
 use crate::names::{Build, Form, Grant, Item, Kind, Package, Place, Repo, Role, Scope, Team, Version, Who};
@@ -131,6 +133,17 @@ impl Keep {
 impl Step {
     pub fn is_look(self) -> bool {
         matches!(self, Self::Look(..))
+    }
+
+    /// Whether both are the same action or way to read, whatever their arguments are.
+    pub fn is_like(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Change(.., one), Self::Change(.., other)) => discriminant(&one) == discriminant(&other),
+            (Self::Set(_, one), Self::Set(_, other)) => discriminant(&one) == discriminant(&other),
+            (Self::Operate(one), Self::Operate(other)) => discriminant(&one) == discriminant(&other),
+            (Self::Look(.., one), Self::Look(.., other)) => discriminant(&one) == discriminant(&other),
+            _ => false,
+        }
     }
 
     /// None for a step that concerns all kinds.
