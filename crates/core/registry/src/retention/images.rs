@@ -27,6 +27,27 @@ pub(crate) struct OwnRule {
 type Tagged = (Tag, Digest, OffsetDateTime);
 
 impl OwnRule {
+    /// The images with a signature or another attached tag that the access policy does not let go.
+    ///
+    /// Nobody has asked about the tags that the rule itself protects, and a cache has other reasons to keep one.
+    pub(super) fn held(
+        &self,
+        inventory: &Inventory,
+        attachments: &Attachments<'_>,
+        kept_by_file: &[Pattern<'_>],
+    ) -> BTreeSet<Digest> {
+        let Some(deletable) = self.deletable.as_ref().filter(|_| !self.is_cache) else {
+            return BTreeSet::new();
+        };
+        let is_refused = |tag: &Tag| !deletable.contains(tag) && !self.protects(inventory, kept_by_file, tag);
+        attachments.iter().filter(|(tag, _)| is_refused(tag)).filter_map(|(_, image)| *image).collect()
+    }
+
+    fn protects(&self, inventory: &Inventory, kept_by_file: &[Pattern<'_>], tag: &Tag) -> bool {
+        self.keep.protects_image(inventory.repository.as_str(), tag.as_str())
+            || kept_by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
+    }
+
     /// The manifests that are old enough to go if they have no tag.
     pub(super) fn abandoned(&self, inventory: &Inventory, now: OffsetDateTime) -> BTreeSet<Digest> {
         let is_old = |digest: &Digest, pushed: OffsetDateTime| {
@@ -49,10 +70,8 @@ impl OwnRule {
         kept_by_file: &[Pattern<'_>],
         now: OffsetDateTime,
     ) -> Vec<&'i Tagged> {
-        let is_protected = |tag: &Tag| {
-            self.keep.protects_image(inventory.repository.as_str(), tag.as_str())
-                || kept_by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
-        };
+        let is_protected = |tag: &Tag| self.protects(inventory, kept_by_file, tag);
+        let held = self.held(inventory, attachments, kept_by_file);
         let is_pinned = |tag: &Tag| {
             (tag.as_str() == "latest" && !self.is_cache)
                 || self.deletable.as_ref().is_some_and(|deletable| !deletable.contains(tag))
@@ -71,7 +90,7 @@ impl OwnRule {
                 version: digest.to_string(),
                 is_pre_release: pre_releases.get(digest) == Some(&true),
                 is_protected: is_protected(tag),
-                is_pinned: is_pinned(tag),
+                is_pinned: is_pinned(tag) || held.contains(digest),
                 ages: ages(*moved, last_download(inventory, digest), now),
                 ..Entry::default()
             };

@@ -179,10 +179,10 @@ impl CollectionPolicy {
         let attachments = attachments::of(inventory);
         let recent = inventory.recent(&attachments, grace);
         let rule_for_tags = rule.filter(|rule| rule.names_plugins() || !inventory.is_of_plugin());
+        let kept_by_file = self.kept_tags(&inventory.repository);
         let mut goes = match (own, rule_for_tags) {
             (Some(own), _) => {
-                let mut expired =
-                    own.expired(inventory, &attachments, &self.kept_tags(&inventory.repository), now);
+                let mut expired = own.expired(inventory, &attachments, &kept_by_file, now);
                 expired.retain(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest));
                 expired.into_iter().map(|(tag, ..)| tag).collect()
             }
@@ -191,7 +191,9 @@ impl CollectionPolicy {
         };
         let abandoned =
             match (own.filter(|own| own.untagged_seconds.is_some()), rule.and_then(|it| it.untagged_days)) {
-                (Some(own), _) => own.abandoned(inventory, now),
+                (Some(own), _) => {
+                    &own.abandoned(inventory, now) - &own.held(inventory, &attachments, &kept_by_file)
+                }
                 (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
                 (None, None) => BTreeSet::new(),
             };

@@ -226,4 +226,7 @@ fn an_own_rule_replaces_the_numbers_of_the_file_and_takes_whole_images_with_thei
     assert!(removed(json!({ "older_than": "8d" }), None).is_empty());
     let allowed = Arc::new(BTreeSet::from(["b", "c"].map(|tag| tag.parse().unwrap())));
     assert_eq!(removed(json!({ "older_than": "1d" }), Some(allowed)), ["c"]);
+    let without_signature = ["a", "b", "v1", &signatures[1]].map(|tag| tag.parse().unwrap());
+    let allowed = Arc::new(BTreeSet::from(without_signature));
+    assert_eq!(removed(json!({ "older_than": "1d" }), Some(allowed)), ["b", &signatures[1], "v1"]);
 }
