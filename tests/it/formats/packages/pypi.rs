@@ -201,6 +201,8 @@ fn a_build_gets_three_members_through_one_url() {
         ),
         "replaces",
     );
+    world.sh("gossamer package delete pypi/shop own@1.0");
+    assert!(!world.get("/artifacts/pypi/all/simple/").contains("own/"));
 }
 
 #[test]
