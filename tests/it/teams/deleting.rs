@@ -215,6 +215,9 @@ async fn the_most_specific_rule_applies_also_to_a_new_repository() {
     assert!(exported.contains("\"artifacts/static/docs/**\""), "{exported}");
     std::fs::write(mesh.path("all.toml"), exported).unwrap();
     assert_eq!(admin.run("apply -f all.toml --prune"), "Nothing to change.\n");
+    admin.run("repo keep static/docs/** 0 --yes");
+    let applied = admin.run("apply -f all.toml --yes");
+    assert!(applied.contains("repository artifacts/static/docs/**"), "{applied}");
 
     for name in ["app-1.1.tar", "app-1.2.tar"] {
         std::fs::write(mesh.path(name), name).unwrap();

@@ -118,7 +118,9 @@ pub enum Error {
     Format(u16, String, Code),
     #[error("only some of the changes were made; repeat the command for the rest")]
     Partial(#[source] Box<Self>),
-    #[error("{0} begins with the name of a format: write artifacts/{0}")]
+    #[error(
+        "{0} begins with the name of a format, so it cannot mean images here; for packages, write artifacts/{0}"
+    )]
     ShortName(String),
     #[error("cannot seal the secret")]
     Sealing,

@@ -115,7 +115,8 @@ fn confirm(
 ) -> anyhow::Result<()> {
     let deleted = changes.iter().filter(|change| change.action == "delete");
     let deleted = deleted.map(|it| {
-        format!("{} {} {}", resource::shown_action(&it.action, &it.kind), it.kind, names::short(&it.name))
+        let action = resource::shown_action(&it.action, &it.kind);
+        format!("{action} {} {}", it.kind, resource::shown_name(&it.kind, &it.name))
     });
     let cleaned = notes.iter().filter(|note| released::is_note_of_deletions(note)).cloned();
     let losses: Vec<_> = deleted.chain(cleaned).collect();

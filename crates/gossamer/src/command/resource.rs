@@ -92,7 +92,7 @@ pub(super) fn print_changes(
     answer.print(output, |ResourceChanges { changes, notes, .. }| {
         for ResourceChange { action, kind, name, before, after, .. } in changes {
             let action = shown_action(action, kind);
-            println!("{action} {kind} {}", print::visible(crate::names::short(name)));
+            println!("{action} {kind} {}", print::visible(shown_name(kind, name)));
             // What is deleted need not be spelt out.
             for line in after.iter().flat_map(|after| differences(before.as_ref(), Some(after))) {
                 println!("  {}", print::visible(&line));
@@ -110,6 +110,11 @@ pub(super) fn print_changes(
 /// Deleting the settings of a repository leaves its content.
 pub(super) fn shown_action<'a>(action: &'a str, kind: &str) -> &'a str {
     if action == "delete" && kind == "repository" { "reset" } else { action }
+}
+
+/// The pattern of a clean-up keeps its `/**`, without which it would name one repository.
+pub(super) fn shown_name<'a>(kind: &str, name: &'a str) -> &'a str {
+    if kind == "repository" && name.contains('*') { name } else { crate::names::short(name) }
 }
 
 /// One line for each field that differs, down to single members.
