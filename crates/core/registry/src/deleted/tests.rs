@@ -382,24 +382,24 @@ async fn untagged_for_leaves_a_signature_that_is_stored_apart_from_its_image() {
 
 #[tokio::test]
 async fn giving_up_an_old_index_spares_what_its_platforms_have_lost_since() {
-    let fixture = Fixture::with(quota(3_000)).await;
+    let fixture = Fixture::with(quota(5_000)).await;
     fixture.registry.take_keep_rules_from(Box::new(Keeping));
     let live = fixture.image("a", "live", b"live").await.digest;
     let deleted = fixture.image("a", "deleted", b"deleted").await.digest;
     let index = index(&[&image(b"live"), &image(b"deleted")]);
     fixture.put("a", "index", INDEX, &index).await.unwrap();
     fixture.remove("a", &digest_of(&index)).await;
-    for number in 1..=2 {
+    for number in 1..=3 {
         let image = fixture.image("a", &format!("v{number}"), &[number; 2_000]).await.digest;
         fixture.remove("a", &image).await;
     }
     fixture.registry.delete_tag(&name("a"), &"live".parse().unwrap(), author()).await.unwrap();
     fixture.remove("a", &deleted).await;
     fixture.registry.limit_deleted().await.unwrap();
-    assert_eq!(fixture.deleted_tags("a").await, ["v2", "live", "deleted"]);
+    assert_eq!(fixture.deleted_tags("a").await, ["v2", "v3", "live", "deleted"]);
 
     fixture.registry.forget(&name("a"), &[live]).await.unwrap();
-    assert_eq!(fixture.deleted_tags("a").await, ["v2", "deleted"]);
+    assert_eq!(fixture.deleted_tags("a").await, ["v2", "v3", "deleted"]);
 }
 
 #[tokio::test]
