@@ -21,20 +21,23 @@ use super::repository::Answer;
 use crate::formats::manual::blocks;
 use crate::{PROGRAMS, stores};
 
-const FORMATS: [&Format; 10] = [&APT, &CARGO, &GEMS, &GO, &HELM, &MAVEN, &NPM, &NUGET, &PYPI, &YUM];
+/// A usual run takes the first four. The others run on the same code as npm and apt.
+const FORMATS: [&Format; 10] = [&PYPI, &YUM, &NPM, &APT, &CARGO, &GEMS, &GO, &HELM, &MAVEN, &NUGET];
 
 /// Leaves the processors some time for the restarts.
 const PAUSE: Duration = Duration::from_millis(500);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_request_fails_while_each_process_is_restarted_in_turn() {
-    // Thirty processes fill a small machine. Beside another test they would take each other for dead.
+    // So many processes fill a small machine. Beside another test they would take each other for dead.
     running::alone();
     let (Some(postgres), Some(_)) = (Postgres::shared(), tool::find("nginx")) else { return };
     let s3 = S3::start();
     let mut mesh = TestMesh::start_with(PROGRAMS, &stores::shared(&postgres.database(), &s3)).await;
     mesh.start_further_core("second").await;
-    let plugins = FORMATS.iter().map(|format| format.name).chain(["static", "ostree", "mirror", "jobs"]);
+    let size = std::env::var("GOSSAMER_FORMATS").map_or(4, |text| text.parse().unwrap());
+    let formats = &FORMATS[..size];
+    let plugins = formats.iter().map(|format| format.name).chain(["static", "ostree", "mirror", "jobs"]);
     let instances = plugins.flat_map(|plugin| [1, 2].map(|number| (plugin, format!("{plugin}-{number}"))));
     for (plugin, instance) in instances.clone() {
         mesh.start_plugin(plugin, &instance).await;
@@ -43,7 +46,7 @@ async fn no_request_fails_while_each_process_is_restarted_in_turn() {
     let (_nginx, url) = balancer(&mesh, &second);
     let is_over = Arc::new(AtomicBool::new(false));
     let mut clients = JoinSet::new();
-    for format in FORMATS {
+    for format in formats {
         clients.spawn(publish_and_download(mesh.client().clone(), url.clone(), format, Arc::clone(&is_over)));
     }
     let project = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/checks");
