@@ -11,6 +11,9 @@ use crate::step::{Change, Deleting, Keep, Operation, Setting, Step, Way};
 /// How many looks follow a step.
 const LOOKS: usize = 4;
 
+/// From how many draws an action is chosen.
+const CANDIDATES: usize = 50;
+
 /// The builds that upstreams have.
 pub const PUBLIC_BUILDS: [Build; 2] = [8, 9];
 
@@ -71,6 +74,8 @@ pub struct Generator {
     /// Whether the run begins with upstreams, and nobody publishes `ui`. A published name hides the upstream's for good,
     /// so other runs soon stop fetching.
     is_about_caches: bool,
+    /// The steps that were chosen for their verdict.
+    rare: Vec<(Step, Verdict)>,
 }
 
 impl Generator {
@@ -87,7 +92,7 @@ impl Generator {
             *weight *= [0, 1, 1, 1, 1, 3].choose(&mut random).unwrap();
         }
         let is_about_caches = random.random_bool(0.35) && kinds.iter().any(|kind| kind.has_upstream());
-        Self { random, kinds, actions, is_about_caches }
+        Self { random, kinds, actions, is_about_caches, rare: Vec::new() }
     }
 
     /// The roles and upstreams with which a run begins.
@@ -106,28 +111,41 @@ impl Generator {
         steps
     }
 
-    /// Most steps would be refused if they were drawn blindly, so three in four are drawn until the model accepts one.
+    /// Most steps would be refused if they were drawn blindly, so three in four are ones that the model accepts.
     pub fn action(&mut self, model: &Model) -> Step {
         loop {
             let (_, draw) = *self.actions.choose_weighted(&mut self.random, |(weight, _)| *weight).unwrap();
-            let may_be_refused = self.chance(0.25);
-            for _ in 0..30 {
-                let repo = self.one(&model.repos());
-                let Some(step) = draw(self, repo) else { continue };
-                let publishes_ui =
-                    matches!(step, Step::Change(_, _, Change::Publish(Item(Package::Ui, _), _)));
-                if publishes_ui && self.is_about_caches {
-                    continue;
-                }
-                let is_idle =
-                    matches!(step, Step::Look(who, repo, way) if model.fetches(who, repo, way).is_none());
-                match model.judge(step) {
-                    Verdict::Accept if !is_idle => return step,
-                    Verdict::Accept | Verdict::Either | Verdict::Refuse(_) if may_be_refused => return step,
-                    Verdict::Accept | Verdict::Either | Verdict::Refuse(_) | Verdict::Skip => {}
-                }
+            let candidates = self.candidates(model, draw);
+            let chosen =
+                if self.chance(0.25) { self.rarest(candidates) } else { first_accepted(model, candidates) };
+            if let Some(step) = chosen {
+                return step;
             }
         }
+    }
+
+    fn candidates(&mut self, model: &Model, draw: Draw) -> Vec<(Step, Verdict)> {
+        let mut candidates = Vec::new();
+        for _ in 0..CANDIDATES {
+            let repo = self.one(&model.repos());
+            let Some(step) = draw(self, repo) else { continue };
+            let publishes_ui = matches!(step, Step::Change(_, _, Change::Publish(Item(Package::Ui, _), _)));
+            if !(publishes_ui && self.is_about_caches) {
+                candidates.push((step, model.judge(step)));
+            }
+        }
+        candidates.retain(|(_, verdict)| *verdict != Verdict::Skip);
+        candidates
+    }
+
+    /// Nearly all refusals are for a missing right. This takes the verdict that the run has had least for such a step.
+    fn rarest(&mut self, candidates: Vec<(Step, Verdict)>) -> Option<Step> {
+        let count = |(step, verdict): &(Step, Verdict)| {
+            self.rare.iter().filter(|earlier| earlier.0.is_like(*step) && earlier.1 == *verdict).count()
+        };
+        let rarest = candidates.into_iter().min_by_key(count)?;
+        self.rare.push(rarest);
+        Some(rarest.0)
     }
 
     /// Some looks at what a step has touched, or should have left alone. None of them fetches.
@@ -235,6 +253,14 @@ impl Generator {
     fn maybe<T>(&mut self, chance: f64, draw: impl FnOnce(&mut Self) -> T) -> Option<T> {
         self.chance(chance).then(|| draw(self))
     }
+}
+
+/// A look is an action only if it fetches something.
+fn first_accepted(model: &Model, candidates: Vec<(Step, Verdict)>) -> Option<Step> {
+    let is_idle =
+        |step| matches!(step, Step::Look(who, repo, way) if model.fetches(who, repo, way).is_none());
+    let mut accepted = candidates.into_iter().filter(|(_, verdict)| *verdict == Verdict::Accept);
+    accepted.find(|(step, _)| !is_idle(*step)).map(|(step, _)| step)
 }
 
 /// The looks that end a run: the administrator's at everything, and everybody's at each repository by each way.
