@@ -180,7 +180,7 @@ impl Registry {
                 repository: repository.clone(),
                 manifests: manifests.to_vec(),
                 bytes: u64::MAX,
-                spares_later: false,
+                is_for_room: false,
             };
             let forgotten = self.inner.catalog.apply(Change::Deleted(change)).await?.forgotten;
             let forgotten = forgotten.into_iter().filter(|(_, stored)| stored.size > TRIVIAL_BYTES_MAX);

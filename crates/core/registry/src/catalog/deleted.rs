@@ -61,8 +61,9 @@ pub(crate) enum DeletedChange {
         repository: RepositoryName,
         manifests: Vec<Digest>,
         bytes: u64,
-        /// Whether to keep what was deleted after them, such as the tag of an image that was pushed again.
-        spares_later: bool,
+        /// Then it keeps what was deleted later, such as the tag of an image that was pushed again, and gives up a
+        /// version with all its files.
+        is_for_room: bool,
     },
     /// Removes some of the records that are older than this, and counts them.
     Expire { by: DeletedBy, before: OffsetDateTime },

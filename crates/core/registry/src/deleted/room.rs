@@ -130,7 +130,7 @@ impl Registry {
                 repository: repository.clone(),
                 manifests,
                 bytes: bytes - freed,
-                spares_later: true,
+                is_for_room: true,
             };
             let applied = self.inner.catalog.apply(Change::Deleted(change)).await?;
             info!(%repository, bytes = applied.count, "Gave up what was deleted or replaced, to make room");

@@ -1,5 +1,6 @@
 //! Tests of what a deletion takes, and of what an undo brings back.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 use super::Deleted;
 use crate::catalog::sql::params;
 use crate::clean_up::{KeepRule, KeepRules, RuleSource};
-use crate::files::tests::{delete, put, tag};
+use crate::files::tests::{delete, put, put_in_version, tag};
 use crate::quota::teams::{TeamShare, TeamShares};
 use crate::quota::tests::check_usage;
 use crate::testing::{Fixture, IMAGE, INDEX, author, descriptor, digest_of, image, name};
@@ -410,4 +411,22 @@ async fn a_plugin_that_deletes_the_tag_of_a_file_keeps_its_manifest() {
     fixture.registry.delete_tag(&name(PART), &tag("file"), plugin).await.unwrap();
     assert_ne!(fixture.used().await, 0);
     assert!(fixture.serves(PART, b"content").await);
+}
+
+#[tokio::test]
+async fn a_deleted_version_is_given_up_with_all_its_files() {
+    let fixture = Fixture::with(quota(7_000)).await;
+    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    for version in ["1", "2"] {
+        let files = ["jar", "pom"].map(|extension| format!("{version}.{extension}"));
+        for file in &files {
+            let content = file.repeat(400);
+            fixture.blob(PART, content.as_bytes()).await;
+            fixture.commit(PART, vec![put_in_version(file, &content, version)]).await.unwrap();
+        }
+        fixture.commit(PART, files.iter().map(|file| delete(file)).collect()).await.unwrap();
+    }
+    fixture.registry.limit_deleted().await.unwrap();
+    let kept = fixture.deleted(PART).await.into_iter().map(|it| it.file.unwrap());
+    assert_eq!(BTreeSet::from_iter(kept), ["2.jar", "2.pom"].map(str::to_owned).into());
 }

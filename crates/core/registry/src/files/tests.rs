@@ -29,6 +29,14 @@ pub(crate) fn put(file: &str, content: &str) -> Write {
     write_of(&put)
 }
 
+pub(crate) fn put_in_version(file: &str, content: &str, version: &str) -> Write {
+    let mut put =
+        PutFile::new(file.parse().unwrap(), Digest::sha256(content.as_bytes()), content.len() as u64);
+    put.package = Some("lib".parse().unwrap());
+    put.version = Some(version.parse().unwrap());
+    write_of(&put)
+}
+
 /// The same file with other facts.
 pub(crate) fn yank(file: &str, content: &str) -> Write {
     let mut put =

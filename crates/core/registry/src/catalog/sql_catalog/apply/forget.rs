@@ -8,10 +8,19 @@ use time::OffsetDateTime;
 use super::{Effects, blobs, undo};
 use crate::catalog::column::{microseconds, parsed};
 use crate::catalog::fault::Fault;
-use crate::catalog::sql::{self, Connection, Optional, params};
+use crate::catalog::file_rows::text;
+use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, DeletedChange};
 use crate::model::deleted::DeletedBy;
+
+/// The files of a version that were deleted together. They are ordered by that time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DeletedVersion {
+    at: i64,
+    package: Option<String>,
+    version: Option<String>,
+}
 
 pub(super) fn apply(
     connection: &Connection,
@@ -20,17 +29,22 @@ pub(super) fn apply(
 ) -> Result<Applied, Fault> {
     match change {
         DeletedChange::Undo(change) => undo::restore(connection, effects, change),
-        DeletedChange::Forget { repository, manifests, bytes, spares_later } => {
+        DeletedChange::Forget { repository, manifests, bytes, is_for_room } => {
             let mut applied = Applied::default();
+            let mut versions = BTreeSet::new();
             for manifest in manifests {
-                let until = if *spares_later {
-                    deleted_at(connection, repository, manifest)?
-                } else {
-                    Some(i64::MAX)
-                };
-                if let Some(until) = until.filter(|_| applied.count < *bytes) {
-                    forget(connection, repository, (*manifest, until), &mut applied)?;
+                if applied.count >= *bytes {
+                    break;
+                } else if !*is_for_room {
+                    forget(connection, repository, (*manifest, i64::MAX), &mut applied)?;
+                } else if let Some(at) = deleted_at(connection, repository, manifest)? {
+                    versions.extend(version_of(connection, repository, (manifest, at))?);
+                    forget(connection, repository, (*manifest, at), &mut applied)?;
                 }
+            }
+            // Otherwise an undo would bring back a POM without its jar, and report the version as restored.
+            for file in files_of(connection, repository, &versions)? {
+                forget(connection, repository, file, &mut applied)?;
             }
             Ok(applied)
         }
@@ -48,6 +62,42 @@ fn deleted_at(
 ) -> sql::Result<Option<i64>> {
     let sql = "SELECT at FROM deleted_manifests WHERE repository = ?1 AND digest = ?2";
     connection.query_row(sql, [repository.as_str(), &manifest.to_string()], |row| row.get("at")).optional()
+}
+
+fn version_of(
+    connection: &Connection,
+    repository: &RepositoryName,
+    (manifest, at): (&Digest, i64),
+) -> sql::Result<Option<DeletedVersion>> {
+    let sql = "SELECT at, package, version FROM deleted_tags
+        WHERE repository = ?1 AND digest = ?2 AND at = ?3 AND version IS NOT NULL LIMIT 1";
+    connection
+        .query_row(sql, params![repository.as_str(), manifest.to_string(), at], deleted_version)
+        .optional()
+}
+
+/// Each with the time of its deletion. No index finds a version, so one query reads them for all.
+fn files_of(
+    connection: &Connection,
+    repository: &RepositoryName,
+    versions: &BTreeSet<DeletedVersion>,
+) -> sql::Result<Vec<(Digest, i64)>> {
+    let mut files = Vec::new();
+    let Some((first, last)) = versions.first().zip(versions.last()) else { return Ok(files) };
+    let sql = "SELECT digest, at, package, version FROM deleted_tags
+        WHERE repository = ?1 AND at >= ?2 AND at <= ?3 AND version IS NOT NULL";
+    connection.prepare_cached(sql)?.each(params![repository.as_str(), first.at, last.at], |row| {
+        let version = deleted_version(row)?;
+        if versions.contains(&version) {
+            files.push((parsed(row, "digest")?, version.at));
+        }
+        Ok(true)
+    })?;
+    Ok(files)
+}
+
+fn deleted_version(row: &Row<'_>) -> sql::Result<DeletedVersion> {
+    Ok(DeletedVersion { at: row.get("at")?, package: text(row, "package")?, version: text(row, "version")? })
 }
 
 /// With the attachments that went with it, and the platforms that no other deleted index lists. Records of a time after
