@@ -61,8 +61,8 @@ pub(crate) enum DeletedChange {
         repository: RepositoryName,
         manifests: Vec<Digest>,
         bytes: u64,
-        /// Then it keeps what was deleted later, such as the tag of an image that was pushed again, and gives up a
-        /// version with all its files.
+        /// Whether a quota or the disk needs the room. If so, a version goes with all its files, and later deletions
+        /// stay, such as that of a tag of an image that was pushed again.
         is_for_room: bool,
     },
     /// Removes some of the records that are older than this, and counts them.

@@ -29,7 +29,7 @@ impl Index {
         Ok(page.flatten().unwrap_or_default().names())
     }
 
-    /// Those, and the projects that keep their names although all their files are deleted.
+    /// The projects that have files, and those that keep their names although all their files are deleted.
     pub(crate) async fn taken_names(&self, repository: &Repository) -> Result<Vec<String>, IndexError> {
         let mut names = BTreeSet::from_iter(self.project_names(repository).await?);
         let page = Reference::Tag(page_tag()?);

@@ -14,7 +14,7 @@ use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, DeletedChange};
 use crate::model::deleted::DeletedBy;
 
-/// The files of a version that were deleted together. They are ordered by that time.
+/// The files of a version that were deleted together. `at` comes first, so that a set of these is in order of time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct DeletedVersion {
     at: i64,
