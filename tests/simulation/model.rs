@@ -103,7 +103,7 @@ impl Model {
         self.now.step += 1;
         let members = self.settings.members.clone();
         match step {
-            Step::Change(who, repo, change) => self.change(who, repo, change),
+            Step::Change(_, repo, change) => self.change(repo, change),
             Step::Set(_, setting) => self.set(setting),
             Step::Operate(operation) => self.operate(operation),
             Step::Look(who, repo, way) => self.look(who, repo, way),

@@ -55,7 +55,7 @@ impl Model {
         }
     }
 
-    pub(super) fn change(&mut self, who: Who, repo: Repo, change: Change) {
+    pub(super) fn change(&mut self, repo: Repo, change: Change) {
         let now = self.now;
         match change {
             Change::Publish(item, build) => {
@@ -85,7 +85,7 @@ impl Model {
                 self.at_mut(repo).delete(now, |file| file.is_fetched && file.item().0 == package);
             }
             Change::Undo(item) => self.undo(repo, item),
-            Change::Promote { from, item, .. } => self.promote(who, [repo.beside(from), repo], item),
+            Change::Promote { from, item, .. } => self.promote([repo.beside(from), repo], item),
             Change::Snapshot { from } => self.snapshot(repo.beside(from), repo),
             Change::DeleteSnapshot => self.empty(repo),
             Change::Restore { overwrites } => self.restore(repo, overwrites),

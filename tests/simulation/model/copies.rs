@@ -35,7 +35,10 @@ impl Model {
             skip_if(self.check_not_hiding(target, item).is_err())?;
         }
         refuse_if(is_blocked, "a guard refuses it")?;
-        let is_latest = self.moves_latest(who, [source, target], item);
+        let is_latest = self.moves_latest([source, target], item);
+        if is_latest && self.at(target).latest.contains_key(&item.0) {
+            self.need(who, &[Right::Update], target)?;
+        }
         refuse_if(
             present.is_none() && self.is_too_old_to_add(target, item, is_latest),
             "the clean-up would delete it",
@@ -46,9 +49,9 @@ impl Model {
         Ok(true)
     }
 
-    pub(super) fn promote(&mut self, who: Who, [source, target]: [Repo; 2], item: Item) {
+    pub(super) fn promote(&mut self, [source, target]: [Repo; 2], item: Item) {
         let now = self.now;
-        let moves_latest = self.moves_latest(who, [source, target], item);
+        let moves_latest = self.moves_latest([source, target], item);
         let artifact = self.at(source).own(item).unwrap().clone();
         let repository = self.at_mut(target);
         if repository.own(item).is_some_and(|present| present.build == artifact.build) {
@@ -69,11 +72,10 @@ impl Model {
         }
     }
 
-    /// A tag never moves to a lower version, and only for whoever may move tags.
-    fn moves_latest(&self, who: Who, [source, target]: [Repo; 2], Item(package, version): Item) -> bool {
-        let may_move = |from: &_| *from < version && self.may(who, Right::Update, target);
+    /// A tag never moves to a lower version.
+    fn moves_latest(&self, [source, target]: [Repo; 2], Item(package, version): Item) -> bool {
         self.at(source).latest.get(&package) == Some(&version)
-            && self.at(target).latest.get(&package).is_none_or(may_move)
+            && self.at(target).latest.get(&package).is_none_or(|from| *from < version)
     }
 
     pub(super) fn judge_snapshot(&self, who: Who, source: Repo, target: Repo) -> Judgement {

@@ -92,9 +92,9 @@ impl Model {
 
     /// `reference/formats.md`, "Upstreams": above its quota, a cache does not pass on what a guard has to judge.
     pub(super) fn may_be_judged(&self, cache: Repo) -> bool {
-        let is_near = |scope: &Scope| scope.covers(cache) || scope.covers(cache.beside(Place::Group));
-        let is_nested = |scope: &Scope| scope.covers(cache.beside(Place::Nested));
-        self.settings.blocks.iter().any(|(scope, ..)| is_near(scope) || is_nested(scope))
+        let mut near = vec![cache, cache.beside(Place::Nested), cache.beside(Place::Group)];
+        near.extend(&self.settings.members);
+        self.settings.blocks.iter().any(|(scope, ..)| near.iter().any(|repo| scope.covers(*repo)))
     }
 
     /// The same page: the index leaves out a fetched file that the upstream has withdrawn and then changed.

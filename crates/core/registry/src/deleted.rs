@@ -138,7 +138,7 @@ impl Registry {
         self.query(move |catalog| catalog.with_deletions(&name)).await
     }
 
-    /// What can be brought back, and whether older deletions were left out.
+    /// What was deleted, and whether older deletions were left out.
     pub async fn deletions(&self, repository: RepositoryName) -> Result<(Vec<Deleted>, bool), Error> {
         let listing = self.query(move |catalog| {
             let records = catalog.deletions(&repository, RECORDS_MAX)?;

@@ -52,9 +52,13 @@ impl Fixture {
         self.registry.query(|catalog| catalog.usage(None)).await.unwrap().bytes
     }
 
+    /// What can be brought back.
     async fn deleted(&self, repository: &str) -> Vec<Deleted> {
-        let all = self.registry.with_deletions(name(repository)).await.unwrap();
-        if all.is_empty() { Vec::new() } else { self.registry.deletions(name(repository)).await.unwrap().0 }
+        if self.registry.with_deletions(name(repository)).await.unwrap().is_empty() {
+            return Vec::new();
+        }
+        let (all, _) = self.registry.deletions(name(repository)).await.unwrap();
+        all.into_iter().filter(|deleted| !deleted.is_lost).collect()
     }
 
     /// The oldest first.

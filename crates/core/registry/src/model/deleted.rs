@@ -13,7 +13,7 @@ pub enum DeletedBy {
     Upkeep,
 }
 
-/// A tag that can be brought back, or a manifest that had none.
+/// A deleted tag, or a deleted manifest that had none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deleted {
     pub digest: Digest,
@@ -28,6 +28,9 @@ pub struct Deleted {
     pub bytes: u64,
     /// Whether the tag names another manifest by now.
     pub is_taken: bool,
+    /// Whether some of its content has left the store or is damaged. It cannot be brought back until somebody uploads
+    /// that again.
+    pub is_lost: bool,
 }
 
 /// The rows of one repository.
@@ -53,6 +56,13 @@ pub(crate) struct TagRecord {
     pub(crate) is_manifest_live: bool,
 }
 
+impl Deleted {
+    /// None stands for lost content.
+    fn with_bytes(&self, bytes: Option<u64>) -> Self {
+        Self { bytes: bytes.unwrap_or(0), is_lost: bytes.is_none(), ..self.clone() }
+    }
+}
+
 impl DeletedBy {
     pub(crate) const ALL: [Self; 3] = [Self::User, Self::Rule, Self::Upkeep];
 
@@ -67,15 +77,15 @@ impl DeletedBy {
 }
 
 impl Records {
-    /// Leaves out what is lost, and what comes back with something else: platforms and attachments.
+    /// Leaves out what comes back with something else: platforms and attachments.
     pub(crate) fn listed(&self) -> Vec<Deleted> {
         let mut listed = Vec::new();
         for TagRecord { deleted, subject, is_manifest_live } in &self.tags {
             let manifest = self.manifests.get(&deleted.digest);
             let subject = subject.or(manifest.and_then(|manifest| manifest.subject));
             let bytes = if *is_manifest_live { Some(0) } else { manifest.and_then(|it| self.bytes(it)) };
-            if let Some(bytes) = bytes.filter(|_| !self.went_with(subject, deleted)) {
-                listed.push(Deleted { bytes, ..deleted.clone() });
+            if !self.went_with(subject, deleted) {
+                listed.push(deleted.with_bytes(bytes));
             }
         }
         let mut others: BTreeMap<_, _> = self.manifests.iter().collect();
@@ -84,7 +94,7 @@ impl Records {
             others.remove(digest);
         }
         for manifest in others.into_values().filter(|it| !self.went_with(it.subject, &it.deleted)) {
-            listed.extend(self.bytes(manifest).map(|bytes| Deleted { bytes, ..manifest.deleted.clone() }));
+            listed.push(manifest.deleted.with_bytes(self.bytes(manifest)));
         }
         listed
     }

@@ -187,6 +187,7 @@ fn deleted(row: &Row<'_>) -> sql::Result<Deleted> {
         release: None,
         bytes: 0,
         is_taken: false,
+        is_lost: false,
     })
 }
 

@@ -30,13 +30,21 @@ struct Found {
     is_partial: bool,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Undo,
+    /// Also finds deletions whose content is lost. They keep their other blobs, and come back with an upload of the
+    /// lost ones.
+    Drop,
+}
+
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
     Extension(by): Extension<Principal>,
     wanted: QueryOf<api::DeletionsQuery>,
 ) -> Result<Json<api::Deletions>, Problem> {
     let api::DeletionsQuery { repository, name, .. } = query(wanted)?;
-    let Found { mut all, is_partial } = find(&admin, &by, &repository).await?;
+    let Found { mut all, is_partial } = find(&admin, &by, &repository, Purpose::Undo).await?;
     if let Some(name) = name {
         all = all.iter().filter_map(|named| named.narrowed(&name)).collect();
     }
@@ -51,7 +59,7 @@ pub(super) async fn undo(
     wanted: BodyOf<api::NamedDeletions>,
 ) -> Result<Json<api::UndoneDeletions>, Problem> {
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
-    let found = find(&admin, &by, &repository).await?;
+    let found = find(&admin, &by, &repository, Purpose::Undo).await?;
     let (selected, unknown) = select(&by, found.all, &names).await?;
     if let Some(name) = unknown.first() {
         return Err(not_found(&repository, name));
@@ -94,7 +102,7 @@ pub(super) async fn drop_for_good(
     let mut answer = api::DroppedDeletions::default();
     let (mut copies, mut sharing) = (BTreeSet::new(), BTreeSet::new());
     loop {
-        let found = find(&admin, &by, &repository).await?;
+        let found = find(&admin, &by, &repository, Purpose::Drop).await?;
         let (selected, _) = select(&by, found.all, &names).await?;
         let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
         for named in &selected {
@@ -131,7 +139,7 @@ pub(super) async fn drop_for_good(
     Ok(Json(answer))
 }
 
-async fn find(admin: &Admin, by: &Principal, repository: &str) -> Result<Found, Problem> {
+async fn find(admin: &Admin, by: &Principal, repository: &str, purpose: Purpose) -> Result<Found, Problem> {
     let gateway = &admin.gateway;
     let name: RepositoryName = repository.parse().map_err(bad)?;
     if !gateway.access.may_on_whole(by, Action::Delete, &name).await {
@@ -149,6 +157,7 @@ async fn find(admin: &Admin, by: &Principal, repository: &str) -> Result<Found, 
         {
             let (mut rows, is_partial) =
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
+            rows.retain(|row| !row.is_lost || purpose == Purpose::Drop);
             rows.retain(|row| row.tag.as_ref().is_none_or(|tag| !gateway.access.is_settings(&stored, tag)));
             found.all.extend(named(&place, rows));
             found.is_partial |= is_partial;
@@ -188,7 +197,7 @@ async fn select(
     selecting.await.map_err(|error| failed(&std::io::Error::other(error).into()))
 }
 
-/// Drops what no list shows of a repository: with `*`, also its settings, hidden files and damaged images.
+/// Drops what no list shows of a repository: with `*`, also its settings and hidden files.
 async fn drop_unlisted(
     admin: &Admin,
     by: &Principal,
