@@ -243,6 +243,28 @@ async fn another_spelling_of_a_name_gets_no_other_content() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_leaves_out_what_the_clean_up_would_delete_at_once() {
+    let mesh = core().await.plugin("pypi").await;
+    publish(&mesh, &Distribution::wheel("demo", "2.0", &[])).await;
+    for version in ["1.0", "3.0", "4.0", "5.0"] {
+        publish_to(&mesh, "/artifacts/pypi/other/", &Distribution::wheel("demo", version, &[])).await;
+    }
+    tool::run(mesh.command().args(["repo", "keep", "pypi/team", "2", "--yes"]));
+    let promote = async |name: &str| {
+        let call =
+            json!({ "repository": "artifacts/pypi/team", "from": "artifacts/pypi/other", "names": [name] });
+        let promotion = mesh.request(Method::POST, "/artifacts/pypi/api/v1/repository/promote").json(&call);
+        promotion.send().await.unwrap()
+    };
+    let all: Value = promote("demo").await.json().await.unwrap();
+    assert_eq!(all["copied"], 2, "{all}");
+    assert!(all["warning"].as_str().unwrap().contains("demo@1.0 is not among the 2 highest"), "{all}");
+    let old = promote("demo@3.0").await;
+    assert_eq!(old.status(), StatusCode::CONFLICT);
+    assert!(old.text().await.unwrap().contains("demo@3.0 is not among the 2 highest"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_is_deleted_although_the_quota_has_no_room_for_its_record() {
     let mesh = core().await.plugin("pypi").await;
     let wheel = Distribution::wheel("demo", "1.0", &[]);

@@ -123,7 +123,7 @@ impl Product {
                 Ok(self.run(who, &command))
             }
             Some((who, command)) => {
-                self.previewed(who, &command.replace("UPSTREAM/", &self.upstream.url("")), step)
+                self.previewed(model, who, &command.replace("UPSTREAM/", &self.upstream.url("")), step)
             }
             None => Ok(Answer::default()),
         }

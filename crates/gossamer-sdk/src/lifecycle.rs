@@ -32,7 +32,7 @@ pub use self::retention::keep_rule;
 use self::schedule::Schedule;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
-use crate::{Context, Effect, Event, RepositoryName, TagEntry};
+use crate::{Context, Effect, Event, RepositoryName, Tag, TagEntry};
 
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
@@ -123,6 +123,17 @@ pub trait Hosted: Send + Sync + 'static {
         _allows_deletions: bool,
     ) -> impl Future<Output = Result<Option<Box<dyn Selection>>, ApiError>> + Send {
         async { Ok(None) }
+    }
+
+    /// The tags among those to be promoted whose files the clean-up of `target` would delete at once, each with the reason.
+    #[doc(hidden)]
+    fn too_old(
+        &self,
+        _target: &Repository<Self::Layout>,
+        _from: &RepositoryName,
+        _entries: Vec<TagEntry>,
+    ) -> impl Future<Output = Result<Vec<(Tag, String)>, ApiError>> + Send {
+        async { Ok(Vec::new()) }
     }
 
     /// Refuses what an upload to `target` would be refused for, before anything is promoted from the part `from`.

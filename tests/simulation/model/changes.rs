@@ -51,7 +51,7 @@ impl Model {
                 refuse_if(self.at(repo).snapshot_of.is_none(), "it is no snapshot")?;
                 Ok(true)
             }
-            Change::Restore { .. } => self.judge_restore(who, repo),
+            Change::Restore { overwrites } => self.judge_restore(who, repo, overwrites),
         }
     }
 
@@ -161,7 +161,10 @@ impl Model {
         let is_beside = repo == cache || [repo, cache].iter().all(|it| self.settings.members.contains(it));
         let has_served =
             repo.0.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(item.0);
-        let hides = is_beside && has_served && !self.at(repo).claims(item.0);
+        // Through the group, another member's package may hide it already.
+        let mut members = self.settings.members.iter().filter(|member| member.0 == repo.0);
+        let is_hidden = repo != cache && members.any(|member| self.at(*member).claims(item.0));
+        let hides = is_beside && has_served && !is_hidden && !self.at(repo).claims(item.0);
         refuse_if(hides, "it would hide what the upstream has served")
     }
 

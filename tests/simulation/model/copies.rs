@@ -20,6 +20,9 @@ impl Model {
         self.need(who, &[Right::Promote], target)?;
         let artifact = self.at(source).own(item).ok_or(Verdict::Refuse("the source has not published it"))?;
         let present = self.at(target).own(item);
+        skip_if(
+            present.is_some_and(|present| exceptions::may_share_manifest(target.0, [present, artifact])),
+        )?;
         let replaced = present.filter(|present| present.build != artifact.build);
         if replaced.is_some() {
             refuse_if(!is_forced || target.0.has_groups(), "the target has other content")?;
@@ -104,7 +107,7 @@ impl Model {
         repository.snapshot_of = Some(source.1);
     }
 
-    pub(super) fn judge_restore(&self, who: Who, repo: Repo) -> Judgement {
+    pub(super) fn judge_restore(&self, who: Who, repo: Repo, overwrites: bool) -> Judgement {
         let (settings, repositories) = self.backup.as_ref().ok_or(Verdict::Skip)?;
         skip_if(who != Who::Admin || self.settings.quotas.contains_key(&repo.team()))?;
         skip_if(repositories[&repo].live.is_empty())?;
@@ -114,6 +117,12 @@ impl Model {
             skip_if(self.rule_of(repo).is_some())?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
+            let has_earlier =
+                |item| repo.0.has_groups() && exceptions::keeps_earlier_manifest(then, now, item);
+            skip_if(overwrites && repo.0.items().into_iter().any(has_earlier))?;
+            skip_if(
+                repo.0 == Kind::Image && !overwrites && exceptions::restores_attachments_alone(then, now),
+            )?;
         }
         Ok(true)
     }
@@ -136,11 +145,16 @@ impl Model {
                     .copied()
                     .filter(|item| present(item).is_some_and(is_same))
                     .collect();
+                let is_untagged = artifact.names.is_empty();
                 let mut names = artifact.names.clone();
                 names.retain(|item, _| !same.contains(item) && (overwrites || present(item).is_none()));
                 artifact.names = names;
                 if repo.0 == Kind::Image {
-                    repository.put(artifact, now);
+                    // An image whose tags are all left out does not come back.
+                    if is_untagged || !artifact.names.is_empty() || repository.image(artifact.build).is_some()
+                    {
+                        repository.put(artifact, now);
+                    }
                 } else if !artifact.names.is_empty() {
                     artifact.names.values_mut().for_each(|time| *time = now);
                     repository.put(artifact, now);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::repository::{Artifact, Deletion};
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, refuse_if, skip_if};
+use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
 use crate::names::{Build, Item, Kind, Package, Repo, Who};
 use crate::step::Deleting;
 
@@ -101,6 +101,7 @@ impl Model {
             self.need(who, &[Right::Administer], repo)?;
         }
         refuse_if(self.settings.members.contains(&repo), "a group includes it")?;
+        skip_if(self.may_keep_readers(who, repo))?;
         Ok(!self.at(repo).live.is_empty())
     }
 
@@ -129,6 +130,7 @@ impl Model {
         let Return { artifact, is_kept, .. } =
             returns.first().ok_or(Verdict::Refuse("it was not deleted"))?;
         let repository = self.at(repo);
+        skip_if(!is_kept && exceptions::may_undo_otherwise(repository, item, artifact))?;
         if let Some(present) = repository.find(item, artifact.is_fetched) {
             refuse_if(present.build != artifact.build, "something newer has the name")?;
             return Err(Verdict::Skip);

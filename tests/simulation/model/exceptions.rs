@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::repository::Repository;
+use super::repository::{Artifact, Repository};
+use super::rights::Right;
 use super::{Model, Verdict, quota};
-use crate::names::{Form, Item, Kind, Place, Repo, Scope, Team};
+use crate::names::{Form, Item, Kind, Package, Place, Repo, Scope, Team, Who};
 use crate::step::{Change, Deleting, Operation, Setting, Step};
 
 const UNDO_HOURS: u64 = 7 * 24;
@@ -68,6 +69,15 @@ pub(super) fn is_same_manifest(kind: Kind, [one, other]: [u64; 2]) -> bool {
     !kind.has_groups() || one == other
 }
 
+/// The same section: a Python file's manifest has its time in seconds, so two quick uploads have the same. That matters
+/// only for what is attached to the `other`.
+pub(super) fn may_share_manifest(kind: Kind, [one, other]: [&Artifact; 2]) -> bool {
+    kind == Kind::Pypi
+        && one.build == other.build
+        && one.upload != other.upload
+        && !other.attachments.is_empty()
+}
+
 /// `reference/storage.md`, "Restoring one repository": a restore does not check a name that was freed and used anew.
 pub(super) fn is_reused_name(then: &Repository, now: &Repository, item: Item) -> bool {
     let build = |it: &Repository| it.own(item).map(|file| file.build).or(it.taken.get(&item).copied());
@@ -75,7 +85,47 @@ pub(super) fn is_reused_name(then: &Repository, now: &Repository, item: Item) ->
     has_record && build(then).is_some() && build(now).is_some() && build(then) != build(now)
 }
 
+/// The same section: the attachments of an image come back without it. In the model, each has its subject.
+pub(super) fn restores_attachments_alone(then: &Repository, now: &Repository) -> bool {
+    let is_left_out = |image: &&Artifact| {
+        let has_lost_tags = !image.names.is_empty() && image.names.keys().all(|tag| now.own(*tag).is_some());
+        has_lost_tags && now.image(image.build).is_none()
+    };
+    then.live.iter().filter(is_left_out).any(|image| !image.attachments.is_empty())
+}
+
+/// `reference/storage.md`, "What is live": once the `last` deletion of a name is given up, an undo may find an earlier one,
+/// or the file without its attachments.
+pub(super) fn may_undo_otherwise(repository: &Repository, item: Item, last: &Artifact) -> bool {
+    let mut deleted = repository.deleted.iter().map(|deletion| &deletion.artifact);
+    !last.attachments.is_empty() || deleted.any(|other| other.has(item) && other.build != last.build)
+}
+
+/// `reference/storage.md`, "What is live": a file keeps an earlier manifest that has attachments, and the model does not.
+pub(super) fn keeps_earlier_manifest(then: &Repository, now: &Repository, item: Item) -> bool {
+    then.own(item).zip(now.own(item)).is_some_and(|(then, now)| {
+        then.build == now.build && then.upload != now.upload && !now.attachments.is_empty()
+    })
+}
+
 impl Model {
+    /// `reference/formats.md`, "Upstreams": that is also so for a fetched package that the upstream has lost.
+    pub(super) fn is_as_in_outage(&self, cache: Repo, package: Package) -> bool {
+        let is_offered = package.items().any(|item| self.upstream.offers.contains_key(&(cache.0, item)));
+        self.upstream.is_down || (cache.0.has_groups() && !is_offered && self.at(cache).has_fetched(package))
+    }
+
+    /// `formats/repositories.md`, "Deleting a repository": its readers stay unless the user may change its settings.
+    pub(super) fn may_keep_readers(&self, who: Who, repo: Repo) -> bool {
+        !self.may(who, Right::Configure, repo) && self.settings.readers.iter().any(|(read, _)| *read == repo)
+    }
+
+    /// `reference/storage.md`, "What is live": beyond a quota, deleted and replaced blobs go in the background. A
+    /// collection then finds fewer of them than its preview.
+    pub fn may_free_blobs_meanwhile(&self) -> bool {
+        !self.settings.quotas.is_empty()
+    }
+
     /// Whether only a step changes what the repository takes. `reference/formats.md`, "Upstreams" and "RPM", and
     /// `operating/retention.md`: indexes are stored and rules are applied in the background.
     pub fn is_at_rest(&self, repo: Repo) -> bool {

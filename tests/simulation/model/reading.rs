@@ -212,7 +212,7 @@ impl Model {
             }
         };
         let is_blocked = self.is_blocked(asked, item) || self.is_blocked(source, item);
-        let is_unknown = matches!(supplier, Supplier::Cache(_)) && self.upstream.is_down;
+        let is_unknown = matches!(supplier, Supplier::Cache(cache) if self.is_as_in_outage(cache, item.0));
         let found = match build {
             Some(_) if is_blocked => vec![Found::Refused],
             Some(build) => vec![Found::Content(build)],

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::formats::{self, item_name, package_name};
 use super::{Answer, Product, looking};
-use crate::model::{exceptions, quota};
+use crate::model::{Model, exceptions, quota};
 use crate::names::{Kind, Place, Repo, Scope, Who};
 use crate::step::{Change, Deleting, Keep, Operation, Setting, Step};
 
@@ -172,14 +172,27 @@ fn is_subset(some: &Value, all: &Value) -> bool {
 }
 
 impl Product {
-    pub(super) fn previewed(&self, who: Who, command: &str, step: Step) -> Result<Answer, String> {
+    pub(super) fn previewed(
+        &self,
+        model: &Model,
+        who: Who,
+        command: &str,
+        step: Step,
+    ) -> Result<Answer, String> {
         let Some(fields) = previewed_fields(step) else { return Ok(self.run(who, command)) };
         let preview = self.run(who, &format!("{command} --dry-run"));
         let answer = self.run(who, command);
         let outcome = |answer: &Answer| -> (bool, Vec<Value>) {
             (answer.is_success(), fields.iter().map(|field| answer.json()[field].take()).collect())
         };
-        let (foreseen, done) = (outcome(&preview), outcome(&answer));
+        let (mut foreseen, done) = (outcome(&preview), outcome(&answer));
+        if matches!(step, Step::Operate(Operation::Collect { .. })) && model.may_free_blobs_meanwhile() {
+            for ((field, foreseen), done) in fields.iter().zip(&mut foreseen.1).zip(&done.1) {
+                if ["blobs", "bytes"].contains(field) && done.as_u64() < foreseen.as_u64() {
+                    *foreseen = done.clone();
+                }
+            }
+        }
         assert!(
             !answer.is_success() || !done.1[0].is_null(),
             "{command} does not state {}: {answer}",

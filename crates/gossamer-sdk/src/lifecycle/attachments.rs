@@ -44,12 +44,14 @@ pub(super) struct Attachments<'a> {
     stranded: usize,
 }
 
-/// What became of the attachments of all parts.
+/// What became of the attachments of all parts, and of the files that a promotion has left out.
 #[derive(Default)]
 pub(super) struct Brought {
     copied: usize,
     stranded: usize,
     refused_reports: BTreeSet<Digest>,
+    /// The reason for each version.
+    pub(super) too_old: BTreeSet<String>,
 }
 
 /// Whether the tag goes only where its subject goes. A file stays a file, whatever its tag is called.
@@ -278,10 +280,20 @@ fn too_many(error: TooMany) -> ApiError {
 // === impl Brought ===
 
 impl Brought {
+    /// Why files were left out, if any were.
+    pub(super) fn left_out(&self) -> Option<String> {
+        let first = self.too_old.first()?;
+        Some(match self.too_old.len() - 1 {
+            0 => first.clone(),
+            more => format!("{first}; and {more} more"),
+        })
+    }
+
     /// The fields `attachments` and `warning` of an answer, if there is something to say. `warning` is the format's own.
     pub(super) fn fields(&self, warning: Option<&str>) -> Vec<(&'static str, Value)> {
-        let Self { copied, stranded, refused_reports } = self;
+        let Self { copied, stranded, refused_reports, .. } = self;
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
+        warnings.extend(self.left_out());
         if *stranded > 0 {
             warnings.push(format!(
                 "the target has {stranded} of the files under another manifest, which their signatures and attestations do not name: sign them there"

@@ -109,6 +109,7 @@ impl AnyLifecycle {
         let mut complete = Vec::new();
         let mut attached = Vec::new();
         let mut checked = Checked::with_attachments();
+        let mut brought = Brought::default();
         for (from, to) in &pairs {
             let mut attachments = Attachments::new(&self.context.registry, (from, to), fields.force);
             let mut pages = Pages::of(&self.context, from);
@@ -118,6 +119,7 @@ impl AnyLifecycle {
             while let Some(page) = pages.next().await? {
                 let (page, treatments) = self.selected(from, page, selection, &fields.names)?;
                 unmatched.retain(|pattern| !page.iter().any(|(entry, _)| self.is_named(entry, pattern)));
+                let page = self.retained(target, from, page, &mut brought).await?;
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
                 let due = self.due(page, &treatments, &mut present, fields.force).await?;
                 for (role, tags) in &mut roles {
@@ -145,9 +147,9 @@ impl AnyLifecycle {
             return Err(ApiError::NotFound(format!("{pattern:?} in {source}")));
         }
         if counts == (0, 0) {
-            return Err(ApiError::NotFound(format!("anything to promote in {source}")));
+            let nothing = || ApiError::NotFound(format!("anything to promote in {source}"));
+            return Err(brought.left_out().map_or_else(nothing, ApiError::Aborted));
         }
-        let mut brought = Brought::default();
         for attachments in attached {
             attachments.copy(&mut brought, fields.dry_run).await?;
         }
@@ -175,6 +177,21 @@ impl AnyLifecycle {
             selection.publish().await?;
         }
         Ok(())
+    }
+
+    /// Without what the target's clean-up would delete at once.
+    async fn retained(
+        &self,
+        target: &AnyRepository,
+        from: &RepositoryName,
+        mut page: Vec<(TagEntry, Bytes)>,
+        brought: &mut Brought,
+    ) -> Result<Vec<(TagEntry, Bytes)>, ApiError> {
+        let entries = page.iter().map(|(entry, _)| entry.clone()).collect();
+        let too_old = BTreeMap::from_iter(self.format.too_old(target, from, entries).await?);
+        page.retain(|(entry, _)| !too_old.contains_key(&entry.tag));
+        brought.too_old.extend(too_old.into_values());
+        Ok(page)
     }
 
     /// Those of the entries that are promoted, and how.

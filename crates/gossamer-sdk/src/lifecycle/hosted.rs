@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use super::{Hosted, Item, KeepRule, Newest, Role, Selection};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, InvalidRepository, Repository};
-use crate::{RegistryClient, RepositoryName, TagEntry};
+use crate::{RegistryClient, RepositoryName, Tag, TagEntry};
 
 /// A [`Hosted`] format of any type. It is only given repositories that it has parsed.
 pub(super) trait AnyHosted: Send + Sync {
@@ -32,6 +32,13 @@ pub(super) trait AnyHosted: Send + Sync {
         patterns: &'a [String],
         allows_deletions: bool,
     ) -> BoxFuture<'a, Result<Option<Box<dyn Selection>>, ApiError>>;
+
+    fn too_old<'a>(
+        &'a self,
+        target: &AnyRepository,
+        from: &'a RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> BoxFuture<'a, Result<Vec<(Tag, String)>, ApiError>>;
 
     fn admit<'a>(
         &'a self,
@@ -130,6 +137,16 @@ impl<H: Hosted> AnyHosted for H {
         let source = source.typed();
         let target = target.typed();
         Box::pin(async move { Hosted::select(self, &source, &target, patterns, allows_deletions).await })
+    }
+
+    fn too_old<'a>(
+        &'a self,
+        target: &AnyRepository,
+        from: &'a RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> BoxFuture<'a, Result<Vec<(Tag, String)>, ApiError>> {
+        let target = target.typed();
+        Box::pin(async move { Hosted::too_old(self, &target, from, entries).await })
     }
 
     fn admit<'a>(

@@ -1,13 +1,13 @@
 //! What promotion, snapshots and retention need to know about projects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Origin, Role, parts};
-use gossamer_sdk::{Context, RepositoryName, TagEntry, matches_pattern};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Origin, Role, keep_rule, parts};
+use gossamer_sdk::{Context, RepositoryName, Tag, TagEntry, matches_pattern};
 use pep440_rs::Version;
 use tracing::info;
 
@@ -61,6 +61,25 @@ impl Hosted for Projects {
             Err(_) => matches_pattern(version, &file.version.to_string()),
         };
         has_package && has_version
+    }
+
+    async fn too_old(
+        &self,
+        target: &Repository,
+        from: &RepositoryName,
+        entries: Vec<TagEntry>,
+    ) -> Result<Vec<(Tag, String)>, ApiError> {
+        let Some(place) = Place::of(from).filter(|_| !entries.is_empty()) else { return Ok(Vec::new()) };
+        let Some(there) = Place::of(&target.part(place.project.as_str())?) else { return Ok(Vec::new()) };
+        let files: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| Some((&entry.tag, File::read(&entry.manifest).ok()?)))
+            .collect();
+        let new: Vec<_> = files.iter().map(|(_, file)| (&file.name, file.yanked.is_some())).collect();
+        let reasons = too_old((&self.context, &self.index), &there, &new).await?;
+        let with_reason =
+            |(tag, file): &(&Tag, File)| Some((Tag::clone(tag), reasons.get(&file.name.version)?.clone()));
+        Ok(files.iter().filter_map(with_reason).collect())
     }
 
     async fn admit(
@@ -205,21 +224,47 @@ fn entry(rule: &KeepRule, place: &Place, name: &str, version: &Version, is_yanke
     }
 }
 
-/// Whether the rule would delete a new file at once, given those on its project's page.
-pub(crate) fn is_surplus(rule: &KeepRule, place: &Place, new: &FileName, listed: &[page::Entry]) -> bool {
+/// The versions of these new files that the project's clean-up would delete at once, each with the reason. A file comes
+/// with whether it is yanked.
+pub(crate) async fn too_old(
+    (context, index): (&Context, &Index),
+    place: &Place,
+    new: &[(&FileName, bool)],
+) -> Result<BTreeMap<Version, String>, crate::error::ApiError> {
+    let rule = keep_rule(&context.registry.as_plugin(), &place.repository).await;
+    let rule = rule.map_err(|error| gossamer_format::Error::new(503, error))?;
+    if rule.keeps_all() || rule.has_time() || !rule.covers(Origin::Own) {
+        return Ok(BTreeMap::new());
+    }
+    let with_reason = |version: Version| {
+        let count = rule.count(version.any_prerelease()).unwrap_or_default();
+        let reason = format!(
+            "{}@{version} is not among the {count} highest versions that the repository keeps: see `gossamer repo keep`",
+            place.project
+        );
+        (version, reason)
+    };
+    Ok(surplus(&rule, place, new, &index.files(place).await?).into_iter().map(with_reason).collect())
+}
+
+/// Given the files on the project's page. A new file stays or goes with the listed ones of its version.
+fn surplus(
+    rule: &KeepRule,
+    place: &Place,
+    new: &[(&FileName, bool)],
+    listed: &[page::Entry],
+) -> Vec<Version> {
     let mut files: Vec<_> = listed
         .iter()
         .filter_map(|file| Some((file.version()?, file.filename.as_str(), file.yanked.reason().is_some())))
         .collect();
-    // It stays or goes with the other files of its version.
-    if files.iter().any(|(version, ..)| *version == new.version) || !rule.covers(Origin::Own) {
-        return false;
-    }
-    files.push((new.version.clone(), new.as_str(), false));
+    let present: BTreeSet<_> = files.iter().map(|(version, ..)| version.clone()).collect();
+    let new = new.iter().filter(|(name, _)| !present.contains(&name.version));
+    files.extend(new.map(|(name, is_yanked)| (name.version.clone(), name.as_str(), *is_yanked)));
     files.sort();
     let entries = files
         .iter()
         .rev()
-        .map(|(version, name, is_yanked)| (entry(rule, place, name, version, *is_yanked), *name));
-    rule.surplus(entries).contains(&new.as_str())
+        .map(|(version, name, is_yanked)| (entry(rule, place, name, version, *is_yanked), version));
+    rule.surplus(entries).into_iter().filter(|version| !present.contains(version)).cloned().collect()
 }

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use axum::extract::Request;
 use gossamer_format::embedded::{GROUP, PUBLISHED, stated_time};
-use gossamer_sdk::lifecycle::keep_rule;
 use gossamer_sdk::{Chain, ClientError, Precondition, Reference};
 use pep440_rs::Version;
 use time::OffsetDateTime;
@@ -15,7 +14,7 @@ use tracing::{info, warn};
 use crate::error::ApiError;
 use crate::file::{Blob, File};
 use crate::filename::FileName;
-use crate::hosted::is_surplus;
+use crate::hosted::too_old;
 use crate::index::Changed;
 use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
@@ -111,19 +110,8 @@ impl Pypi {
 
     /// Refuses an upload that would be acknowledged and then deleted.
     async fn require_retained(&self, place: &Place, name: &FileName) -> Result<(), ApiError> {
-        let rule = keep_rule(&self.context.registry.as_plugin(), &place.repository).await;
-        let rule = rule.map_err(|error| gossamer_format::Error::new(503, error))?;
-        if rule.keeps_all()
-            || rule.has_time()
-            || !is_surplus(&rule, place, name, &self.index.files(place).await?)
-        {
-            return Ok(());
-        }
-        let FileName { project, version, .. } = name;
-        let count = rule.count(version.any_prerelease()).unwrap_or_default();
-        Err(ApiError::Conflict(format!(
-            "{project}@{version} is not among the {count} highest versions that the repository keeps: see `gossamer repo keep`"
-        )))
+        let mut reasons = too_old((&self.context, &self.index), place, &[(name, false)]).await?;
+        reasons.pop_first().map_or(Ok(()), |(_, reason)| Err(ApiError::Conflict(reason)))
     }
 
     async fn is_whole(&self, place: &Place, file: &File) -> Result<bool, ApiError> {

@@ -85,7 +85,8 @@ impl Versions {
             let found = version(&item.name);
             let mut entry = entry(&item.name, found.as_ref());
             entry.is_protected = is_protected(newest, &entry, &item.name);
-            entry.group.push_str(" (fetched)");
+            // A package of its own, so that it neither keeps an own file of that version, nor is kept by one.
+            entry.package.push_str(" (fetched)");
             let item = Item { name: format!("{} (fetched)", item.name), ..item };
             newest.add_entry(entry, found.map(|(_, numbers)| numbers).unwrap_or_default(), item);
         }
