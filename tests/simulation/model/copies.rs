@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
 use super::rights::Right;
-use super::{Judgement, Model, Verdict, exceptions, refuse_if, skip_if};
+use super::{Judgement, Model, Time, Verdict, exceptions, refuse_if, skip_if};
 use crate::names::{Form, Item, Kind, Repo, Scope, Who};
 
 impl Model {
@@ -150,11 +150,7 @@ impl Model {
                 names.retain(|item, _| !same.contains(item) && (overwrites || present(item).is_none()));
                 artifact.names = names;
                 if repo.0 == Kind::Image {
-                    // An image whose tags are all left out does not come back.
-                    if is_untagged || !artifact.names.is_empty() || repository.image(artifact.build).is_some()
-                    {
-                        repository.put(artifact, now);
-                    }
+                    restore_image(repository, artifact, is_untagged, now);
                 } else if !artifact.names.is_empty() {
                     artifact.names.values_mut().for_each(|time| *time = now);
                     repository.put(artifact, now);
@@ -176,6 +172,24 @@ impl Model {
             }
         }
     }
+}
+
+/// `image` has the tags that come back. Without any, it comes back only if it had none.
+fn restore_image(repository: &mut Repository, mut image: Artifact, was_untagged: bool, now: Time) {
+    let present = repository.image(image.build);
+    if present.is_none() && image.names.is_empty() && !was_untagged {
+        return;
+    }
+    let has_signature = |it: &Artifact| it.attachments.contains(&Form::Tag);
+    let gains_signature = has_signature(&image) && !present.is_some_and(has_signature);
+    // A tag keeps its date, but is spared for a grace period like any that has just been pushed.
+    if !image.names.is_empty() || gains_signature {
+        image.attached = now;
+    }
+    if present.is_none() && was_untagged {
+        image.pushed = now;
+    }
+    repository.put(image, now);
 }
 
 /// A copy leaves out what was fetched, and images without a tag.

@@ -36,7 +36,12 @@ impl Index {
         for part in self.registry.repositories(&format!("{repository}/")).await? {
             let Some(place) = Place::of(&part) else { continue };
             let is_unlisted = place.repository == *repository && !names.contains(place.project.as_str());
-            if is_unlisted && self.registry.manifest(&part, &page).await?.is_some() {
+            if !is_unlisted {
+                continue;
+            }
+            // In a snapshot or after a restore, such a project has no page.
+            let has_page = self.registry.manifest(&part, &page).await?.is_some();
+            if has_page || !crate::deleted::records(&self.registry, &part).await?.is_empty() {
                 names.insert(place.project.to_string());
             }
         }
