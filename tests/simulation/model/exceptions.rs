@@ -127,9 +127,11 @@ impl Model {
     }
 
     /// Whether only a step changes what the repository takes. `reference/formats.md`, "Upstreams" and "RPM", and
-    /// `operating/retention.md`: indexes are stored and rules are applied in the background.
+    /// `operating/retention.md`: indexes are stored and rules are applied in the background. So does a group record which
+    /// member had a name first, when it looks for contested ones.
     pub fn is_at_rest(&self, repo: Repo) -> bool {
-        !matches!(repo.0, Kind::Pypi | Kind::Yum) && !self.has_upstream(repo) && self.rule_of(repo).is_none()
+        let stores_by_itself = matches!(repo.0, Kind::Pypi | Kind::Yum) || repo.1 == Place::Group;
+        !stores_by_itself && !self.has_upstream(repo) && self.rule_of(repo).is_none()
     }
 
     /// `formats/promotion.md`: a snapshot has all tags, also cosign's for an image that it leaves out.
