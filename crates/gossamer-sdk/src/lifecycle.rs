@@ -125,13 +125,14 @@ pub trait Hosted: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// The tags among those to be promoted whose files the clean-up of `target` would delete at once, each with the reason.
+    /// The tags of the part `from` whose files the clean-up of `target` would delete at once if all that `is_promoted`
+    /// arrived there, each with the reason.
     #[doc(hidden)]
     fn too_old(
         &self,
         _target: &Repository<Self::Layout>,
         _from: &RepositoryName,
-        _entries: Vec<TagEntry>,
+        _is_promoted: &(dyn Fn(&TagEntry) -> bool + Sync),
     ) -> impl Future<Output = Result<Vec<(Tag, String)>, ApiError>> + Send {
         async { Ok(Vec::new()) }
     }

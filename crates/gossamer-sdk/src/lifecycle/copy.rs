@@ -116,10 +116,11 @@ impl AnyLifecycle {
             let mut present = Tags::of(&self.context, to);
             let before = counts;
             let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
+            let too_old = self.too_old(target, from, &fields.names, &mut brought).await?;
             while let Some(page) = pages.next().await? {
-                let (page, treatments) = self.selected(from, page, selection, &fields.names)?;
+                let (mut page, treatments) = self.selected(from, page, selection, &fields.names)?;
                 unmatched.retain(|pattern| !page.iter().any(|(entry, _)| self.is_named(entry, pattern)));
-                let page = self.retained(target, from, page, &mut brought).await?;
+                page.retain(|(entry, _)| !too_old.contains(&entry.tag));
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
                 let due = self.due(page, &treatments, &mut present, fields.force).await?;
                 for (role, tags) in &mut roles {
@@ -179,19 +180,19 @@ impl AnyLifecycle {
         Ok(())
     }
 
-    /// Without what the target's clean-up would delete at once.
-    async fn retained(
+    /// The tags of a part that the target's clean-up would delete at once.
+    async fn too_old(
         &self,
         target: &AnyRepository,
         from: &RepositoryName,
-        mut page: Vec<(TagEntry, Bytes)>,
+        patterns: &[String],
         brought: &mut Brought,
-    ) -> Result<Vec<(TagEntry, Bytes)>, ApiError> {
-        let entries = page.iter().map(|(entry, _)| entry.clone()).collect();
-        let too_old = BTreeMap::from_iter(self.format.too_old(target, from, entries).await?);
-        page.retain(|(entry, _)| !too_old.contains_key(&entry.tag));
-        brought.too_old.extend(too_old.into_values());
-        Ok(page)
+    ) -> Result<BTreeSet<Tag>, ApiError> {
+        let is_promoted = |entry: &TagEntry| self.is_wanted(entry, patterns);
+        let too_old = self.format.too_old(target, from, &is_promoted).await?;
+        let (tags, reasons): (_, Vec<_>) = too_old.into_iter().unzip();
+        brought.too_old.extend(reasons);
+        Ok(tags)
     }
 
     /// Those of the entries that are promoted, and how.
@@ -207,14 +208,17 @@ impl AnyLifecycle {
         for (entry, _) in &page {
             let treatment = match selection {
                 Some(selection) => selection.treatment(entry)?,
-                None if patterns.is_empty() => Treatment::Copy,
-                None if patterns.iter().any(|pattern| self.is_named(entry, pattern)) => Treatment::Copy,
+                None if self.is_wanted(entry, patterns) => Treatment::Copy,
                 None => Treatment::Skip,
             };
             treatments.insert(entry.tag.clone(), treatment);
         }
         page.retain(|(entry, _)| treatments.get(&entry.tag) != Some(&Treatment::Skip));
         Ok((page, treatments))
+    }
+
+    fn is_wanted(&self, entry: &TagEntry, patterns: &[String]) -> bool {
+        patterns.is_empty() || patterns.iter().any(|pattern| self.is_named(entry, pattern))
     }
 
     /// Whether the pattern names the file, its version or its package.

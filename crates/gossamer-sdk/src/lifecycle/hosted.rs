@@ -37,7 +37,7 @@ pub(super) trait AnyHosted: Send + Sync {
         &'a self,
         target: &AnyRepository,
         from: &'a RepositoryName,
-        entries: Vec<TagEntry>,
+        is_promoted: &'a (dyn Fn(&TagEntry) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<(Tag, String)>, ApiError>>;
 
     fn admit<'a>(
@@ -143,10 +143,10 @@ impl<H: Hosted> AnyHosted for H {
         &'a self,
         target: &AnyRepository,
         from: &'a RepositoryName,
-        entries: Vec<TagEntry>,
+        is_promoted: &'a (dyn Fn(&TagEntry) -> bool + Sync),
     ) -> BoxFuture<'a, Result<Vec<(Tag, String)>, ApiError>> {
         let target = target.typed();
-        Box::pin(async move { Hosted::too_old(self, &target, from, entries).await })
+        Box::pin(async move { Hosted::too_old(self, &target, from, is_promoted).await })
     }
 
     fn admit<'a>(

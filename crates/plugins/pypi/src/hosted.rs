@@ -67,19 +67,28 @@ impl Hosted for Projects {
         &self,
         target: &Repository,
         from: &RepositoryName,
-        entries: Vec<TagEntry>,
+        is_promoted: &(dyn Fn(&TagEntry) -> bool + Sync),
     ) -> Result<Vec<(Tag, String)>, ApiError> {
-        let Some(place) = Place::of(from).filter(|_| !entries.is_empty()) else { return Ok(Vec::new()) };
+        let Some(place) = Place::of(from) else { return Ok(Vec::new()) };
         let Some(there) = Place::of(&target.part(place.project.as_str())?) else { return Ok(Vec::new()) };
-        let files: Vec<_> = entries
-            .iter()
-            .filter_map(|entry| Some((&entry.tag, File::read(&entry.manifest).ok()?)))
-            .collect();
+        let Some(rule) = counting_rule(&self.context, target).await? else { return Ok(Vec::new()) };
+        let mut files = Vec::new();
+        let mut after = None;
+        loop {
+            let page = self.context.registry.contents(from, after.as_ref()).await?;
+            let Some(last) = page.last() else { break };
+            after = Some(last.tag.clone());
+            let promoted = page.into_iter().filter(is_promoted);
+            files.extend(promoted.filter_map(|entry| Some((entry.tag, File::read(&entry.manifest).ok()?))));
+        }
+        if files.is_empty() {
+            return Ok(Vec::new());
+        }
         let new: Vec<_> = files.iter().map(|(_, file)| (&file.name, file.yanked.is_some())).collect();
-        let reasons = too_old((&self.context, &self.index), &there, &new).await?;
-        let with_reason =
-            |(tag, file): &(&Tag, File)| Some((Tag::clone(tag), reasons.get(&file.name.version)?.clone()));
-        Ok(files.iter().filter_map(with_reason).collect())
+        let listed = self.index.files(&there).await.map_err(crate::error::ApiError::from)?;
+        let mut reasons = surplus(&rule, &there, &new, &listed);
+        let with_reason = |(tag, file): (Tag, File)| Some((tag, reasons.remove(file.name.as_str())?));
+        Ok(files.into_iter().filter_map(with_reason).collect())
     }
 
     async fn admit(
@@ -224,47 +233,54 @@ fn entry(rule: &KeepRule, place: &Place, name: &str, version: &Version, is_yanke
     }
 }
 
-/// The versions of these new files that the project's clean-up would delete at once, each with the reason. A file comes
-/// with whether it is yanked.
-pub(crate) async fn too_old(
-    (context, index): (&Context, &Index),
+/// The repository's clean-up, if it can delete an own file as soon as that arrives.
+pub(crate) async fn counting_rule(
+    context: &Context,
+    repository: &Repository,
+) -> Result<Option<KeepRule>, crate::error::ApiError> {
+    let rule = keep_rule(&context.registry.as_plugin(), repository).await;
+    let rule = rule.map_err(|error| gossamer_format::Error::new(503, error))?;
+    Ok((!rule.keeps_all() && !rule.has_time() && rule.covers(Origin::Own)).then_some(rule))
+}
+
+/// The names of the new files that the rule would delete at once, each with the reason, given those on the project's page.
+/// A new file comes with whether it is yanked.
+pub(crate) fn surplus(
+    rule: &KeepRule,
     place: &Place,
     new: &[(&FileName, bool)],
-) -> Result<BTreeMap<Version, String>, crate::error::ApiError> {
-    let rule = keep_rule(&context.registry.as_plugin(), &place.repository).await;
-    let rule = rule.map_err(|error| gossamer_format::Error::new(503, error))?;
-    if rule.keeps_all() || rule.has_time() || !rule.covers(Origin::Own) {
-        return Ok(BTreeMap::new());
+    listed: &[page::Entry],
+) -> BTreeMap<String, String> {
+    type Files<'a> = BTreeMap<(Version, &'a str), bool>;
+    let deleted = |files: &Files<'_>| -> BTreeSet<(Version, bool)> {
+        let entries = files.iter().rev().map(|((version, name), is_yanked)| {
+            (entry(rule, place, name, version, *is_yanked), (version.clone(), *is_yanked))
+        });
+        rule.surplus(entries).into_iter().collect()
+    };
+    let mut files: Files<'_> = listed
+        .iter()
+        .filter_map(|file| Some(((file.version()?, file.filename.as_str()), file.yanked.reason().is_some())))
+        .collect();
+    // What the clean-up has left so far, such as after an undo, takes further files.
+    let left = deleted(&files);
+    for (name, is_yanked) in new {
+        files.entry((name.version.clone(), name.as_str())).or_insert(*is_yanked);
     }
-    let with_reason = |version: Version| {
+    let deleted = &deleted(&files) - &left;
+    let with_reason = |(name, is_yanked): &(&FileName, bool)| {
+        let version = &name.version;
+        let is_yanked = files.get(&(version.clone(), name.as_str())).unwrap_or(is_yanked);
+        deleted.get(&(version.clone(), *is_yanked))?;
         let count = rule.count(version.any_prerelease()).unwrap_or_default();
         let reason = format!(
             "{}@{version} is not among the {count} highest versions that the repository keeps: see `gossamer repo keep`",
             place.project
         );
-        (version, reason)
+        Some((name.to_string(), reason))
     };
-    Ok(surplus(&rule, place, new, &index.files(place).await?).into_iter().map(with_reason).collect())
+    new.iter().filter_map(with_reason).collect()
 }
 
-/// Given the files on the project's page. A new file stays or goes with the listed ones of its version.
-fn surplus(
-    rule: &KeepRule,
-    place: &Place,
-    new: &[(&FileName, bool)],
-    listed: &[page::Entry],
-) -> Vec<Version> {
-    let mut files: Vec<_> = listed
-        .iter()
-        .filter_map(|file| Some((file.version()?, file.filename.as_str(), file.yanked.reason().is_some())))
-        .collect();
-    let present: BTreeSet<_> = files.iter().map(|(version, ..)| version.clone()).collect();
-    let new = new.iter().filter(|(name, _)| !present.contains(&name.version));
-    files.extend(new.map(|(name, is_yanked)| (name.version.clone(), name.as_str(), *is_yanked)));
-    files.sort();
-    let entries = files
-        .iter()
-        .rev()
-        .map(|(version, name, is_yanked)| (entry(rule, place, name, version, *is_yanked), version));
-    rule.surplus(entries).into_iter().filter(|version| !present.contains(version)).cloned().collect()
-}
+#[cfg(test)]
+mod tests;

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 use crate::error::ApiError;
 use crate::file::{Blob, File};
 use crate::filename::FileName;
-use crate::hosted::too_old;
+use crate::hosted::{counting_rule, surplus};
 use crate::index::Changed;
 use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
@@ -110,7 +110,8 @@ impl Pypi {
 
     /// Refuses an upload that would be acknowledged and then deleted.
     async fn require_retained(&self, place: &Place, name: &FileName) -> Result<(), ApiError> {
-        let mut reasons = too_old((&self.context, &self.index), place, &[(name, false)]).await?;
+        let Some(rule) = counting_rule(&self.context, &place.repository).await? else { return Ok(()) };
+        let mut reasons = surplus(&rule, place, &[(name, false)], &self.index.files(place).await?);
         reasons.pop_first().map_or(Ok(()), |(_, reason)| Err(ApiError::Conflict(reason)))
     }
 

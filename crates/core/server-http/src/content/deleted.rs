@@ -1,6 +1,6 @@
 //! What was deleted in a repository, under the names that users know: versions, files and images. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{Deleted, DeletedBy};
@@ -10,7 +10,7 @@ use gossamer_wildcard::{Syntax, split_version};
 use super::{Place, timestamp};
 
 /// What comes back together.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Named {
     pub(crate) stored: RepositoryName,
     pub(crate) name: String,
@@ -20,6 +20,8 @@ pub(crate) struct Named {
     pub(crate) rows: Vec<Deleted>,
     /// What went with it and has a name of its own: the other tags of an image, or a version's tags such as `latest`.
     pub(crate) companions: Vec<Deleted>,
+    /// The same for the earlier deletions. An undo leaves them, and a drop takes them.
+    earlier_companions: Vec<Deleted>,
 }
 
 /// Leaves out the files that the repository's page leaves out too, unless they went with a version.
@@ -45,7 +47,8 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
             others.entry((row.digest.to_string(), row.at)).or_default().push(row.clone());
         } else if row.file.as_ref().is_some_and(|file| !place.shows_name(place.file_name(file))) {
             // An empty one has only kept a name taken.
-            others.entry((name, row.at)).or_default().extend((row.bytes > 0).then_some(row));
+            let has_content = row.bytes > 0 || row.is_lost;
+            others.entry((name, row.at)).or_default().extend(has_content.then_some(row));
             continue;
         }
         let new = || Named {
@@ -55,14 +58,18 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
             release,
             rows: Vec::new(),
             companions: Vec::new(),
+            earlier_companions: Vec::new(),
         };
         all.entry(name.clone()).or_insert_with(new).rows.push(row);
     }
     for named in all.values_mut() {
-        let Some(latest) = named.rows.first() else { continue };
-        let key = (if is_image { latest.digest.to_string() } else { named.name.clone() }, latest.at);
-        named.companions = others.get(&key).cloned().unwrap_or_default();
-        named.companions.retain(|row| row.tag != latest.tag);
+        let mut seen = BTreeSet::new();
+        for (index, row) in named.rows.iter().enumerate() {
+            let key = (if is_image { row.digest.to_string() } else { named.name.clone() }, row.at);
+            let together = others.get(&key).filter(|_| seen.insert(key.clone())).into_iter().flatten();
+            let companions = if index == 0 { &mut named.companions } else { &mut named.earlier_companions };
+            companions.extend(together.filter(|other| other.tag != row.tag).cloned());
+        }
     }
     all.into_values().collect()
 }
@@ -76,12 +83,10 @@ impl Named {
                 (vec![Deleted { tag: None, is_taken: false, ..row.clone() }], Vec::new())
             }
             Some(row) => (vec![row.clone()], self.companions.clone()),
-            None if self.matches(pattern) => (self.rows.clone(), self.companions.clone()),
-            None => return None,
+            None => return self.matches(pattern).then(|| self.clone()),
         };
         let Self { stored, name, is_fetched, release, .. } = self;
-        let name =
-            if rows.iter().all(|row| row.tag.is_none()) && pattern.contains(':') { pattern } else { name };
+        let name = if rows.iter().all(|row| row.tag.is_none()) { pattern } else { name };
         Some(Self {
             stored: stored.clone(),
             name: name.to_owned(),
@@ -89,6 +94,7 @@ impl Named {
             release: release.clone(),
             rows,
             companions,
+            earlier_companions: Vec::new(),
         })
     }
 
@@ -122,6 +128,13 @@ impl Named {
         [self.latest().into_iter().map(reference).collect(), self.companions.iter().map(reference).collect()]
     }
 
+    /// What a drop takes: every deletion of the name, and what went with any of them.
+    pub(crate) fn all_references(&self) -> [Vec<(Digest, Option<Tag>)>; 2] {
+        let reference = |row: &Deleted| (row.digest, row.tag.clone());
+        let companions = self.companions.iter().chain(&self.earlier_companions);
+        [self.rows.iter().map(reference).collect(), companions.map(reference).collect()]
+    }
+
     pub(crate) fn shown(&self) -> Option<api::Deletion> {
         let first = self.rows.first()?;
         let deletion = Fields::<api::Deletion> {
@@ -137,3 +150,6 @@ impl Named {
         Some(deletion.build())
     }
 }
+
+#[cfg(test)]
+mod tests;

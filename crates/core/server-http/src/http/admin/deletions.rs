@@ -107,8 +107,9 @@ pub(super) async fn drop_for_good(
         let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
         for named in &selected {
             let [own, companions] = by_part.entry(&named.stored).or_default();
-            own.extend(named.rows.iter().map(|row| (row.digest, row.tag.clone())));
-            companions.extend(named.companions.iter().map(|row| (row.digest, row.tag.clone())));
+            let [its_own, its_companions] = named.all_references();
+            own.extend(its_own);
+            companions.extend(its_companions);
         }
         for (part, references) in by_part {
             let keepers = repositories::forget(admin.v2(), &parts, part, references).await;
