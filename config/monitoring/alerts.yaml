@@ -138,6 +138,34 @@ groups:
         annotations:
           summary: "Requests of {{ $labels.upstream }} to its upstream keep failing"
           description: "Clients get only what is stored. gossamer doctor has the cause."
+      - alert: GossamerUpstreamDown
+        expr: max(gossamer_health_finding{cause="upstream-failing"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The upstream of a repository has been failing for half an hour"
+          description: "Clients get only what is stored. gossamer doctor has the cause."
+      - alert: GossamerGuardCannotJudge
+        expr: max(gossamer_health_finding{cause="guard-cannot-judge"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "A guard holds downloads back, because it cannot judge them"
+          description: "gossamer doctor says what it lacks."
+      - alert: GossamerAdvisoriesStale
+        expr: max(gossamer_health_finding{cause="advisories-stale"}) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Guards do not learn of new advisories"
+          description: "See gossamer advisories list."
+      - alert: GossamerRobotTokenEnding
+        expr: max(gossamer_health_finding{cause="robot-token-ending"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The access token of a robot ends soon"
+          description: "gossamer doctor names it."
       - alert: GossamerSyncFailing
         expr: gossamer_sync_failed_repositories > 0
         for: 30m

@@ -48,9 +48,14 @@ const ACTIONS: &[(u32, Draw)] = &[
     (8, |it, repo| {
         it.set(|it| Setting::Rule(it.one(Who::USERS), it.maybe(0.8, |it| (repo, it.one(Grant::ALL)))))
     }),
-    (10, |it, repo| it.set(|it| Setting::Reader(repo, it.one(&[Who::Eve, Who::Visitor]), it.chance(0.6)))),
+    (10, |it, repo| {
+        it.set(|it| Setting::Reader(repo, it.one(&[Who::Eve, Who::Visitor, Who::Robot]), it.chance(0.6)))
+    }),
     (5, |it, repo| it.set(|it| Setting::Upstream(repo.0, it.chance(0.8))).filter(|_| repo.0.has_upstream())),
     (10, Generator::include),
+    (4, |it, repo| {
+        it.set(|it| Setting::Relist(repo.0, it.item(repo), it.chance(0.8))).filter(|_| repo.0.has_groups())
+    }),
     (14, Generator::keep),
     (10, Generator::block),
     (12, |it, _| Some(Step::Operate(Operation::Wait { hours: it.one(&[2, 2, 72, 120]) }))),
@@ -336,7 +341,9 @@ pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
         Step::Set(_, Setting::Block(_, _, item, _)) => (None, Some(item)),
         Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
         Step::Set(_, Setting::Upstream(kind, _)) => (Some(Repo(kind, Place::Shop)), None),
-        Step::Operate(Operation::Offer(kind, item, _)) => (Some(Repo(kind, Place::Shop)), Some(item)),
+        Step::Operate(Operation::Offer(kind, item, _)) | Step::Set(_, Setting::Relist(kind, item, _)) => {
+            (Some(Repo(kind, Place::Shop)), Some(item))
+        }
         Step::Set(..) | Step::Operate(_) => (None, None),
     }
 }

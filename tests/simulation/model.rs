@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::repository::Repository;
 use self::settings::Settings;
-use crate::names::{Build, Item, Kind, Package, Place, Repo, Team};
+use crate::names::{Build, Item, Kind, Package, Place, Repo, Team, Who};
 use crate::step::Step;
 
 #[derive(Clone, Debug)]
@@ -87,6 +87,7 @@ impl Model {
 
     pub fn judge(&self, step: Step) -> Verdict {
         let judgement = match step {
+            Step::Change(Who::Robot, ..) | Step::Set(Who::Robot, _) => Err(Verdict::Skip),
             Step::Change(who, repo, change) => self.judge_change(who, repo, change),
             Step::Set(who, setting) => self.judge_setting(who, setting),
             Step::Operate(operation) => self.judge_operation(operation),

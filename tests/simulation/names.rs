@@ -25,10 +25,19 @@ macro_rules! words {
 
 words!(Kind { Image = "image", Npm = "npm", Maven = "maven", Pypi = "pypi", Yum = "yum", Static = "static", });
 words!(Team { Shop = "shop", Web = "web", });
-words!(Who { Admin = "admin", Ann = "ann", Bob = "bob", Eve = "eve", Visitor = "anonymous", });
 words!(Role { Reader = "reader", Developer = "developer", Maintainer = "maintainer", Owner = "owner", });
 words!(Package { Lib = "lib", Ui = "ui", });
 words!(Version { V1 = "1.1.0", V2 = "1.2.0", V3 = "1.3.0", });
+
+words!(Who {
+    Admin = "admin",
+    Ann = "ann",
+    Bob = "bob",
+    Eve = "eve",
+    Visitor = "anonymous",
+    /// Has a token of the team `web`, and only reads. Among readers, it stands for its whole team.
+    Robot = "team/web",
+});
 
 words!(
     /// What an access rule grants.

@@ -48,6 +48,7 @@ pub struct Product {
     /// The events that it had got before the last restore.
     outdated_events: usize,
     client: Client,
+    robot_token: String,
     /// The base URL of each core, and which of them the present step uses.
     cores: Vec<String>,
     core: usize,
@@ -85,6 +86,7 @@ impl Product {
             subscriber: Receiver::start().await,
             outdated_events: 0,
             client: Client::builder().tls_certs_only([]).build().unwrap(),
+            robot_token: String::new(),
             cores,
             core: 0,
             hours_ahead: 0,
@@ -103,6 +105,8 @@ impl Product {
         for team in Team::ALL {
             self.administer(&format!("team create {team} --own */{team}-*"));
         }
+        let created = self.administer("access-token create builds --robot ci --team web --rights pull");
+        self.robot_token = created.json()["token"].as_str().unwrap().to_owned();
         self.subscribe("first", &self.subscriber);
         self.until_routed().await;
         self
@@ -146,6 +150,7 @@ impl Product {
         }
         match who {
             Who::Admin => program.env("GOSSAMER_TOKEN", ADMIN_TOKEN),
+            Who::Robot => program.env("GOSSAMER_TOKEN", &self.robot_token),
             Who::Visitor => program.env_remove("GOSSAMER_TOKEN"),
             Who::Ann | Who::Bob | Who::Eve => program.env("GOSSAMER_TOKEN", format!("{who}:{PASSWORD}")),
         };
@@ -168,6 +173,7 @@ impl Product {
         let request = self.client.request(method, format!("{}{path}", self.cores[self.core]));
         match who {
             Who::Admin => request.bearer_auth(ADMIN_TOKEN),
+            Who::Robot => request.bearer_auth(&self.robot_token),
             Who::Visitor => request,
             Who::Ann | Who::Bob | Who::Eve => request.basic_auth(who, Some(PASSWORD)),
         }

@@ -68,6 +68,8 @@ pub enum Setting {
     Include(Kind, Place, bool),
     Keep(Scope, Option<Keep>),
     Block(Scope, Kind, Item, bool),
+    /// In the repository that can have the upstream.
+    Relist(Kind, Item, bool),
 }
 
 /// A rule of `repo keep`. Its times are [`Keep::HOURS`].
@@ -163,7 +165,10 @@ impl Setting {
             Self::Rule(_, Some((repo, _))) | Self::Reader(repo, ..) | Self::Keep(Scope::Repo(repo), _) => {
                 Some(repo.0)
             }
-            Self::Upstream(kind, _) | Self::Include(kind, ..) | Self::Block(_, kind, ..) => Some(kind),
+            Self::Upstream(kind, _)
+            | Self::Include(kind, ..)
+            | Self::Block(_, kind, ..)
+            | Self::Relist(kind, ..) => Some(kind),
             Self::Role(..) | Self::Quota(..) | Self::Rule(_, None) | Self::Keep(Scope::Team(_), _) => None,
         }
     }

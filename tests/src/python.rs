@@ -36,7 +36,7 @@ def build_wheel(directory, settings=None, metadata=None):
     return f"{stem}-py3-none-any.whl"
 "#;
 
-fn metadata(project: &str, version: &str, requires: &[&str]) -> String {
+pub fn metadata(project: &str, version: &str, requires: &[&str]) -> String {
     let requires: String = requires.iter().map(|wanted| format!("Requires-Dist: {wanted}\n")).collect();
     format!("Metadata-Version: 2.1\nName: {project}\nVersion: {version}\n{requires}\nFor a test.\n")
 }

@@ -69,6 +69,54 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
+    /// An upstream's entry as one that only a lock file or an exact version leads to. None if the protocol has no such
+    /// state. `refusal` is the reason of a guard; without one, the upstream has withdrawn the file.
+    #[doc(hidden)]
+    fn yanked(&self, _file: &File, _refusal: Option<&str>) -> Result<Option<File>> {
+        Ok(None)
+    }
+
+    /// Changes an entry that only names its package, so that clients do not rely on their copy of that package's index.
+    #[doc(hidden)]
+    fn outdate(&self, _entry: &mut File) -> Result<()> {
+        Ok(())
+    }
+
+    /// Whether a snapshot lists the stored versions that the upstream has withdrawn.
+    #[doc(hidden)]
+    fn relists_in_snapshots(&self) -> bool {
+        false
+    }
+
+    /// Whether an upstream's file cannot be empty or a web page, whatever checksum comes with it.
+    #[doc(hidden)]
+    fn needs_content(&self, _file: &File) -> bool {
+        false
+    }
+
+    /// The name of the file from which [`extract`](Self::extract) takes this one.
+    #[doc(hidden)]
+    fn container<'a>(&self, _name: &'a str) -> Option<&'a str> {
+        None
+    }
+
+    #[doc(hidden)]
+    fn extract(&self, _container: &File, _content: &mut fs::File) -> Result<Vec<u8>> {
+        Err(Error::unsupported("extract"))
+    }
+
+    /// Whether its clients take every 409 for a version that exists already.
+    #[doc(hidden)]
+    fn skips_conflicts(&self) -> bool {
+        false
+    }
+
+    /// One file for each package that the upstream finds for a lookup with [`Lookup::searched`], the best first.
+    #[doc(hidden)]
+    fn upstream_search(&self, _view: &Value, _upstream: &Upstream) -> Result<Vec<File>> {
+        Ok(Vec::new())
+    }
+
     /// The versions of a package that a failed upload has left, with what each lacks. The files come as in an [`Index`].
     #[doc(hidden)]
     fn incomplete(&self, _files: &[File]) -> BTreeMap<String, String> {

@@ -1,6 +1,7 @@
 //! The plugin that runs a format: how its parts fit together.
 
 mod about;
+mod additions;
 mod advisories;
 mod answer;
 mod api;

@@ -58,6 +58,12 @@ impl Delegation {
         CURRENT.scope(self, work)
     }
 
+    /// For a question to a core about this user.
+    #[doc(hidden)]
+    pub fn as_str(&self) -> Option<&str> {
+        self.0.as_ref()?.delegation.to_str().ok()
+    }
+
     /// The same user, for work that may be refused. Such a refusal is not taken for the cause of a later failure.
     pub(crate) fn apart(&self) -> Self {
         let Some(headers) = &self.0 else { return Self(None) };

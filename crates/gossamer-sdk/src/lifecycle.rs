@@ -177,6 +177,15 @@ pub trait Hosted: Send + Sync + 'static {
         async { Ok(()) }
     }
 
+    /// What the author of a snapshot with fetched files should know.
+    #[doc(hidden)]
+    fn warning_of_frozen(
+        &self,
+        _copy: &Repository<Self::Layout>,
+    ) -> impl Future<Output = Result<Option<String>, ApiError>> + Send {
+        async { Ok(None) }
+    }
+
     /// Returns once clients see what the registry has in these parts.
     fn settle(
         &self,
@@ -391,7 +400,12 @@ async fn snapshot(
     let copier = AnyLifecycle::new(&this.context, Arc::clone(&this.format), has_upstream && fields.fetched);
     let copied = copier.snapshot(&source, &target, &mut brought).await?;
     let mut answer = vec![("copied", json!(copied))];
-    answer.extend(brought.fields((has_upstream && !fields.fetched).then_some(WITHOUT_FETCHED)));
+    let warning = match (has_upstream, fields.fetched) {
+        (true, true) => this.format.warning_of_frozen(&target).await?,
+        (true, false) => Some(WITHOUT_FETCHED.to_owned()),
+        (false, _) => None,
+    };
+    answer.extend(brought.fields(warning.as_deref()));
     Ok(Answer(answer.into_iter().collect()))
 }
 

@@ -4,7 +4,17 @@ use gossamer_test_stores::packages;
 
 use super::*;
 
-const ALL: [&str; 7] = ["configure", "event-log", "hiding-uploads", "metrics", "passwords", "scans", "undo"];
+const ALL: [&str; 9] = [
+    "configure",
+    "event-log",
+    "hide-malware",
+    "hiding-uploads",
+    "metrics",
+    "passwords",
+    "robot-readers",
+    "scans",
+    "undo",
+];
 
 fn missing(admin: &Person<'_>) -> Vec<String> {
     admin.json("doctor")["missing_defaults"].as_object().unwrap().keys().cloned().collect()

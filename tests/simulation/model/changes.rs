@@ -158,7 +158,8 @@ impl Model {
     /// Builds would break if a package hid the one that an upstream has served, here or through the group.
     pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
         let cache = repo.beside(Place::Shop);
-        let is_beside = repo == cache || [repo, cache].iter().all(|it| self.settings.members.contains(it));
+        let is_beside =
+            repo == cache || (self.is_bound_by_group(repo) && self.settings.members.contains(&cache));
         let has_served =
             repo.0.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(item.0);
         // Through the group, another member's package may hide it already.

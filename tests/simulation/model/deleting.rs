@@ -100,7 +100,7 @@ impl Model {
         if repo.0 == Kind::Image {
             self.need(who, &[Right::Administer], repo)?;
         }
-        refuse_if(self.settings.members.contains(&repo), "a group includes it")?;
+        refuse_if(self.is_bound_by_group(repo), "a group includes it")?;
         skip_if(self.may_keep_readers(who, repo))?;
         Ok(!self.at(repo).live.is_empty())
     }

@@ -108,6 +108,11 @@ pub(super) fn keeps_earlier_manifest(then: &Repository, now: &Repository, item: 
     })
 }
 
+/// `reference/guards.md`, "Before a download": a file that no index names is fetched first.
+pub(super) fn is_judged_once_stored(kind: Kind) -> bool {
+    matches!(kind, Kind::Maven | Kind::Static)
+}
+
 impl Model {
     /// `reference/formats.md`, "Upstreams": that is also so for a fetched package that the upstream has lost.
     pub(super) fn is_as_in_outage(&self, cache: Repo, package: Package) -> bool {
@@ -142,18 +147,21 @@ impl Model {
             .any(|image| image.names.is_empty() && image.attachments.contains(&Form::Tag))
     }
 
-    /// `reference/formats.md`, "Upstreams": above its quota, a cache does not pass on what a guard has to judge.
+    /// `reference/formats.md`, "Upstreams": above its quota, a cache does not pass on what a guard has yet to judge.
     pub(super) fn may_be_judged(&self, cache: Repo) -> bool {
         let mut near = vec![cache, cache.beside(Place::Nested), cache.beside(Place::Group)];
         near.extend(&self.settings.members);
-        self.settings.blocks.iter().any(|(scope, ..)| near.iter().any(|repo| scope.covers(*repo)))
+        let has_guard =
+            self.settings.blocks.iter().any(|(scope, ..)| near.iter().any(|repo| scope.covers(*repo)));
+        has_guard && is_judged_once_stored(cache.0)
     }
 
-    /// The same page: the index leaves out a fetched file that the upstream has withdrawn and then changed.
+    /// The same page: a withdrawn file has no entry if that was lost while the file was deleted, or the registry restored.
     pub(super) fn may_be_left_out(&self, cache: Repo, item: Item) -> bool {
         let stored = self.at(cache).find(item, true).map(|file| file.build);
-        let is_changed = stored.is_some() && stored != self.upstream.offers.get(&(cache.0, item)).copied();
-        is_changed && self.upstream.ever_withdrawn.contains(&(cache.0, item))
+        let differs = stored.is_some() && stored != self.upstream.offers.get(&(cache.0, item)).copied();
+        let may_be_back = self.at(cache).undone.is_some() || self.backup.is_some();
+        differs && may_be_back && self.upstream.ever_withdrawn.contains(&(cache.0, item))
     }
 
     /// `reference/formats.md`, "a refusal halfway": a snapshot of RPMs also copies their metadata, which needs room too.

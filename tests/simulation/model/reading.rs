@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::repository::Artifact;
 use super::rights::Right;
-use super::{Judgement, Model, skip_if};
+use super::{Judgement, Model, exceptions, skip_if};
 use crate::names::{Blob, Build, Form, Item, Kind, Package, Place, Repo, Version, Who};
 use crate::step::Way;
 
@@ -23,6 +23,8 @@ pub enum Found {
 pub struct List {
     /// Each with its content, if the list has checksums.
     pub names: BTreeMap<Item, Option<Build>>,
+    /// Those that only an exact version leads to. They are not among the names.
+    pub yanked: BTreeSet<Item>,
     pub latest: Option<Version>,
 }
 
@@ -54,8 +56,8 @@ impl Expected {
     pub fn admits(&self, found: &Found) -> bool {
         match (self, found) {
             (Exactly(expected), _) => expected == found,
-            (Self::List { must, .. }, Found::Missing) => must.names.is_empty(),
-            (Self::List { must, may }, Found::List(List { names, latest })) => {
+            (Self::List { must, .. }, Found::Missing) => must.names.is_empty() && must.yanked.is_empty(),
+            (Self::List { must, may }, Found::List(List { names, yanked, latest })) => {
                 let agrees = |(item, build): (&Item, &Option<Build>)| {
                     names
                         .get(item)
@@ -63,7 +65,9 @@ impl Expected {
                 };
                 let is_known = |item: &Item| must.names.contains_key(item) || may.contains(item);
                 let has_latest = must.latest.is_none() || must.latest == *latest;
-                must.names.iter().all(agrees) && names.keys().all(is_known) && has_latest
+                let has_yanks = must.yanked.is_subset(yanked)
+                    && yanked.difference(&must.yanked).all(|it| may.contains(it));
+                has_yanks && must.names.iter().all(agrees) && names.keys().all(is_known) && has_latest
             }
             (Self::List { .. }, _) => false,
         }
@@ -71,7 +75,7 @@ impl Expected {
 
     fn names(must: impl IntoIterator<Item = Item>, may: impl IntoIterator<Item = Item>) -> Self {
         let names = must.into_iter().map(|item| (item, None)).collect();
-        Self::List { must: List { names, latest: None }, may: may.into_iter().collect() }
+        Self::List { must: List { names, ..List::default() }, may: may.into_iter().collect() }
     }
 }
 
@@ -114,9 +118,9 @@ impl Model {
             _ if !self.may(who, right, repo) => vec![Exactly(Found::Refused)],
             Way::File(item) => self.through(who, repo, item, |supplier| self.file(repo, supplier, item)),
             Way::Index(package) if repo.0 == Kind::Static => vec![self.own_index(repo, package)],
-            Way::Index(package) => {
-                self.through(who, repo, Item(package, Version::V1), |supplier| self.index(supplier, package))
-            }
+            Way::Index(package) => self.through(who, repo, Item(package, Version::V1), |supplier| {
+                self.index(repo, supplier, package)
+            }),
             Way::Manifest(item) => self.file(repo, Supplier::Published(repo), item),
             Way::Digest { item, build, .. } => self.blob(repo, item, build),
             Way::Attachments(item) => {
@@ -142,7 +146,10 @@ impl Model {
         let Supplier::Cache(cache) = self.supplier(repo, item) else { return None };
         let build = self.upstream.offers.get(&(repo.0, item)).filter(|_| !self.upstream.is_down)?;
         let may_pull = [repo, cache].iter().all(|repo| self.may(who, Right::Pull, *repo));
-        (may_pull && self.at(cache).find(item, true).is_none()).then_some((cache, item, *build))
+        let is_blocked = self.is_blocked(repo, item) || self.is_blocked(cache, item);
+        let is_refused = is_blocked && !exceptions::is_judged_once_stored(repo.0);
+        (may_pull && !is_refused && self.at(cache).find(item, true).is_none())
+            .then_some((cache, item, *build))
     }
 
     fn room_to_fetch(&self, cache: Repo, item: Item, build: Build) -> Judgement {
@@ -216,6 +223,11 @@ impl Model {
         let found = match build {
             Some(_) if is_blocked => vec![Found::Refused],
             Some(build) => vec![Found::Content(build)],
+            // The stored index may still have it.
+            None if is_blocked && matches!(supplier, Supplier::Cache(_)) => [Found::Missing, Found::Refused]
+                .into_iter()
+                .chain(is_unknown.then_some(Found::Unavailable))
+                .collect(),
             None if is_unknown => vec![Found::Missing, Found::Unavailable],
             None => vec![Found::Missing],
         };
@@ -235,11 +247,11 @@ impl Model {
         found.into_iter().map(Exactly).collect()
     }
 
-    fn index(&self, supplier: Supplier, package: Package) -> Vec<Expected> {
+    fn index(&self, asked: Repo, supplier: Supplier, package: Package) -> Vec<Expected> {
         match supplier {
             Supplier::Nobody | Supplier::Undecided => vec![Expected::names([], [])],
             Supplier::Published(member) => vec![self.own_index(member, package)],
-            Supplier::Cache(cache) => self.upstreams_index(cache, package),
+            Supplier::Cache(cache) => self.upstreams_index([asked, cache], package),
         }
     }
 
@@ -248,22 +260,40 @@ impl Model {
         let names: BTreeMap<_, _> = published.map(|(item, build)| (item, Some(build))).collect();
         let highest = names.keys().next_back().map(|item| item.1);
         let latest = self.at(repo).latest.get(&package).copied().or(highest).filter(|_| repo.0 == Kind::Npm);
-        Expected::List { must: List { names, latest }, may: BTreeSet::new() }
+        Expected::List { must: List { names, latest, yanked: BTreeSet::new() }, may: BTreeSet::new() }
     }
 
-    fn upstreams_index(&self, cache: Repo, package: Package) -> Vec<Expected> {
-        let stored = |item| self.at(cache).find(item, true).map(|file| file.build);
-        let offered = self.offers(cache.0).into_iter().filter(|(item, _)| item.0 == package);
-        let mut names: BTreeMap<_, _> =
-            offered.map(|(item, build)| (item, stored(item).or(Some(build)))).collect();
-        if let Some(stale) = self.stale_index(cache, package, names.is_empty()) {
-            return stale;
+    /// A blocked version is left out, and so is a withdrawn one unless it is relisted. Python lists both as yanked.
+    fn upstreams_index(&self, [asked, cache]: [Repo; 2], package: Package) -> Vec<Expected> {
+        let kind = cache.0;
+        let offered = |item| self.upstream.offers.get(&(kind, item)).copied();
+        let is_blocked = |item| self.is_blocked(asked, item) || self.is_blocked(cache, item);
+        // If all versions are left out, the client gets the reason.
+        let refusal =
+            (kind != Kind::Pypi && package.items().any(is_blocked)).then_some(Exactly(Found::Refused));
+        if let Some(stale) =
+            self.stale_index(cache, package, package.items().all(|item| offered(item).is_none()))
+        {
+            return stale.into_iter().chain(refusal).collect();
         }
-        let may = names
-            .extract_if(.., |item, _| self.may_be_left_out(cache, *item))
-            .map(|(item, _)| item)
-            .collect();
-        vec![Expected::List { must: List { names, latest: None }, may }]
+        let (mut must, mut may) = (List::default(), BTreeSet::new());
+        for item in package.items() {
+            let stored = self.at(cache).find(item, true).map(|file| file.build);
+            let Some(build) = stored.or(offered(item)) else { continue };
+            let is_withdrawn = offered(item).is_none() && !self.settings.relisted.contains(&(kind, item));
+            let is_hidden = is_withdrawn || is_blocked(item);
+            if is_hidden && kind != Kind::Pypi {
+                continue;
+            } else if self.may_be_left_out(cache, item) {
+                may.insert(item);
+            } else if is_hidden {
+                must.yanked.insert(item);
+            } else {
+                must.names.insert(item, Some(build));
+            }
+        }
+        let refusal = refusal.filter(|_| must.names.is_empty());
+        [Expected::List { must, may }].into_iter().chain(refusal).collect()
     }
 
     /// In an outage, and once the upstream has lost a package that was fetched, clients get the stored index.

@@ -18,7 +18,9 @@ pub(super) enum Right {
 
 impl Model {
     pub(super) fn may(&self, who: Who, right: Right, repo: Repo) -> bool {
-        let is_reader = [who, Who::Visitor].iter().any(|who| self.settings.readers.contains(&(repo, *who)));
+        let as_team = self.has_role(who, Team::Web, Role::Reader).then_some(Who::Robot);
+        let mut principals = [who, Who::Visitor].into_iter().chain(as_team);
+        let is_reader = principals.any(|who| self.settings.readers.contains(&(repo, who)));
         let by_role = self.has_role(who, repo.team(), lowest_role(right));
         let by_rule = self.settings.rules.get(&who).is_some_and(|(named, grant)| {
             // In a rule, `npm/shop` stands for `artifacts/npm/shop/**`.
@@ -29,7 +31,19 @@ impl Model {
     }
 
     pub(super) fn has_role(&self, who: Who, team: Team, lowest: Role) -> bool {
-        who == Who::Admin || self.settings.roles.get(&(team, who)).is_some_and(|role| *role >= lowest)
+        let of_robot = (who == Who::Robot && team == Team::Web).then_some(&Role::Reader);
+        who == Who::Admin
+            || self.settings.roles.get(&(team, who)).or(of_robot).is_some_and(|role| *role >= lowest)
+    }
+
+    /// Whether the group may keep a member from changing: somebody in its team must be allowed to read that.
+    pub(super) fn is_bound_by_group(&self, member: Repo) -> bool {
+        let reads = |who: &Who| {
+            *who != Who::Admin
+                && self.has_role(*who, Team::Web, Role::Reader)
+                && self.may(*who, Right::Pull, member)
+        };
+        self.settings.members.contains(&member) && Who::ALL.iter().any(reads)
     }
 
     pub(super) fn need(&self, who: Who, rights: &[Right], repo: Repo) -> Result<(), Verdict> {

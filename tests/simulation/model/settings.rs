@@ -19,6 +19,7 @@ pub(super) struct Settings {
     pub members: BTreeSet<Repo>,
     pub keep: BTreeMap<Scope, Keep>,
     pub blocks: BTreeSet<(Scope, Kind, Item)>,
+    pub relisted: BTreeSet<(Kind, Item)>,
 }
 
 impl Settings {
@@ -27,6 +28,7 @@ impl Settings {
         self.readers.retain(|(other, _)| *other != repo);
         self.keep.remove(&Scope::Repo(repo));
         self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
+        self.relisted.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
         self.members.retain(|member| member.beside(Place::Group) != repo);
     }
 }
@@ -63,6 +65,13 @@ impl Model {
             // The upstream is on this machine, and only an administrator may allow its address.
             Setting::Upstream(_, true) => need_administrator().map(|()| true),
             Setting::Upstream(kind, false) => {
+                self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
+            }
+            Setting::Relist(kind, item, is_set) => {
+                skip_if(
+                    !settings.upstreams.contains(&kind)
+                        || settings.relisted.contains(&(kind, item)) == is_set,
+                )?;
                 self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
             }
             Setting::Include(kind, place, is_set) => {
@@ -103,6 +112,7 @@ impl Model {
             Setting::Rule(user, rule) => assign(&mut settings.rules, user, rule),
             Setting::Reader(repo, reader, is_set) => switch(&mut settings.readers, (repo, reader), is_set),
             Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
+            Setting::Relist(kind, item, is_set) => switch(&mut settings.relisted, (kind, item), is_set),
             Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),
             Setting::Block(scope, kind, item, is_set) => {
                 switch(&mut settings.blocks, (scope, kind, item), is_set)

@@ -119,6 +119,9 @@ fn of_setting(setting: Setting) -> String {
             )
         }
         Setting::Upstream(kind, false) => format!("repo set {kind}/shop --no-upstream"),
+        Setting::Relist(kind, item, is_set) => {
+            format!("repo set {kind}/shop --relist {}{}", item_name(kind, item), flag(!is_set, " --remove"))
+        }
         Setting::Include(kind, place, is_set) => {
             let (group, member) = (Repo(kind, Place::Group), Repo(kind, place));
             format!("repo set {group} --include {member}{}", flag(!is_set, " --remove"))

@@ -174,8 +174,13 @@ fn index(kind: Kind, package: Package, text: &str) -> List {
             .then(|| build_of(kind, item, is_stated).unwrap_or(u8::MAX))
     };
     let latest = serde_json::from_str::<Value>(text).unwrap_or_default()["dist-tags"]["latest"].take();
+    let is_yanked = |item: &Item| {
+        text.split("<a ").any(|link| link.contains(&file_name(kind, *item)) && link.contains("data-yanked"))
+    };
+    let (yanked, plain): (BTreeSet<_>, _) = package.items().filter(is_listed).partition(is_yanked);
     List {
-        names: package.items().filter(is_listed).map(|item| (item, stated_build(item))).collect(),
+        names: plain.into_iter().map(|item| (item, stated_build(item))).collect(),
+        yanked,
         latest: Version::ALL.iter().copied().find(|version| latest == version.to_string()),
     }
 }
@@ -185,7 +190,7 @@ fn is_shown_as(kind: Kind, item: Item, name: &str) -> bool {
 }
 
 fn list(items: impl Iterator<Item = Item>) -> Found {
-    Found::List(List { names: items.map(|item| (item, None)).collect(), latest: None })
+    Found::List(List { names: items.map(|item| (item, None)).collect(), ..List::default() })
 }
 
 /// One field of each entry.

@@ -25,6 +25,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
+use gossamer_events::owner_key;
 use gossamer_node::Chain;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag};
@@ -44,7 +45,7 @@ use crate::problem::Problem;
 pub use blobs::BlobQuestion;
 use blobs::Expected;
 pub(crate) use blobs::UNNAMED_TYPE;
-use guards::{Guards, Passed};
+use guards::{Guards, Passed, RefusedDownload};
 pub(crate) use inspector::Inspector;
 use keys::Keys;
 #[doc(hidden)]
@@ -114,6 +115,7 @@ pub struct Refusal {
     pub problem: Problem,
     trail: Option<Arc<Trail>>,
     attempt: Option<Arc<Attempt>>,
+    download: Option<Box<RefusedDownload>>,
 }
 
 // === impl Config ===
@@ -286,10 +288,15 @@ impl Admission {
         head: &Parts,
         question: Question<'_>,
         source: Source<'_>,
-    ) -> Result<Option<Passed>, Problem> {
+    ) -> Result<Option<Passed>, Refusal> {
         let guards = &self.0.guards;
-        let is_guarded = head.extensions.get::<Unguarded>().is_none() && !guards.in_force().is_empty();
-        if is_guarded { guards.check(head, question, source).await } else { Ok(None) }
+        if head.extensions.get::<Unguarded>().is_some() || guards.in_force().is_empty() {
+            return Ok(None);
+        }
+        guards.check(head, question, source).await.map_err(|problem| {
+            let download = refused_download(&problem, head, question).map(Box::new);
+            Refusal { download, ..problem.into() }
+        })
     }
 
     async fn ask_policy(
@@ -350,7 +357,7 @@ impl Admission {
         let refusal = match policies.attempt(policy, input, Arc::clone(lookups)).await {
             Ok((Decision::Forward { .. }, _)) => return Ok(()),
             Ok((decision, trail)) => {
-                Refusal { problem: denial(&decision), trail: Some(trail), attempt: None }
+                Refusal { problem: denial(&decision), trail: Some(trail), attempt: None, download: None }
             }
             Err(attempt) => {
                 error!(error = %Chain(&attempt.error), "The admission policy failed, so the request is refused");
@@ -361,11 +368,17 @@ impl Admission {
                     StatusCode::INTERNAL_SERVER_ERROR
                 };
                 let problem = Problem::new(status, "the admission policy failed");
-                Refusal { problem, trail: None, attempt: Some(attempt) }
+                Refusal { problem, trail: None, attempt: Some(attempt), download: None }
             }
         };
         decisions.remember(policy);
         Err(refusal)
+    }
+
+    /// For a refusal that a client gets. If a guard has refused a download, the activity and the metrics have that.
+    #[doc(hidden)]
+    pub fn count(&self, refusal: &Refusal) {
+        refusal.download.iter().for_each(|download| self.0.guards.note_refusal(download));
     }
 
     /// Records the refusal of a request that has no other record.
@@ -377,10 +390,22 @@ impl Admission {
             client: head.extensions.get::<ClientAddress>().map(|client| client.0),
         });
         refusal.note(&mut record);
+        self.count(refusal);
         let id = record.id;
         self.0.decisions.keep(record);
         id
     }
+}
+
+/// None for a promotion, which asks the same question.
+fn refused_download(problem: &Problem, head: &Parts, question: Question<'_>) -> Option<RefusedDownload> {
+    let Question { principal, repository, tags, manifest, .. } = question;
+    let asked = guards::through(head).map_or(owner_key(repository), RepositoryName::as_str);
+    let package = package::Package::of(repository, manifest);
+    let mut download =
+        RefusedDownload::new(problem, principal, asked, package).filter(|_| head.method.is_safe())?;
+    download.tag = tags.first().filter(|_| repository.plugin().is_none()).map(Tag::to_string);
+    Some(download)
 }
 
 fn embedded_manifests(stored: &StoredManifest) -> Result<Vec<Digest>, Problem> {
@@ -428,6 +453,6 @@ impl Refusal {
 
 impl From<Problem> for Refusal {
     fn from(problem: Problem) -> Self {
-        Self { problem, trail: None, attempt: None }
+        Self { problem, trail: None, attempt: None, download: None }
     }
 }

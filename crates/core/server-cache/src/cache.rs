@@ -133,7 +133,9 @@ impl Caches {
         let Some(cache) = self.0.iter().find(|cache| cache.config.prefix == *prefix) else { return Ok(None) };
         // For a name below the prefix, to which the process's credentials may be bound.
         let failure = cache.upstream.for_repository(cache.pulls.as_str()).try_upstream().await;
-        Ok(Some(Fields::<api::TriedUpstream> { url: cache.config.url.clone(), failure }.build()))
+        Ok(Some(
+            Fields::<api::TriedUpstream> { withheld: None, url: cache.config.url.clone(), failure }.build(),
+        ))
     }
 
     /// None if the repository is in no cache.

@@ -9,7 +9,7 @@ import { teamsOf } from "./roles.js";
 
 /** @import { Content, Json, View } from "./dom.js" */
 
-const ACTIONS = [["", "all"], ["publish"], ["delete"], ["change"], ["configure"], ["create"], ["attach"]];
+const ACTIONS = [["", "all"], ["publish"], ["delete"], ["change"], ["configure"], ["create"], ["attach"], ["refuse"]];
 const VALUE_CHARS_MAX = 200;
 
 /** The values that are set, by names such as `upstream.url`. @param {any} value @param {string[]} keys @returns {[string, string][]} */
@@ -20,7 +20,8 @@ function flattened(value, keys = []) {
 }
 
 /** @param {Json} entry @returns {Content} */
-function difference({ before, after, file }) {
+function difference({ action, before, after, file }) {
+  if (action === "refuse") return h("div", { class: "lines faint" }, after?.reason);
   if (!after || file) return null;
   if (typeof after === "string") return [typeof before === "string" && [short(before), " → "], short(after)];
   const [old, now] = [before, after].map((side) => new Map(flattened(side)));

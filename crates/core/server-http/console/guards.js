@@ -117,10 +117,11 @@ export async function guardWarnings(session, name) {
 export async function guardsOf(session, repository) {
   /** @type {Json[]} */
   const all = (await ask(session, "covering-guards", { repository }))?.guards ?? [];
-  const lines = all.map(({ name, refuse = [], report = [], signers, report_unsigned: reportsUnsigned, blocks, waivers }) => {
+  const lines = all.map(({ name, refuse = [], report = [], signers, report_unsigned: reportsUnsigned, only_fixed: onlyFixed, hide_refused: hidesRefused, blocks, waivers }) => {
     const refused = [...refuse, ...(signers && !reportsUnsigned ? ["unsigned images"] : [])].join(", ");
     const reported = [...report, ...(signers && reportsUnsigned ? ["unsigned images"] : [])].join(", ");
     const parts = [refused && `refuses ${refused}`, reported && `reports ${reported}`, blocks && counted(blocks.length, "block"), waivers && counted(waivers.length, "waiver")];
+    parts.push(onlyFixed && "spares what has no fix", hidesRefused && "hides refused versions");
     return parts.some(Boolean) && h("div", {}, code(shownName(name)), " ", parts.filter(Boolean).join("; "));
   });
   return lines.some(Boolean) && [lines, link(`affected?${new URLSearchParams({ repository })}`, "Show what is affected")];

@@ -16,6 +16,7 @@ mod delegated;
 mod denied;
 mod feed;
 mod forgery;
+mod grants;
 mod handler;
 pub mod health;
 mod logs;
@@ -70,12 +71,17 @@ pub struct Subsystems {
 pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: bool) -> [Router; 3] {
     let caching = |router: Router| subsystems.caches.provide(router);
     let admitting = |router: Router| router.layer(Extension(subsystems.admission.clone()));
-    let open = if are_metrics_public { monitoring(&state) } else { health::router(state.health.clone()) };
+    let open = if are_metrics_public {
+        monitoring_all(&state, subsystems)
+    } else {
+        health::router(state.health.clone())
+    };
     let routers = [
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
         for_nodes(state.clone())
             .merge(upstreams::router(&subsystems.resources, &state.v2.registry))
             .merge(defaults::router(&state.gateway.access))
+            .merge(grants::router(&state.gateway))
             .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),
     ];
@@ -86,6 +92,13 @@ pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: boo
 pub fn monitoring(state: &AppState) -> Router {
     let measures = Router::new().route("/metrics", get(handler::boxed(state, metrics::show_current)));
     measures.with_state(()).merge(health::router(state.health.clone()))
+}
+
+/// The same, with the findings about these too.
+#[doc(hidden)]
+pub fn monitoring_all(state: &AppState, subsystems: &Subsystems) -> Router {
+    let router = monitoring(state).layer(Extension(subsystems.admission.clone()));
+    subsystems.caches.provide(router.layer(Extension(Arc::clone(&subsystems.resources))))
 }
 
 /// The router for the calls that other cores pass on.

@@ -74,6 +74,14 @@ pub struct Index {
     /// Of a tree: when it is published, in whole seconds, later each time.
     #[serde(with = "time::serde::rfc3339::option")]
     pub time: Option<OffsetDateTime>,
+    /// For [`Lookup::searched`](super::Lookup::searched): what the upstreams have found.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub found: Vec<File>,
+    /// For [`Lookup::is_audited`](super::Lookup::is_audited).
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub advisories: Vec<gossamer_guards::Advisory>,
 }
 
 /// An answer for a client.

@@ -49,6 +49,14 @@ pub struct Lookup {
     /// A package whose versions are all withheld is rendered without files, for clients that take 403 for a wrong login.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub or_empty: bool,
+    /// The names in a search that also goes to the upstream, unless one of them is local or reserved.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub searched: Option<Vec<String>>,
+    /// Whether the document names the advisories about the package.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub is_audited: bool,
 }
 
 /// The repository's own file of this name, or else the upstream's.

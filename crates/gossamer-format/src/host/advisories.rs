@@ -50,6 +50,9 @@ impl Shared {
         };
         let advisories: Option<Vec<Advisory>> = serde_json::from_slice(&answer).map_err(Error::internal)?;
         let Some(mut advisories) = advisories else { return Ok(None) };
+        if advisories.is_empty() {
+            return Ok(Some(advisories));
+        }
         let public =
             self.public_among(repository, advisories.iter().map(|it| it.package.clone()).collect()).await?;
         advisories.retain(|advisory| public.contains(&advisory.package));

@@ -143,7 +143,10 @@ async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>)
     let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
     let remote = remote.ok_or_else(|| Error::not_found(format!("an upstream of {repository}")))?;
     let (url, failure) = remote.try_once().await?;
-    Ok(Answer(json!({ "url": url, "failure": failure })))
+    let mut answer =
+        serde_json::Map::from_iter([("url".to_owned(), json!(url)), ("failure".to_owned(), json!(failure))]);
+    answer.extend(remote.withheld_login().await.map(|withheld| ("withheld".to_owned(), json!(withheld))));
+    Ok(Answer(answer.into()))
 }
 
 async fn show(

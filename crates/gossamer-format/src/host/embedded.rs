@@ -131,7 +131,7 @@ impl Proxy {
     ) -> Result<Response> {
         let host = Arc::clone(&self.0);
         let repository = host.repository(repository)?;
-        let head = Arc::new(head);
+        let head = origin::with_caller(head);
         let called_for = Some(CallOrigin::Request(Arc::clone(&head)));
         let work = async move {
             match wanted {

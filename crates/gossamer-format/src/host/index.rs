@@ -6,14 +6,16 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use gossamer_guards::calls::STATE_HEADER;
 use time::OffsetDateTime;
 
+use super::additions::Additions;
 use super::answer::Rendered;
 use super::proxy::{Offer, Supply};
 use super::scratch::{Scratch, Weighed};
 use super::settings::Settings;
 use super::store::{Repository, Rows};
-use super::{Shared, functions};
+use super::{Shared, functions, origin};
 use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
 
 const RESULTS_DEFAULT: usize = 20;
@@ -31,6 +33,7 @@ pub(super) struct Rendering<'a> {
     pub(super) audience: String,
     /// Changes with anything that it is rendered from.
     pub(super) state: String,
+    pub(super) additions: Additions,
 }
 
 struct Cached {
@@ -59,8 +62,9 @@ impl Shared {
         lookup: &Lookup,
         url: &str,
     ) -> Result<Arc<Rendered>> {
+        let additions = self.additions(repository, lookup).boxed().await?;
         if let Some(group) = self.group(repository).await? {
-            return group.index(lookup, url).await;
+            return group.index(lookup, url, additions).await;
         }
         let (own, settings) =
             futures::try_join!(self.own_rows(repository, &lookup.package), self.leased_settings(repository))?;
@@ -83,8 +87,15 @@ impl Shared {
             };
             Ok((own.files().chain(also.iter().flat_map(|rows| rows.files())).cloned().collect(), offer))
         };
-        let rendering =
-            Rendering { repository, settings: &settings, lookup, url, audience: String::new(), state };
+        let rendering = Rendering {
+            repository,
+            settings: &settings,
+            lookup,
+            url,
+            audience: String::new(),
+            state,
+            additions,
+        };
         self.render_once(rendering, content.boxed()).await
     }
 
@@ -94,7 +105,8 @@ impl Shared {
         rendering: Rendering<'_>,
         content: BoxFuture<'_, Result<(Vec<File>, Offer)>>,
     ) -> Result<Arc<Rendered>> {
-        let Rendering { repository, settings, lookup, url, audience, state } = rendering;
+        let Rendering { repository, settings, lookup, url, audience, state, additions } = rendering;
+        let state = format!("{state} {} {:?}", additions.state(), origin::header(STATE_HEADER));
         let key = format!("{repository} {audience} {url} {}", serde_json::to_string(lookup)?);
         let _lock = self.permits.acquire(format!("render {key}"), 1).await;
         if let Some(known) = self.scratch.get::<Cached>(&key)
@@ -115,6 +127,8 @@ impl Shared {
             url: url.to_owned(),
             repository: repository.path().to_owned(),
             options: self.options(settings),
+            found: additions.found,
+            advisories: additions.advisories,
             ..Index::default()
         };
         let expires = offer.expires;

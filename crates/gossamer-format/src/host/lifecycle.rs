@@ -72,6 +72,16 @@ impl Hosted for Packages {
         self.0.freeze(source, copy).await.map_err(in_api)
     }
 
+    async fn warning_of_frozen(&self, copy: &Repository) -> Result<Option<String>, ApiError> {
+        let relisted = self.0.settings(copy).await.map_err(in_api)?.relisted;
+        Ok((!relisted.is_empty()).then(|| {
+            format!(
+                "the snapshot lists what the upstream has withdrawn, which may be malware: {}",
+                relisted.join(", ")
+            )
+        }))
+    }
+
     async fn settle(&self, _: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
         Ok(()) // indexes are rendered when they are read
     }

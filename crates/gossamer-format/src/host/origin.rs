@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::http::request::Parts;
+use gossamer_sdk::Delegation;
 
 tokio::task_local! {
     static CURRENT: Option<CallOrigin>;
@@ -22,6 +23,24 @@ impl CallOrigin {
     pub fn current() -> Option<Self> {
         CURRENT.try_with(Option::clone).ok().flatten()
     }
+}
+
+/// Notes the user of a request, for whom much of the work runs with the plugin's rights.
+pub(super) fn with_caller(mut head: Parts) -> Arc<Parts> {
+    head.extensions.insert(Delegation::current());
+    Arc::new(head)
+}
+
+/// How the core has named the user of the running request.
+pub(super) fn caller() -> Option<String> {
+    let Some(CallOrigin::Request(head)) = CallOrigin::current() else { return None };
+    head.extensions.get::<Delegation>()?.as_str().map(str::to_owned)
+}
+
+/// A header of the running request.
+pub(super) fn header(name: &str) -> Option<String> {
+    let Some(CallOrigin::Request(head)) = CallOrigin::current() else { return None };
+    head.headers.get(name)?.to_str().ok().map(str::to_owned)
 }
 
 pub(super) fn scope<F: Future>(origin: Option<CallOrigin>, work: F) -> impl Future<Output = F::Output> {

@@ -9,8 +9,10 @@ mod dating;
 mod download;
 mod editions;
 mod exchange;
+mod extraction;
 mod fetch;
 mod files;
+mod guards;
 mod indexes;
 mod listings;
 mod misses;
@@ -21,6 +23,7 @@ mod outage;
 mod presence;
 mod reconcile;
 mod relay;
+mod search;
 mod status;
 mod storage;
 mod stored_index;
@@ -104,6 +107,8 @@ pub(super) struct Remote {
     link: Arc<Link>,
     /// The groups with a minimum age through which the request has come.
     groups: Vec<Arc<Settings>>,
+    /// Whether it has come through any group.
+    is_member: bool,
 }
 
 impl Proxy {
@@ -150,13 +155,14 @@ impl Shared {
             && link.settings.revision == settings.revision
             && link.client_revision == client_revision
         {
-            return Ok(Some(Remote { host: Arc::clone(self), link: Arc::clone(link), groups: Vec::new() }));
+            return Ok(Some(Remote::new(self, Arc::clone(link))));
         }
         let url = rules::upstream_url(upstream).map_err(Error::internal)?;
         // pypi has always sent the default login of a netrc to the hosts that an index links to.
         if self.storage().is_none() {
             client = client.for_upstream(&url);
         }
+        let client = client.for_links_of(&url);
         let cache_url = settings.cache_of.as_ref().unwrap_or(upstream).clone();
         let link = Arc::new(Link {
             repository: repository.clone(),
@@ -173,7 +179,7 @@ impl Shared {
             generation: self.proxy.next_generation().into(),
         });
         links.insert(repository.to_string(), Arc::clone(&link));
-        Ok(Some(Remote { host: Arc::clone(self), link, groups: Vec::new() }))
+        Ok(Some(Remote::new(self, link)))
     }
 }
 
@@ -186,9 +192,18 @@ impl std::ops::Deref for Remote {
 }
 
 impl Remote {
+    fn new(host: &Arc<Shared>, link: Arc<Link>) -> Self {
+        Self { host: Arc::clone(host), link, groups: Vec::new(), is_member: false }
+    }
+
     /// The key of something that is remembered of this upstream.
     fn key(&self, what: &str) -> String {
-        format!("{} {what}", self.generation.load(Ordering::Relaxed))
+        format!("{} {} {what}", self.generation.load(Ordering::Relaxed), self.has_only_stored())
+    }
+
+    /// Whether what is not stored does not exist. A group would otherwise fail for all that its other members have.
+    fn has_only_stored(&self) -> bool {
+        self.settings.frozen || (self.settings.offline && self.is_member)
     }
 
     /// Has the next requests ask the upstream, however recent its answers are.

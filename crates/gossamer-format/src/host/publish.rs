@@ -65,19 +65,48 @@ impl Shared {
             Ok((Arc::new(upload), Arc::new(body), memory))
         };
         let (upload, body, _memory) = self.call(inspect).await?;
-        if !upload.files.is_empty() {
-            self.require_retained(repository, &upload).await?;
-            let versions = upload.files.iter().map(|file| file.version.clone()).collect();
-            self.admit_name(repository, &upload.package, versions, &through).await?;
-        }
-        let publishing = Box::pin(self.publish(repository, &upload, &body, is_retry));
         // A yank, a deprecation, a deletion or a tag such as `latest` adds no content.
         if upload.edit.is_some() {
-            without_quota(publishing).await?;
+            self.admit(repository, &upload, &through).await?;
+            without_quota(Box::pin(self.publish(repository, &upload, &body, is_retry))).await?;
         } else if !upload.files.is_empty() {
-            publishing.await?;
+            let adding = async {
+                self.admit(repository, &upload, &through).await?;
+                Box::pin(self.publish(repository, &upload, &body, is_retry)).await
+            };
+            if let Err(refusal) = adding.await {
+                return Err(self.for_uploader(refusal, repository, &upload).await);
+            }
         }
         Ok(upload.reply.clone().unwrap_or(Document { status: Some(201), ..Document::default() }))
+    }
+
+    async fn admit(
+        self: &Arc<Self>,
+        repository: &Repository,
+        upload: &Arc<Upload>,
+        through: &str,
+    ) -> Result<()> {
+        if upload.files.is_empty() {
+            return Ok(());
+        }
+        self.require_retained(repository, upload).await?;
+        let versions = upload.files.iter().map(|file| file.version.clone()).collect();
+        self.admit_name(repository, &upload.package, versions, through).await.map(drop)
+    }
+
+    /// A client that takes 409 for success gets it only if the repository has the version.
+    async fn for_uploader(&self, refusal: Error, repository: &Repository, upload: &Upload) -> Error {
+        if refusal.status() != 409 || !self.format.skips_conflicts() {
+            return refusal;
+        }
+        let has =
+            |rows: Arc<Rows>| upload.files.iter().all(|new| rows.files().any(|file| file.name == new.name));
+        match self.rows(repository.content(), &upload.package, "").await.map(has) {
+            Ok(true) => refusal,
+            Ok(false) => Error::new(422, refusal),
+            Err(error) => error,
+        }
     }
 
     async fn receive_upload(&self, body: Body, bytes_max: u64) -> Result<fs::File> {

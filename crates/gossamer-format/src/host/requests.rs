@@ -38,7 +38,7 @@ pub(super) async fn serve(State(shared): State<Arc<Shared>>, request: axum::extr
 
 async fn respond(shared: Arc<Shared>, request: axum::extract::Request) -> Response {
     let (head, body) = request.into_parts();
-    let head = Arc::new(head);
+    let head = origin::with_caller(head);
     let called_for = Some(CallOrigin::Request(Arc::clone(&head)));
     let answered = origin::scope(called_for, shared.answer(Arc::clone(&head), body)).await;
     answered.unwrap_or_else(|error| {

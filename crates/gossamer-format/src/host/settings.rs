@@ -43,7 +43,8 @@ impl Shared {
                 "the format {name} knows which files change; only static takes that setting"
             ));
         }
-        let lists = [&settings.merged, &settings.age_exceptions, &settings.checksum_exceptions];
+        let lists =
+            [&settings.merged, &settings.age_exceptions, &settings.checksum_exceptions, &settings.relisted];
         if !has_packages && (settings.minimum_age_seconds > 0 || lists.iter().any(|list| !list.is_empty())) {
             return Err(
                 "plain files have no versions or checksums, so they take no minimum age, merge or exception"
@@ -79,6 +80,7 @@ impl Shared {
         rules::check_patterns("reserved", &settings.reserved)?;
         rules::check_patterns("merged", &settings.merged)?;
         rules::check_patterns("age_exceptions", &settings.age_exceptions)?;
+        rules::check_patterns("relisted", &settings.relisted)?;
         if let Some(name) = settings
             .reserved
             .iter()
@@ -137,8 +139,16 @@ impl Shared {
     }
 
     /// Has a snapshot serve what its source has fetched.
-    pub(super) async fn freeze(&self, source: &Repository, snapshot: &Repository) -> Result<()> {
-        let settings = Settings { frozen: true, offline: false, ..self.settings(source).await? };
+    pub(super) async fn freeze(self: &Arc<Self>, source: &Repository, snapshot: &Repository) -> Result<()> {
+        let mut settings = self.settings(source).await?;
+        if self.format.relists_in_snapshots()
+            && let Some(remote) = self.remote(source, Arc::new(settings.clone())).await?
+        {
+            let mut withdrawn = remote.all_withdrawn().await?;
+            withdrawn.retain(|version| !settings.relisted.contains(version));
+            settings.relisted.append(&mut withdrawn);
+        }
+        let settings = Settings { frozen: true, offline: false, ..settings };
         self.store_settings(&self.as_plugin, snapshot, &settings, None).await
     }
 

@@ -12,12 +12,16 @@ pub const METRICS: &[Metric] = &[
     gauge(
         "gossamer_health_finding",
         &["cause"],
-        "1 while `gossamer doctor` has this finding about the core's storage or certificates, or gets it from a \
-         plugin or an agent.",
+        "1 while `gossamer doctor` has this fault or warning, unless that is about another core alone.",
     ),
     gauge("gossamer_build_info", &["version"], "Always 1. The label has the version of the core."),
     gauge("gossamer_backup_ended_seconds", &[], "When the last whole backup ended, in seconds since 1970."),
     // The registry
+    counter(
+        "gossamer_guard_refusals_total",
+        &[],
+        "Downloads that a guard has refused. The activity says whose.",
+    ),
     gauge(
         "gossamer_registry_free_bytes",
         &[],

@@ -24,6 +24,7 @@ pub(super) trait AnyHosted: Send + Sync {
         source: &AnyRepository,
         copy: &AnyRepository,
     ) -> BoxFuture<'_, Result<(), ApiError>>;
+    fn warning_of_frozen(&self, copy: &AnyRepository) -> BoxFuture<'_, Result<Option<String>, ApiError>>;
 
     fn select<'a>(
         &'a self,
@@ -125,6 +126,11 @@ impl<H: Hosted> AnyHosted for H {
         let source = source.typed();
         let copy = copy.typed();
         Box::pin(async move { Hosted::freeze_upstream(self, &source, &copy).await })
+    }
+
+    fn warning_of_frozen(&self, copy: &AnyRepository) -> BoxFuture<'_, Result<Option<String>, ApiError>> {
+        let copy = copy.typed();
+        Box::pin(async move { Hosted::warning_of_frozen(self, &copy).await })
     }
 
     fn select<'a>(

@@ -13,6 +13,12 @@ pub(crate) struct GuardFlags {
     #[arg(long, value_name = "SEVERITY", group = "lists", value_delimiter = ',', help_heading = HEADING)]
     #[arg(value_parser = ["malware", "critical", "high", "medium", "low", "unrated"])]
     pub refuse: Vec<String>,
+    /// Let `--refuse` spare the vulnerabilities for which no fix is known. Malware and blocks are never spared.
+    #[arg(long, group = "lists", help_heading = HEADING)]
+    pub only_fixed: bool,
+    /// Leave the upstream's refused versions out of indexes, so that a range resolves to another version.
+    #[arg(long, group = "lists", help_heading = HEADING)]
+    pub hide_refused: bool,
     /// For apt, yum, helm and your own formats: apply the advisories of this ecosystem, such as `Debian:12`.
     #[arg(long, value_name = "NAME", group = "lists", help_heading = HEADING)]
     pub ecosystem: Vec<String>,
@@ -108,7 +114,7 @@ pub(crate) enum Block {
 pub(crate) struct BlockTarget {
     /// The format, such as `npm`.
     pub format: String,
-    /// `NAME` for all versions, `NAME@1.2.3`, or a range such as `NAME@>=1.0.0 <1.3.0`.
+    /// `NAME` for all versions, `NAME@1.2.3`, or a range such as `NAME@>=1.0.0 <1.3.0`. A name may have `*`, as in `@evil/*`.
     pub package: String,
     #[command(flatten)]
     pub scope: GuardScope,
@@ -137,7 +143,7 @@ pub(crate) enum Waiver {
 pub(crate) struct WaiverTarget {
     /// The format, such as `npm`, or `image`.
     pub format: String,
-    /// `NAME` for all versions, or `NAME@VERSION` as the refusal spells it. For images, `REPOSITORY[@DIGEST]`.
+    /// `NAME` for all versions, or `NAME@VERSION` as the refusal spells it. For images, `REPOSITORY[@DIGEST]`. A name may have `*`.
     pub package: String,
     /// The advisory's id, or an alias.
     pub advisory: String,

@@ -148,6 +148,9 @@ pub(crate) struct RepoSet {
     /// Accept this file of the upstream although its checksum there is wrong. May be repeated.
     #[arg(long, value_name = "PATH", group = "lists")]
     pub checksum_exception: Vec<String>,
+    /// List this stored version again, which the upstream has withdrawn. May be repeated.
+    #[arg(long, value_name = "NAME[@VERSION]", group = "lists")]
+    pub relist: Vec<String>,
     /// For static: fetch the files again that match this pattern, such as `*/latest.json`. May be repeated.
     #[arg(long, value_name = "PATTERN", group = "lists")]
     pub changing: Vec<String>,
@@ -197,7 +200,7 @@ pub(crate) struct RepoSet {
 // The settings that the core keeps, also for a format's repository.
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 pub(crate) struct RepoAccess {
-    /// Also let these pull: `anonymous`, `authenticated`, or a principal such as `group/dev`. May be repeated.
+    /// Also let these pull: `anonymous`, `authenticated`, a team as `team/shop`, or a principal such as `group/dev`. May be repeated.
     #[arg(long, value_name = "PRINCIPAL", group = "lists", value_delimiter = ',')]
     pub readers: Vec<String>,
     /// Log in to the upstream as this user.
@@ -237,6 +240,7 @@ impl RepoSet {
             &self.merge,
             &self.age_exception,
             &self.checksum_exception,
+            &self.relist,
             &self.changing,
             &self.include,
             &self.assign,

@@ -128,7 +128,7 @@ pub(crate) struct Activity {
     #[arg(long)]
     pub user: Option<String>,
     /// Only this action.
-    #[arg(long, value_parser = ["publish", "attach", "configure", "create", "change", "delete"])]
+    #[arg(long, value_parser = ["publish", "attach", "configure", "create", "change", "delete", "refuse"])]
     pub action: Option<String>,
     /// How many of the latest entries to show.
     #[arg(long, default_value_t = 50)]

@@ -146,5 +146,9 @@ fn show(AdvisorySources { sources, .. }: &AdvisorySources) {
             ["ECOSYSTEM", "ADVISORIES", "UNRATED", "WITHOUT EFFECT", "RELEASES"],
             &rows.collect::<Vec<_>>(),
         );
+        for (name, directory) in directories.iter().filter(|(_, directory)| directory.partial > 0) {
+            println!("Records of {name} that apply only in part: {}", directory.partial);
+            directory.partial_records.iter().for_each(|line| println!("  {}", print::visible(line)));
+        }
     }
 }

@@ -111,8 +111,12 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
         edit_set(&mut guard.ecosystems, &flags.ecosystem.iter().cloned().collect(), remove, "ecosystem")?;
         edit_set(&mut guard.signers, &signers, remove, "key")?;
         edit_set(&mut guard.scanners, &scanners, remove, "key")?;
-        if flags.also_published {
-            guard.also_published = !remove;
+        for (is_given, switch) in [
+            (flags.also_published, &mut guard.also_published),
+            (flags.only_fixed, &mut guard.only_fixed),
+            (flags.hide_refused, &mut guard.hide_refused),
+        ] {
+            *switch = if is_given { !remove } else { *switch };
         }
         let is_for_all = flags.enforce || *flags == GuardFlags { report_only: true, ..GuardFlags::default() };
         let not_enforced = &severities - &guard.refuse;
@@ -123,6 +127,7 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
             guard.report_unsigned = flags.report_only;
         }
         guard.report_unsigned &= !guard.signers.is_empty();
+        guard.only_fixed &= flags.only_fixed || guard.judges_vulnerabilities();
         ensure!(
             !flags.report_only || guard.report_unsigned || !guard.report.is_empty(),
             "--report-only needs a --refuse or a --require-signature that is not in force yet; blocks always refuse"
@@ -191,6 +196,17 @@ pub(super) fn print(guard: &Guard, output: Output) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Its scope, with the switches that are on.
+fn title(guard: &Guard) -> String {
+    let switches = [
+        (guard.also_published, "also published"),
+        (guard.only_fixed, "only fixed"),
+        (guard.hide_refused, "hides refused"),
+    ];
+    let on: Vec<_> = switches.into_iter().filter_map(|(is_on, words)| is_on.then_some(words)).collect();
+    if on.is_empty() { guard.scope().to_string() } else { format!("{} ({})", guard.scope(), on.join(", ")) }
+}
+
 pub(super) fn table(guards: &[Guard]) {
     let cell = |items: Vec<String>| if items.is_empty() { "-".to_owned() } else { items.join(",") };
     let keys = |keys: &BTreeSet<String>| cell(keys.iter().map(|key| key_id(key)).collect());
@@ -206,7 +222,7 @@ pub(super) fn table(guards: &[Guard]) {
     };
     let row = |guard: &Guard| {
         [
-            guard.scope().to_string() + if guard.also_published { " (also published)" } else { "" },
+            title(guard),
             demands(&guard.refuse, !guard.signers.is_empty() && !guard.report_unsigned),
             demands(&guard.report, guard.report_unsigned),
             cell(guard.ecosystems.iter().cloned().collect()),

@@ -1,5 +1,7 @@
 //! `gossamer team`: creates teams, and changes their repositories, quotas, members and bindings.
 
+mod caches;
+
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail, ensure};
@@ -38,7 +40,11 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
                 json!([format!("{team}/**"), format!("artifacts/*/{team}/**")]),
             );
             Change::read(api, &options).await?.apply(&mut fields)?;
-            of(team).create(fields).await?
+            let created: Answer<Fields> = of(team).create(fields).await?;
+            let patterns: Vec<_> =
+                items(&created.json, "repositories").filter_map(Value::as_str).map(str::to_owned).collect();
+            caches::warn_of_losses(api, &patterns).await;
+            created
         }
         Team::Set { options, guard, remove } => return set(api, &options, &guard, remove, output).await,
         Team::Add { team, member, role } => {
@@ -97,6 +103,7 @@ async fn set(
     }
     let change = Change::read(api, options).await?;
     let team = Resource::new(api, "team", &options.team).change(|fields| change.apply(fields)).await?;
+    caches::warn_of_losses(api, &change.own).await;
     team.print(output, |_| show(&team.json))
 }
 

@@ -141,6 +141,9 @@ fn row(entry: &ActivityEntry) -> [String; 5] {
         (Some(before), Some(after)) => format!("{before} -> {after}"),
         (Some(only), None) | (None, Some(only)) => only,
         (None, None) if after.is_none() => String::new(),
+        (None, None) if action == "refuse" => {
+            after.as_ref().and_then(|after| after.get("reason")?.as_str()).unwrap_or_default().to_owned()
+        }
         (None, None) => resource::differences(before.as_ref(), after.as_ref()).join("; "),
     };
     let kind = resource.as_ref().and_then(|resource| resource.split('/').next()).unwrap_or_default();

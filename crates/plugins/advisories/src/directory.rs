@@ -18,7 +18,7 @@ use zip::ZipArchive;
 
 use crate::feed::{Feed, Fetched};
 use crate::osv;
-use crate::table::{News, Table};
+use crate::table::{Ids, News, Table};
 
 /// The directory of records that no longer have an ecosystem.
 pub(crate) const WITHOUT_ECOSYSTEM: &str = "[EMPTY]";
@@ -61,6 +61,8 @@ pub(crate) struct Update {
     pub(crate) is_behind: bool,
     /// When each record of the table was modified.
     known: HashMap<String, i64>,
+    /// The records that were read by earlier rules.
+    outdated: Ids,
 }
 
 impl Reader<'_> {
@@ -77,8 +79,17 @@ impl Reader<'_> {
         Ok(self.feed.get(self.directory, ARCHIVE, validator, ARCHIVE_BYTES_MAX).await?.map(Index::Archive))
     }
 
-    pub(crate) async fn update(self, table: Table, index: Index) -> anyhow::Result<Update> {
+    /// With `is_outdated`, it reads also the records that have not changed.
+    pub(crate) async fn update(
+        self,
+        table: Table,
+        index: Index,
+        is_outdated: bool,
+    ) -> anyhow::Result<Update> {
         let mut update = spawn_blocking(move || Update::of(table)).await??;
+        if is_outdated {
+            update.outdated = update.known.keys().cloned().collect();
+        }
         let list = match index {
             Index::List(list) => list,
             Index::Archive(archive) => return self.unpack(update, archive).await,
@@ -89,6 +100,7 @@ impl Reader<'_> {
             is_first || !due.is_empty() || self.directory == WITHOUT_ECOSYSTEM,
             "{LIST} has become empty"
         );
+        update.table.unlisted = update.known.keys().filter(|id| !due.contains_key(*id)).cloned().collect();
         due.retain(|id, time| update.lacks(id, *time));
         if !is_first && due.len() <= SINGLE_MAX {
             update = self.fetch_each(update, &mut due).await?;
@@ -131,17 +143,23 @@ impl Reader<'_> {
             update.is_behind |= update.lacks(&id, listed - TOLERANCE_MICROS);
             self.progress.fetch_add(1, Ordering::Relaxed);
         }
-        spawn_blocking(move || update.table.merge(news).map(|()| update)).await?
+        Ok(spawn_blocking(move || update.table.merge(news).map(|()| update)).await??)
     }
 }
 
 impl Update {
     fn of(table: Table) -> anyhow::Result<Self> {
-        Ok(Self { known: table.times()?, table, failures: Vec::new(), is_behind: false })
+        Ok(Self {
+            known: table.times()?,
+            outdated: Ids::new(),
+            table,
+            failures: Vec::new(),
+            is_behind: false,
+        })
     }
 
     fn lacks(&self, id: &str, time: i64) -> bool {
-        self.known.get(id).is_none_or(|known| *known < time)
+        self.known.get(id).is_none_or(|known| *known < time) || self.outdated.contains(id)
     }
 
     fn with_archive(mut self, file: File, progress: &Progress) -> anyhow::Result<Self> {
@@ -175,6 +193,7 @@ impl Update {
             && self.known.get(id).is_none_or(|known| known <= modified)
         {
             self.known.insert(id.clone(), *modified);
+            self.outdated.remove(id);
             news.add(&self.table.directory, &advisories)?;
         }
         Ok(())

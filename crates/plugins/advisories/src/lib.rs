@@ -3,6 +3,7 @@
 
 mod aliases;
 mod api;
+mod completion;
 mod directory;
 mod feed;
 mod osv;

@@ -1,16 +1,27 @@
 //! Parses OSV's records, and its lists of them. Pure.
 
+mod ranges;
+mod rating;
+
 use std::collections::{BTreeMap, HashMap};
 
 use anyhow::{Context as _, ensure};
-use cvss::Cvss;
-use gossamer_guards::{Advisory, Event, Severity, ecosystems};
+use gossamer_guards::{Advisory, Severity, ecosystems};
 use serde::Deserialize;
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use ranges::{Range, Ranges};
+use rating::{Rating, Score};
+
+/// Counts the changes to what [`record`] makes of the same text.
+pub(crate) const READER: u32 = 1;
+
 const SUMMARY_CHARS_MAX: usize = 160;
+
+/// A distribution lists more versions than this only to spell out its ranges.
+const LISTED_BESIDE_RANGES_MAX: usize = 16;
 
 /// "Embedded Malicious Code".
 const MALWARE_CWE: &str = "CWE-506";
@@ -29,7 +40,8 @@ struct Record {
     summary: Option<String>,
     severity: List<Score>,
     database_specific: Option<Specific>,
-    affected: List<Affected>,
+    /// Each is parsed by itself, so that a bad one fails no other.
+    affected: List<Value>,
 }
 
 #[derive(Deserialize)]
@@ -49,18 +61,6 @@ struct Package {
     name: String,
 }
 
-#[derive(Deserialize)]
-struct Range {
-    r#type: String,
-    events: Vec<Event>,
-}
-
-#[derive(Deserialize)]
-struct Score {
-    r#type: Option<String>,
-    score: String,
-}
-
 /// The schema leaves these to each database.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -71,6 +71,8 @@ struct Specific {
     cwe_ids: Value,
     /// GitHub's, for a range without a released fix.
     last_known_affected_version_range: Value,
+    /// Go's, for bounds that are no versions of the module.
+    custom_ranges: Value,
 }
 
 /// What a record says about the packages of one directory. Never empty.
@@ -87,9 +89,8 @@ pub(crate) fn record(directory: &str, text: &str) -> anyhow::Result<Vec<Advisory
     let summary = record.summary.unwrap_or_default().replace(char::is_control, " ");
     // Their errata begin with the rating, and call the flaws that they mend related.
     let is_erratum = ["AlmaLinux", "Rocky Linux"].contains(&directory);
-    let of_erratum = summary.split_once(':').filter(|_| is_erratum).and_then(|(word, _)| rated(word));
-    let of_record =
-        Rating::of(record.severity, &specific).and(Rating { of_distribution: of_erratum, general: None });
+    let of_erratum = summary.split_once(':').filter(|_| is_erratum).map(|(word, _)| word);
+    let of_record = Rating::of(record.severity, &specific).or(Rating::of_distribution(of_erratum));
     let severity = |rating: Rating| if is_malware { Severity::Malware } else { rating.severity() };
     let ids = |ids: List<String>| ids.into_iter().flatten().filter(|id| is_id(id)).collect();
     let common = Advisory {
@@ -102,50 +103,43 @@ pub(crate) fn record(directory: &str, text: &str) -> anyhow::Result<Vec<Advisory
         ..Advisory::default()
     };
     let mut advisories = BTreeMap::new();
+    let mut defect = None;
     for affected in record.affected.into_iter().flatten() {
-        let Package { ecosystem, name } = affected.package.unwrap_or_default();
+        let Ok(mut affected) = serde_json::from_value::<Affected>(affected) else {
+            defect = Some("an entry in `affected` cannot be read".to_owned());
+            continue;
+        };
+        let Package { ecosystem, name } = affected.package.take().unwrap_or_default();
         if ecosystems::directory(&ecosystem) != directory {
             continue;
         }
+        // Maven's suffix names a repository. The same coordinates can come through any upstream.
+        let ecosystem = if directory == "Maven" { directory.to_owned() } else { ecosystem };
         let package = ecosystems::normalised(&ecosystem, &name);
-        let entry = advisories.entry((ecosystem.clone(), package.clone()));
-        let advisory = entry.or_insert_with(|| Advisory { package, ecosystem, ..common.clone() });
-        let rating =
-            of_record.and(Rating::of(affected.severity, &affected.ecosystem_specific.unwrap_or_default()));
-        advisory.stated_severity = advisory.stated_severity.max(severity(rating));
-        let ranges = ranges(affected.ranges, &affected.database_specific.unwrap_or_default())?;
-        // A distribution lists thousands of builds, which its ranges cover.
-        if ranges.is_empty() || advisory.ecosystem == directory {
-            advisory.versions.listed.extend(affected.versions.into_iter().flatten());
-        }
-        advisory.versions.ranges.extend(ranges);
+        let specific = affected.ecosystem_specific.take().unwrap_or_default();
+        let stated_severity = severity(Rating::of(affected.severity.take(), &specific).or(of_record));
+        let entry = advisories.entry((ecosystem.clone(), package.clone(), stated_severity));
+        let advisory =
+            entry.or_insert_with(|| Advisory { package, ecosystem, stated_severity, ..common.clone() });
+        defect = add_versions(advisory, affected, &specific).or(defect);
     }
     if advisories.is_empty() {
-        return Ok(vec![Advisory { stated_severity: severity(of_record), ..common }]);
+        return Ok(vec![Advisory { stated_severity: severity(of_record), defect, ..common }]);
     }
-    Ok(advisories.into_values().collect())
+    Ok(advisories.into_values().map(|advisory| Advisory { defect: defect.clone(), ..advisory }).collect())
 }
 
-fn ranges(stated: List<Range>, specific: &Specific) -> anyhow::Result<Vec<Vec<Event>>> {
-    let end = match specific.last_known_affected_version_range.as_str().and_then(|text| text.split_once(' '))
-    {
-        Some(("<", version)) => Some(Event::Fixed(version.to_owned())),
-        Some(("<=", version)) => Some(Event::LastAffected(version.to_owned())),
-        Some(_) | None => None,
-    };
-    let mut ranges = Vec::new();
-    // Registries know no commits.
-    for Range { mut events, .. } in stated.into_iter().flatten().filter(|range| range.r#type != "GIT") {
-        ensure!(
-            events.iter().any(|event| matches!(event, Event::Introduced(_))),
-            "a range lacks `introduced`"
-        );
-        if events.len() == 1 {
-            events.extend(end.clone());
-        }
-        ranges.push(events);
+/// Returns why they could not be taken as they are written.
+fn add_versions(advisory: &mut Advisory, affected: Affected, of_ecosystem: &Specific) -> Option<String> {
+    let of_database = affected.database_specific.unwrap_or_default();
+    let Ranges { all, defect } = Ranges::of(affected.ranges.unwrap_or_default(), &of_database, of_ecosystem);
+    let listed = affected.versions.unwrap_or_default();
+    let is_of_release = advisory.ecosystem.contains(':');
+    if all.is_empty() || !is_of_release || listed.len() <= LISTED_BESIDE_RANGES_MAX {
+        advisory.versions.listed.extend(listed);
     }
-    Ok(ranges)
+    advisory.versions.ranges.extend(all);
+    defect
 }
 
 /// It affects nothing, and rates no alias.
@@ -166,49 +160,6 @@ pub(crate) fn list(text: &str) -> anyhow::Result<HashMap<String, i64>> {
         *newest = time.max(*newest);
     }
     Ok(times)
-}
-
-/// The highest severities that are stated.
-#[derive(Clone, Copy)]
-struct Rating {
-    of_distribution: Option<Severity>,
-    general: Option<Severity>,
-}
-
-impl Rating {
-    fn of(scores: List<Score>, specific: &Specific) -> Self {
-        let mut rating = Self {
-            of_distribution: specific.urgency.as_str().and_then(rated),
-            general: specific.severity.as_str().and_then(rated),
-        };
-        for Score { r#type, score } in scores.into_iter().flatten() {
-            let of_version_2 = || score.parse().map(Cvss::CvssV20);
-            let vector = score.parse::<Cvss>().or_else(|_| of_version_2());
-            let highest = if r#type.as_deref() == Some("Ubuntu") {
-                &mut rating.of_distribution
-            } else {
-                &mut rating.general
-            };
-            *highest = rated(vector.map_or(&score, |vector| vector.severity().as_str())).max(*highest);
-        }
-        rating
-    }
-
-    fn and(self, other: Self) -> Self {
-        Self {
-            of_distribution: self.of_distribution.max(other.of_distribution),
-            general: self.general.max(other.general),
-        }
-    }
-
-    /// A distribution knows its builds, and never mends what it finds unimportant.
-    fn severity(self) -> Severity {
-        self.of_distribution.or(self.general).unwrap_or_default()
-    }
-}
-
-fn rated(word: &str) -> Option<Severity> {
-    Some(Severity::of_word(word)).filter(|severity| *severity != Severity::Unrated)
 }
 
 /// It becomes a part of paths and of messages.

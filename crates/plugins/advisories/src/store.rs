@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use bytes::Bytes;
-use gossamer_guards::source::{self, LAYER, LAYER_BYTES_MAX, REPOSITORY, STATE, Source};
+use gossamer_guards::source::{self, LAYER, LAYER_BYTES_MAX, NAMES, REPOSITORY, STATE, Source};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::{
     ClientError, Descriptor, Digest, Image, Precondition, RegistryClient, RepositoryName, Tag,
@@ -16,6 +16,7 @@ use crate::table::Table;
 const CONFIG_TYPE: &str = "application/vnd.gossamer.advisories.source.v1+json";
 const LAYER_TYPE: &str = "application/vnd.gossamer.advisories.layer.v1";
 const NAME: &str = "dev.gossamer.advisories.name";
+const UNREADABLE: &str = "cannot read the stored advisories; if that lasts, add the source again";
 
 pub(crate) type Layers = BTreeMap<String, Descriptor>;
 
@@ -62,13 +63,16 @@ impl Store {
         let mut table = Table::new(directory);
         for (name, layer) in layers {
             if name.rsplit_once('/').is_some_and(|(own, _)| own == directory) {
-                let content = self.layer(layer).await;
-                let content = content
-                    .context("cannot read the stored advisories; if that lasts, add the source again")?;
-                table.shards.insert(name.clone(), content);
+                table.shards.insert(name.clone(), self.layer(layer).await.context(UNREADABLE)?);
             }
         }
         Ok(table)
+    }
+
+    /// Empty before the first sync.
+    pub(crate) async fn package_names(&self, layers: &Layers) -> anyhow::Result<Bytes> {
+        let Some(layer) = layers.get(NAMES) else { return Ok(Bytes::new()) };
+        self.layer(layer).await.context(UNREADABLE)
     }
 
     async fn layer(&self, layer: &Descriptor) -> anyhow::Result<Bytes> {

@@ -1,24 +1,23 @@
 //! One sync of a source: reads the news of each directory, and stores the result in one step.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use bytes::Bytes;
 use gossamer_egress::SendError;
-use gossamer_guards::source::{self, NAMES, SOURCES_MAX, Settings, Source};
-use gossamer_guards::{Severity, Versions, ecosystems};
+use gossamer_guards::ecosystems;
+use gossamer_guards::source::{self, SOURCES_MAX, Settings, Source};
 use gossamer_sdk::{Context, Tag};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tracing::warn;
 
-use crate::aliases::Aliases;
+use crate::completion::{Tables, complete};
 use crate::directory::{Progress, Reader, WITHOUT_ECOSYSTEM};
 use crate::feed::{Feed, Fetched};
+use crate::osv::READER;
 use crate::store::{Layers, Store};
-use crate::table::Table;
 
 pub(crate) const EVERY_SECONDS_MIN: u64 = 10;
 
@@ -37,7 +36,7 @@ struct Draft {
     source: Source,
     layers: Layers,
     /// The directories that have news.
-    tables: BTreeMap<String, Table>,
+    tables: Tables,
     /// Whether the source has answered any request.
     is_reached: bool,
 }
@@ -67,7 +66,7 @@ impl Syncer {
         let mut draft = Draft {
             source: Source { failures: Vec::new(), ..source },
             layers,
-            tables: BTreeMap::new(),
+            tables: Tables::new(),
             is_reached: false,
         };
         let feed = Feed::new(&draft.source.settings, &self.context.directory)?;
@@ -98,6 +97,7 @@ impl Syncer {
         source.attempted = now();
         if is_new || source.failures.is_empty() {
             source.synced = source.attempted;
+            source.reader = READER;
         }
         if let Some(failure) = source.failures.first() {
             warn!(source = %name, failure, "A sync of advisories is incomplete");
@@ -131,7 +131,9 @@ impl Syncer {
         let is_named = source.settings.ecosystems.iter().any(|it| ecosystems::directory(it) == name);
         let tries_archive =
             known.is_some() || source.attempted == 0 || matches!(reader.feed, Feed::Directory(_));
-        let fetched = reader.index(known.and_then(|it| it.validator.as_deref()), tries_archive).await?;
+        let is_outdated = source.reader < READER;
+        let validator = known.and_then(|it| it.validator.as_deref()).filter(|_| !is_outdated);
+        let fetched = reader.index(validator, tries_archive).await?;
         *is_reached = true;
         let (index, validator) = match fetched {
             Fetched::Changed { content, validator } => (content, validator),
@@ -140,7 +142,7 @@ impl Syncer {
             }
             Fetched::Missing | Fetched::Unchanged => return Ok(()),
         };
-        let update = reader.update(self.store.table(name, layers).await?, index).await?;
+        let update = reader.update(self.store.table(name, layers).await?, index, is_outdated).await?;
         let is_whole = update.failures.is_empty() && !update.is_behind;
         source.directories.entry(name.to_owned()).or_default().validator = validator.filter(|_| is_whole);
         source.failures.extend(update.failures.iter().map(|failure| format!("{name}/{failure:.300}")));
@@ -159,8 +161,9 @@ impl Syncer {
                 tables.insert(name.clone(), self.store.table(name, &layers).await?);
             }
         }
+        let names = self.store.package_names(&layers).await?;
         let completing =
-            spawn_blocking(move || complete(&mut source, tables).map(|contents| (source, contents)));
+            spawn_blocking(move || complete(&mut source, tables, &names).map(|contents| (source, contents)));
         let (mut source, contents) = completing.await??;
         let new = self.store.put_layers(contents, &layers).await?;
         if new != layers {
@@ -181,49 +184,6 @@ fn require_no_loss(former: &Source, new: &Source) -> anyhow::Result<()> {
         );
     }
     Ok(())
-}
-
-/// Withdraws, rates and counts the advisories. Returns the contents of all layers.
-fn complete(
-    source: &mut Source,
-    mut tables: BTreeMap<String, Table>,
-) -> anyhow::Result<BTreeMap<String, Bytes>> {
-    let withdrawn = tables.get(WITHOUT_ECOSYSTEM).map(Table::times).transpose()?.unwrap_or_default();
-    let mut aliases = Aliases::default();
-    for (name, table) in &mut tables {
-        table.edit(|advisory| {
-            let has_left = withdrawn.get(&advisory.id).is_some_and(|time| *time > advisory.modified);
-            if has_left && name != WITHOUT_ECOSYSTEM {
-                *advisory = crate::osv::withdrawn(advisory.id.clone(), advisory.modified);
-            }
-            aliases.add(advisory);
-        })?;
-    }
-    let mut hashes = BTreeSet::new();
-    let mut contents = BTreeMap::new();
-    for (name, mut table) in tables {
-        let directory = source.directories.entry(name.clone()).or_default();
-        let mut rated = BTreeMap::<String, bool>::new();
-        let mut without_effect = BTreeSet::new();
-        table.edit(|advisory| {
-            let is_withdrawn = advisory.ecosystem.is_empty();
-            if !is_withdrawn && (advisory.package.is_empty() || advisory.versions == Versions::default()) {
-                without_effect.insert(advisory.id.clone());
-            }
-            if !advisory.package.is_empty() {
-                aliases.complete(advisory);
-                hashes.insert(source::name_hash(&name, &advisory.package));
-                directory.ecosystems.insert(advisory.ecosystem.clone());
-                *rated.entry(advisory.id.clone()).or_insert(true) &= advisory.severity != Severity::Unrated;
-            }
-        })?;
-        directory.without_effect = without_effect.len() as u64;
-        directory.advisories = rated.len() as u64;
-        directory.unrated = rated.values().filter(|is_rated| !**is_rated).count() as u64;
-        contents.append(&mut table.shards);
-    }
-    contents.insert(NAMES.to_owned(), hashes.into_iter().flat_map(u32::to_be_bytes).collect());
-    Ok(contents)
 }
 
 fn directories(settings: &Settings) -> BTreeSet<String> {

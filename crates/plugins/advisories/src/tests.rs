@@ -17,6 +17,9 @@ use tower::ServiceExt as _;
 use crate::Advisories;
 use crate::store::Store;
 
+const V3: &str = "CVSS:3.1/AV:N/AC:L/PR:N/UI:R/S:C/C:H/I:H/A:H";
+const V4: &str = "CVSS:4.0/AV:N/AC:L/AT:P/PR:N/UI:A/VC:N/VI:L/VA:N/SC:N/SI:L/SA:N";
+
 struct World {
     plugin: InProcess,
     store: Store,
@@ -205,6 +208,14 @@ fn each_database_has_its_own_way_to_rate_and_to_end_a_range() {
         ("Debian:12", critical.clone(), urgency("unimportant"), "low"),
         ("Debian:12", critical.clone(), urgency("not yet assigned"), "critical"),
         (
+            "npm",
+            json!({ "database_specific": { "severity": "LOW" }, "severity": [{ "score": V3 }] }),
+            json!({}),
+            "low",
+        ),
+        ("npm", json!({ "severity": [{ "score": V3 }, { "score": V4 }] }), json!({}), "low"),
+        ("npm", json!({ "severity": [{ "score": format!("{V3}/") }] }), json!({}), "critical"),
+        (
             "Ubuntu:24.04",
             critical,
             json!({ "severity": [{ "type": "Ubuntu", "score": "medium" }] }),
@@ -236,4 +247,83 @@ async fn a_directory_without_usable_records_covers_nothing_and_replaces_nothing(
     assert_eq!(["npm", "PyPI"].map(|name| source.directories[name].without_effect), [0, 1]);
     world.upstream.put("npm/modified_id.csv", "");
     assert!(world.add().await.unwrap_err().contains("no advisories for npm"));
+}
+
+#[test]
+fn each_entry_of_a_record_keeps_its_own_severity_and_its_best_range() {
+    let entry = |ecosystem: &str, severity: &str, version: &str| {
+        let package = json!({ "ecosystem": ecosystem, "name": "a" });
+        json!({ "package": package, "severity": [{ "score": severity }], "versions": [version] })
+    };
+    let read = |directory: &str, affected: Value| {
+        let mut record = record("X-1", 1, "", "", json!({}));
+        record["affected"] = affected;
+        crate::osv::record(directory, &record.to_string()).unwrap()
+    };
+    let both =
+        read("Maven", json!([entry("Maven", "low", "1"), entry("Maven:https://example.org/", "high", "2")]));
+    let both =
+        both.iter().map(|it| format!("{} {} {:?}", it.ecosystem, it.stated_severity, it.versions.listed));
+    assert_eq!(Vec::from_iter(both), [r#"Maven low ["1"]"#, r#"Maven high ["2"]"#]);
+
+    let mut custom = entry("Debian:12", "low", "7");
+    custom["ranges"] = json!([{ "type": "SEMVER", "events": [{ "introduced": "0" }] }]);
+    let fixed = json!([{ "introduced": "0" }, { "fixed": "2.1.0" }]);
+    custom["ecosystem_specific"] = json!({ "custom_ranges": [{ "type": "ECOSYSTEM", "events": fixed }] });
+    assert_eq!(
+        json!(read("Debian", json!([custom]))[0].versions),
+        json!({ "listed": ["7"], "ranges": [fixed] })
+    );
+}
+
+#[tokio::test]
+async fn a_record_that_applies_only_in_part_is_listed_and_fails_no_sync() {
+    let mut world = World::start().await;
+    for (day, events) in [
+        (1, json!([{ "fixed": "2.0.0" }])),
+        (2, json!([{ "introduced": "0", "fixed": "0.11.82.1218" }])),
+        (3, json!([{ "introduced": "0" }, { "mended": "2.0.0" }])),
+    ] {
+        let mut record = record(&format!("GO-{day}"), day, "Go", "a", json!({}));
+        record["affected"][0]["ranges"] = json!([{ "type": "SEMVER", "events": events }]);
+        world.publish("Go", &record);
+    }
+    let source = world.add().await.unwrap();
+    assert_eq!((source.failures.len(), world.in_force("Go").await.len()), (0, 3));
+    assert_eq!(
+        source.directories["Go"].partial_records,
+        [
+            "GO-3: its event `mended` cannot be read",
+            "GO-2: 0.11.82.1218 is no semantic version, so only its leading numbers count",
+            "GO-1: a range lacks `introduced`, so it begins with the first version",
+        ]
+    );
+}
+
+#[tokio::test]
+async fn a_record_that_moves_to_another_directory_leaves_the_first() {
+    let mut world = World::start().await;
+    world.publish("npm", &record("MAL-1", 1, "npm", "a", json!({})));
+    world.add().await.unwrap();
+    world.lists.remove("npm");
+    world.publish("npm", &record("MAL-2", 1, "npm", "b", json!({})));
+    world.publish("PyPI", &record("MAL-1", 2, "PyPI", "a", json!({})));
+    world.sync().await;
+    assert_eq!(world.in_force("npm").await, ["MAL-2 b malware"]);
+    assert_eq!(world.in_force("PyPI").await, ["MAL-1 a malware"]);
+}
+
+#[tokio::test]
+async fn records_that_an_earlier_release_has_read_are_read_once_more() {
+    let mut world = World::start().await;
+    world.publish("npm", &record("MAL-1", 1, "npm", "a", json!({})));
+    let source = world.add().await.unwrap();
+    let name = "osv".parse().unwrap();
+    let stored = world.store.read(&name).await.unwrap().unwrap();
+    let earlier = Source { reader: 0, ..source };
+    world.store.replace(&name, Some(stored.manifest), &earlier, stored.layers).await.unwrap();
+    for expected in [2, 2] {
+        world.sync().await;
+        assert_eq!(world.upstream.count("npm/MAL-1.json"), expected);
+    }
 }

@@ -134,6 +134,10 @@ impl Format for Cargo {
             .collect())
     }
 
+    fn yanked(&self, file: &File, _: Option<&str>) -> Result<Option<File>> {
+        index::yanked(file).map(Some)
+    }
+
     fn upstream_index(&self, index: &str, upstream: &Upstream) -> Result<Vec<File>> {
         upstream::files(Name::parse(index)?, upstream)
     }

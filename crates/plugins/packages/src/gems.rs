@@ -161,6 +161,15 @@ impl Format for Gems {
         upstream::created(file, upstream)
     }
 
+    fn outdate(&self, entry: &mut File) -> Result<()> {
+        compact::outdate(entry)
+    }
+
+    /// Bundler's lock files have no URLs, and the protocol cannot list a version as yanked.
+    fn relists_in_snapshots(&self) -> bool {
+        true
+    }
+
     /// An index need not state checksums.
     fn verify(&self, _: &File, content: &mut fs::File) -> Result<Option<Listing>> {
         let size = content.metadata()?.len();

@@ -150,6 +150,12 @@ impl Format for Maven {
         Ok(upstream.find(head(&file.name))?.and_then(|found| found.last_modified))
     }
 
+    /// Placeholders for sources and documentation may be empty.
+    fn needs_content(&self, file: &File) -> bool {
+        let has = |endings: &[&str]| endings.iter().any(|ending| file.name.ends_with(ending));
+        has(&[".pom", ".module", ".jar", ".war", ".aar"]) && !has(&["-sources.jar", "-javadoc.jar"])
+    }
+
     /// What has its checksum passes as it is: builds depend on old files that we would refuse as uploads.
     fn verify(&self, file: &File, body: &mut fs::File) -> Result<Option<Listing>> {
         if file.facts.parse::<Value>()?.get("unverified").is_some()

@@ -15,8 +15,8 @@ use std::fs;
 
 use gossamer_format::multipart::{self, Part};
 use gossamer_format::{
-    About, Audited, Changes, Description, Document, Download, Error, File, Format, Index, Listing, Lookup,
-    Mark, Order, Request, Result, Route, Source, Target, Upload, Upstream,
+    About, Audited, Changes, Description, Document, Download, Error, Facts, File, Format, Index, Listing,
+    Lookup, Mark, Order, Request, Result, Route, Source, Target, Upload, Upstream,
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -62,7 +62,11 @@ impl Format for Nuget {
             }
             ("GET", ["v3", "vulnerabilities", "index.json" | "base.json"]) => Ok(Target::Relay),
             ("GET", ["v3", "search"]) => {
-                Ok(Target::Index(Lookup::new("", json!(View::Search(Query::of(request)?)), None)))
+                let query = Query::of(request)?;
+                let searched = query.names();
+                let mut lookup = Lookup::new("", json!(View::Search(query)), None);
+                lookup.searched = Some(searched);
+                Ok(Target::Index(lookup))
             }
             ("GET", ["v3", "content", id, "index.json"]) => lookup(id, View::Versions),
             ("GET", ["v3", "registration", id, "index.json"]) => lookup(id, View::Registration),
@@ -97,6 +101,11 @@ impl Format for Nuget {
         false
     }
 
+    /// `dotnet nuget push --skip-duplicate`.
+    fn skips_conflicts(&self) -> bool {
+        true
+    }
+
     fn reinspect(&self, file: File, content: &mut fs::File) -> Result<File> {
         if !is_package(&file) {
             return Ok(file);
@@ -124,6 +133,23 @@ impl Format for Nuget {
 
     fn upstream_index(&self, id: &str, upstream: &Upstream) -> Result<Vec<File>> {
         upstream::files(id, upstream)
+    }
+
+    fn upstream_search(&self, view: &Value, upstream: &Upstream) -> Result<Vec<File>> {
+        let View::Search(query) = View::deserialize(view)? else { return Ok(Vec::new()) };
+        upstream::search(&query, upstream)
+    }
+
+    /// A floating version also resolves to one that is unlisted, so a refused one is left out.
+    fn yanked(&self, file: &File, refusal: Option<&str>) -> Result<Option<File>> {
+        if refusal.is_some() {
+            return Ok(None);
+        }
+        let mut unlisted = file.clone();
+        if is_package(file) {
+            unlisted.facts = Facts::new(&Metadata { yanked: true, ..Metadata::of(file) })?;
+        }
+        Ok(Some(unlisted))
     }
 
     fn upstream_time(&self, file: &File, upstream: &Upstream) -> Result<Option<OffsetDateTime>> {
@@ -185,5 +211,8 @@ fn segments(request: &Request) -> Vec<&str> {
 
 fn lookup(id: &str, view: View) -> Result<Target> {
     let id = names::id(id).map_err(|error| Error::new(404, error))?;
-    Ok(Target::Index(Lookup::new(&id, json!(view), Some(id.clone()))))
+    let mut lookup = Lookup::new(&id, json!(view), Some(id.clone()));
+    // `dotnet list package --vulnerable` reads them there.
+    lookup.is_audited = matches!(view, View::Registration);
+    Ok(Target::Index(lookup))
 }

@@ -14,6 +14,7 @@ mod nuget;
 mod orders;
 mod outages;
 mod publishing;
+mod withdrawn;
 mod withholding;
 
 use std::marker::PhantomData;

@@ -75,12 +75,17 @@ pub(crate) async fn inspect(
 
 /// What a stored distribution, or its file of metadata, says of itself.
 pub(crate) fn about(name: &str, file: &mut File) -> gossamer_format::Result<gossamer_format::About> {
-    use gossamer_format::Error;
     if name.ends_with(".metadata") {
         return facts::about(gossamer_format::xml::decode(file)?.as_bytes());
     }
+    facts::about(&metadata_of(name, file)?)
+}
+
+/// The metadata in a stored distribution.
+pub(crate) fn metadata_of(name: &str, file: &File) -> gossamer_format::Result<Vec<u8>> {
+    use gossamer_format::Error;
     let name: FileName = name.parse().map_err(Error::invalid)?;
-    facts::about(&metadata_in(file, file.metadata()?.len(), &name).map_err(Error::invalid)?)
+    metadata_in(file, file.metadata()?.len(), &name).map_err(Error::invalid)
 }
 
 fn metadata_in(file: &File, size: u64, name: &FileName) -> Result<Vec<u8>, Flaw> {

@@ -15,9 +15,9 @@ use tokio::sync::OnceCell;
 
 use crate::catalog;
 use crate::config::{Config, Desired};
-use crate::homes;
 use crate::program::Program;
 use crate::workload::Workload;
+use crate::{homes, variables};
 
 /// The options of `gossamer plugin run` and `gossamer sidecar` that name something private.
 const OPTIONS: [&str; 3] = ["--data", "--join-file", "--drivers"];
@@ -48,6 +48,9 @@ pub(crate) struct Keys {
     /// Further files and directories to hide from confined processes, and from the jobs on this machine. Example:
     /// `["/srv/backups"]`.
     hide: Vec<PathBuf>,
+    /// Gives the bundled plugins other than `jobs` the agent's `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`,
+    /// unless their manifests have such a variable. `gossamer init` turns this on.
+    share_proxy: bool,
     process: Vec<ProcessKeys>,
 }
 
@@ -70,6 +73,8 @@ pub(crate) struct Rules {
     named_by_added: BTreeSet<PathBuf>,
     /// By the names of the processes that are confined.
     grants: BTreeMap<String, Grant>,
+    /// The processes that get the agent's variables about proxies.
+    pub(crate) proxied: BTreeSet<String>,
 }
 
 /// What a process has besides its home.
@@ -109,7 +114,7 @@ pub(crate) struct RunConfinement {
 // === impl Keys ===
 
 impl Keys {
-    pub(crate) const TOP: [&str; 4] = ["catalog_plugins", "name", "confine", "hide"];
+    pub(crate) const TOP: [&str; 5] = ["catalog_plugins", "name", "confine", "hide", "share_proxy"];
     pub(crate) const OF_PROCESS: [&str; 2] = ["confine", "expose"];
 
     /// The agent's own keys, for a process that has none.
@@ -174,6 +179,10 @@ impl Rules {
                 grant.mentioned.extend(drivers.programs());
             }
             grant.given.extend(own.expose.iter().cloned());
+            if keys.share_proxy && variables::takes_proxy(&workload.manifest) {
+                desired.revise(&process.name, "proxied");
+                rules.proxied.insert(process.name.clone());
+            }
             if own.confine.unwrap_or(keys.confine) {
                 desired.revise(&process.name, &format!("confined {:?} {:?}", keys.hide, own.expose));
                 rules.grants.insert(process.name.clone(), grant);
@@ -250,6 +259,7 @@ impl Rules {
         self.private.protected.extend(other.private.protected.iter().cloned());
         self.named_by_added.extend(other.named_by_added.iter().cloned());
         self.grants.extend(other.grants.clone());
+        self.proxied.extend(other.proxied.iter().cloned());
     }
 
     /// Tells the other nodes of this machine, whether or not this agent confines anything. Blocks.
@@ -307,7 +317,7 @@ fn program_files(words: &[&str], file: impl Fn(&str) -> Option<PathBuf>) -> BTre
     file(program).into_iter().chain(script).collect()
 }
 
-fn text(argument: &Argument) -> Option<&str> {
+pub(crate) fn text(argument: &Argument) -> Option<&str> {
     match argument {
         Argument::Text(text) => Some(text),
         Argument::Parameter(_) => None,

@@ -86,6 +86,8 @@ pub(crate) struct Run {
     /// The home of the run that serves while this one starts.
     pub(crate) beside: Option<PathBuf>,
     pub(crate) confinement: Option<RunConfinement>,
+    /// Whether it gets the agent's variables about proxies.
+    pub(crate) is_proxied: bool,
     /// When the seat is restarted. A sidecar keeps to this when it restarts its program itself.
     pub(crate) restart: Restart,
     /// What the catalog has for its process, by the names that the manifest uses.
@@ -113,6 +115,7 @@ impl Run {
             home,
             beside: None,
             confinement: None,
+            is_proxied: false,
             restart: Restart::default(),
             secrets: BTreeMap::new(),
             notify,
@@ -173,6 +176,9 @@ impl Run {
         }
         if workload.claim.is_some() {
             variables::pass_on(&mut task, self.context.mesh.is_wanted());
+        }
+        if self.is_proxied {
+            variables::pass_proxy(&mut task);
         }
         if workload.sidecar.is_some() {
             let (name, value) = restart_variable(self.restart);

@@ -1,9 +1,10 @@
 //! Which of the agent's own variables its plugins get, and which only seem to apply to them.
 
-use gossamer_drivers::{Secret, Task};
+use gossamer_drivers::{Manifest, Secret, Task};
 use gossamer_wire::Finding;
 
-use crate::config::Desired;
+use crate::config::Loaded;
+use crate::confinement::text;
 
 /// Besides those of OpenTelemetry.
 const PASSED: [&str; 3] = ["DOCKER_HOST", "CONTAINER_HOST", "GOSSAMER_EGRESS_ALLOW"];
@@ -19,6 +20,25 @@ const OF_PLUGINS: [&str; 8] = [
     "HTTP_PROXY",
     "HTTPS_PROXY",
 ];
+
+/// In either case.
+const OF_PROXIES: [&str; 4] = ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"];
+
+/// Whether it runs a bundled plugin, and names no proxy itself. The address of a proxy may have a password, which is not
+/// for the programs of others, or for jobs.
+pub(crate) fn takes_proxy(manifest: &Manifest) -> bool {
+    let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
+    let is_bundled = matches!(words.as_slice(), [_, "plugin", "run", name, ..] if *name != "jobs");
+    is_bundled && !names(manifest).any(|name| name != "NO_PROXY" && OF_PROXIES.contains(&name.as_str()))
+}
+
+pub(crate) fn pass_proxy(task: &mut Task) {
+    for (name, value) in own().filter(|(name, _)| OF_PROXIES.contains(&name.to_ascii_uppercase().as_str())) {
+        if !task.environment.keys().any(|set| set.eq_ignore_ascii_case(&name)) {
+            task.credentials.entry(name).or_insert(Secret::new(value));
+        }
+    }
+}
 
 /// Adds what the manifest does not set; as secrets, because headers may have a key. The plugin keeps its own name.
 pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
@@ -39,23 +59,54 @@ pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
 }
 
 /// Names the settings of plugins that the agent has and no manifest does.
-pub(crate) fn ignored(desired: &Desired) -> Option<Finding> {
-    let manifests = || desired.workloads.values().map(|workload| &workload.manifest);
-    let set =
-        manifests().flat_map(|manifest| &manifest.environment).map(|variable| variable.name.to_string());
-    let secret = manifests().flat_map(|manifest| &manifest.credentials).map(|secret| secret.name.to_string());
-    let set: Vec<_> = set.chain(secret).map(|name| name.to_ascii_uppercase()).collect();
+pub(crate) fn ignored(Loaded { desired, rules, .. }: &Loaded) -> Option<Finding> {
+    let mut set: Vec<_> = desired.workloads.values().flat_map(|workload| names(&workload.manifest)).collect();
+    if !rules.proxied.is_empty() {
+        set.extend(OF_PROXIES.map(str::to_owned));
+    }
     let is_ignored =
         |name: String| OF_PLUGINS.iter().any(|known| name.starts_with(known)) && !set.contains(&name);
     let ignored = own().filter(|(name, value)| !value.is_empty() && is_ignored(name.to_ascii_uppercase()));
     let evidence: Vec<_> =
         ignored.map(|(name, _)| format!("the agent has {name}, and its plugins do not")).collect();
-    let advice = "Set it in the `environment` of the manifest of each plugin that needs it, and run `gossamer agent upgrade`.";
+    let advice = "Set it in the `environment` of the manifest of each plugin that needs it, and run `gossamer agent upgrade`. \
+        For a proxy, `share_proxy = true` in agent.toml is enough.";
     // Warning `setting-ignored`: An agent has an environment variable that is meant for plugins, and its plugins do not
     // get it. Set the variable in their manifests.
     (!evidence.is_empty()).then(|| Finding::new("setting-ignored", evidence, advice))
 }
 
+/// Of the variables that it sets, in upper case.
+fn names(manifest: &Manifest) -> impl Iterator<Item = String> {
+    let plain = manifest.environment.iter().map(|variable| variable.name.to_string());
+    let secret = manifest.credentials.iter().map(|secret| secret.name.to_string());
+    plain.chain(secret).map(|name| name.to_ascii_uppercase())
+}
+
 fn own() -> impl Iterator<Item = (String, String)> {
     std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_bundled_plugin_without_a_proxy_of_its_own_takes_that_of_the_agent() {
+        for (command, variable, expected) in [
+            ("gossamer plugin run npm", "RUST_LOG", true),
+            ("gossamer plugin run npm", "NO_PROXY", true),
+            ("gossamer plugin run npm", "https_proxy", false),
+            ("gossamer plugin run jobs", "RUST_LOG", false),
+            ("python3 main.py", "RUST_LOG", false),
+        ] {
+            let words = Vec::from_iter(command.split(' '));
+            let manifest =
+                json!({ "name": "a", "command": words, "environment": [{ "name": variable, "value": "a" }] });
+            let manifest = Manifest::from_json(&manifest.to_string()).unwrap().manifest;
+            assert_eq!(takes_proxy(&manifest), expected, "{command} {variable}");
+        }
+    }
 }

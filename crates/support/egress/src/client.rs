@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION};
 use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
-use url::Url;
+use url::{Origin, Url};
 
 use crate::leases::Leases;
 use crate::netrc::Netrc;
@@ -52,6 +52,8 @@ pub struct Client {
     pub(crate) uploads: Routes,
     pub(crate) limits: RateLimits,
     upstream: Option<Box<Url>>,
+    /// The upstream whose answers have named the URLs.
+    source: Option<Origin>,
     /// Whether an index has named the host, and not a user.
     pub(crate) is_linked: bool,
     pub(crate) leases: Option<Arc<Leases>>,
@@ -119,6 +121,7 @@ impl Client {
             uploads,
             limits: RateLimits::default(),
             upstream: None,
+            source: None,
             is_linked: false,
             leases: None,
             own: None,
@@ -152,6 +155,7 @@ impl Client {
         client.uploads.settings.repository = Some(repository.into());
         if let Some(own) = &mut client.own {
             own.routes.settings.repository = Some(repository.into());
+            own.onward.settings.repository = Some(repository.into());
         }
         client
     }
@@ -161,6 +165,19 @@ impl Client {
     #[must_use]
     pub fn for_upstream(self, url: &Url) -> Self {
         Self { upstream: Some(Box::new(url.clone())), ..self }
+    }
+
+    /// The same client for the URLs that this upstream names, unless it has one already. The networks that are allowed
+    /// for the upstream hold for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_links_of(mut self, upstream: &Url) -> Self {
+        self.source.get_or_insert_with(|| upstream.origin());
+        self
+    }
+
+    fn source_of(&self, url: &Url) -> Origin {
+        self.source.clone().unwrap_or_else(|| url.origin())
     }
 
     /// The same client for a registry that an index names. That gets its own login and tokens, but no default login.
@@ -176,7 +193,7 @@ impl Client {
             // Only `send` knows the repository's leave.
             check_literal(&Guard::open(), url)?;
         } else {
-            check_literal(&self.routes_to(url).guard, url)?;
+            check_literal(&self.routes_to(url, &self.source_of(url)).guard, url)?;
         }
         Ok(self.http.request(method, url.clone()))
     }
@@ -190,11 +207,17 @@ impl Client {
     pub async fn send(&self, request: RequestBuilder) -> Result<Response, SendError> {
         let request = built(request.build())?;
         let first = self.upstream.as_deref().unwrap_or(request.url()).clone();
+        let source = self.source_of(&first);
         let client = self.current().await?;
-        Box::pin(client.send_from(first, request)).await
+        Box::pin(client.send_from(first, &source, request)).await
     }
 
-    async fn send_from(&self, first: Url, mut request: Request) -> Result<Response, SendError> {
+    async fn send_from(
+        &self,
+        first: Url,
+        source: &Origin,
+        mut request: Request,
+    ) -> Result<Response, SendError> {
         let netrc = self.routes.settings.netrc().await?;
         for _ in 0..=REDIRECTS_MAX {
             let url = request.url().clone();
@@ -213,7 +236,7 @@ impl Client {
             } else {
                 self.choose(&netrc, url.host_str().unwrap_or_default(), is_first)
             };
-            let answer = self.send_once(request, credentials).await?;
+            let answer = self.send_once(request, source, credentials).await?;
             let Some((mut next, target)) = next.zip(target(&answer)) else { return Ok(answer) };
             let keeps_method =
                 [StatusCode::TEMPORARY_REDIRECT, StatusCode::PERMANENT_REDIRECT].contains(&answer.status());
@@ -226,15 +249,29 @@ impl Client {
         Err(SendError::answer(&first, "too many redirects"))
     }
 
-    async fn send_once(&self, mut request: Request, credentials: Credentials) -> Result<Response, SendError> {
+    async fn send_once(
+        &self,
+        mut request: Request,
+        source: &Origin,
+        credentials: Credentials,
+    ) -> Result<Response, SendError> {
         let url = request.url().clone();
-        let routes = self.routes_to(&url);
-        routes.check(&url).await?;
+        let routes = self.routes_to(&url, source);
+        let is_of_team = routes.settings.is_of_team;
+        match routes.check(&url).await {
+            Err(SendError::Request(RequestError::Forbidden(forbidden))) if is_of_team => {
+                return Err(forbidden_to_team(&url, forbidden));
+            }
+            checked => checked?,
+        }
         let certificate = routes.settings.withheld_certificate(&url);
-        // A server that wants a client certificate ends the connection rather than answer.
-        let lost = |error| match &certificate {
-            Some(withheld) => SendError::connection(&url, format!("{} ({withheld})", why_lost(&error))),
-            None => SendError::lost(&url, &error),
+        let lost = |error| match (forbidden_in(&error).filter(|_| is_of_team), &certificate) {
+            (Some(forbidden), _) => forbidden_to_team(&url, forbidden),
+            // A server that wants a client certificate ends the connection rather than answer.
+            (None, Some(withheld)) => {
+                SendError::connection(&url, format!("{} ({withheld})", why_lost(&error)))
+            }
+            (None, None) => SendError::lost(&url, &error),
         };
         let size =
             request.headers().get(CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse::<u64>().ok());
@@ -356,6 +393,19 @@ impl SendError {
     pub fn may_pass(&self) -> bool {
         matches!(self, Self::Connection { reason, .. } if !LASTING.iter().any(|words| reason.contains(words)))
     }
+}
+
+fn forbidden_in(error: &reqwest::Error) -> Option<Forbidden> {
+    let mut causes =
+        std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |cause| cause.source());
+    causes.find_map(|cause| cause.downcast_ref().copied())
+}
+
+/// The usual advice names a variable that may be set, and does not count here.
+fn forbidden_to_team(url: &Url, Forbidden { address, kind }: Forbidden) -> SendError {
+    let advice = "GOSSAMER_EGRESS_ALLOW does not hold for teams, so an administrator must give this repository the \
+        network with --upstream-allow";
+    SendError::connection(url, format!("{address} is {kind}; {advice}"))
 }
 
 fn why_lost(error: &reqwest::Error) -> String {

@@ -25,7 +25,7 @@ pub struct OwnSettings {
     pub upstream: Option<OwnUpstream>,
 }
 
-/// All of it holds only for the scheme, host and port of `url`. Certificates and keys are in PEM.
+/// All of it holds only for the scheme, host and port of `url`, and `allow` also for where that leads. Certificates and keys are in PEM.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 #[doc(hidden)]
@@ -46,6 +46,8 @@ pub(crate) struct OwnRoute {
     pub(crate) origin: Origin,
     pub(crate) authorization: Option<HeaderValue>,
     pub(crate) routes: Routes,
+    /// For its redirects and links to other origins, which get only the allowed networks.
+    pub(crate) onward: Routes,
 }
 
 // === impl Client ===
@@ -65,13 +67,18 @@ impl Client {
         Ok(client)
     }
 
-    /// The only way by which a request gets anything of a repository's own.
+    /// The only way by which a request gets a repository's own login.
     pub(crate) fn own_for(&self, url: &Url) -> Option<&OwnRoute> {
         self.own.as_deref().filter(|own| own.origin == url.origin())
     }
 
-    pub(crate) fn routes_to(&self, url: &Url) -> &Routes {
-        self.own_for(url).map_or(&self.routes, |own| &own.routes)
+    /// `source` is the upstream that has led to the URL, or the URL's own origin.
+    pub(crate) fn routes_to(&self, url: &Url, source: &Origin) -> &Routes {
+        match self.own.as_deref() {
+            Some(own) if own.origin == url.origin() => &own.routes,
+            Some(own) if own.origin == *source => &own.onward,
+            Some(_) | None => &self.routes,
+        }
     }
 }
 
@@ -97,6 +104,7 @@ impl OwnUpstream {
         let url: Url = self.url.parse().map_err(|_| "the URL must begin with https:// or http://")?;
         let mut routes = common.with_own_connections();
         routes.guard = routes.guard.and_networks(networks(&self.allow)?);
+        let onward = routes.with_own_connections();
         for (name, pem) in [("authority", &self.authority), ("client_certificate", &self.client_certificate)]
         {
             let Some(pem) = pem else { continue };
@@ -113,7 +121,7 @@ impl OwnUpstream {
         let settings = routes.settings.with_own_certificates(&url, trust, self.identity()?);
         routes.settings =
             settings.map_err(|_| "this machine trusts no authority: add --upstream-authority")?;
-        Ok(OwnRoute { origin: url.origin(), authorization: self.header()?, routes })
+        Ok(OwnRoute { origin: url.origin(), authorization: self.header()?, routes, onward })
     }
 
     fn identity(&self) -> Result<Option<rustls::sign::CertifiedKey>, &'static str> {

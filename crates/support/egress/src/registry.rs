@@ -71,7 +71,7 @@ impl RemoteRegistry {
     pub fn new(client: Client, base: Url, credentials: Option<String>) -> Self {
         let credentials = Arc::new(Mutex::new(credentials));
         Self {
-            client,
+            client: client.for_links_of(&base),
             base,
             credentials,
             credentials_file: None,

@@ -44,7 +44,7 @@ impl Client {
         let guard = match allow.map(networks) {
             Some(Ok(networks)) => client.routes.guard.clone().and_networks(networks),
             Some(Err(mistake)) => return Ok(Some(mistake)),
-            None => client.routes_to(url).guard.clone(),
+            None => client.routes_to(url, &url.origin()).guard.clone(),
         };
         Ok(check_literal(&guard, url).err().map(|error| of_error(&error.into())))
     }

@@ -19,7 +19,7 @@ impl Client {
         let invalid = |_| SendError::Connection { host: host.to_owned(), reason: "invalid host".to_owned() };
         let url: Url = format!("https://{host}:{port}").parse().map_err(invalid)?;
         let client = self.current().await?;
-        client.routes_to(&url).check(&url).await?;
+        client.routes_to(&url, &url.origin()).check(&url).await?;
         let authority = format!("{}:{port}", url.host_str().unwrap_or_default());
         let connected = timeout(2 * CONNECT_MAX, client.dial(&url, &authority)).await;
         let connected = connected.unwrap_or_else(|_| Err(io::Error::other("no answer in time")));
@@ -32,7 +32,7 @@ impl Client {
         let Some(proxy) = self.routes.settings.proxy(url) else {
             let mut refused = io::Error::other("it has no address");
             for address in lookup_host(authority).await? {
-                refused = match self.routes_to(url).guard.check(address.ip()) {
+                refused = match self.routes_to(url, &url.origin()).guard.check(address.ip()) {
                     Err(forbidden) => io::Error::other(forbidden),
                     Ok(()) => match timeout(CONNECT_MAX, TcpStream::connect(address)).await {
                         Ok(Ok(stream)) => return Ok(stream),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Severity, Versions};
+use crate::{Severity, Versions, ecosystems};
 
 /// What one record says about one package. Its JSON is a stored format, in which `package` and `ecosystem` come first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +27,9 @@ pub struct Advisory {
     pub upstream: Vec<String>,
     pub stated_severity: Severity,
     pub stated_aliases: Vec<String>,
+    /// Why the record applies only in part, or not as it was written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub defect: Option<String>,
 }
 
 /// An advisory that applies to a version, or an entry in an image's scan.
@@ -56,6 +59,11 @@ impl Advisory {
             summary: summary.clone(),
             fixed,
         }
+    }
+
+    /// Whether it is for this ecosystem. One for `Debian` is for each release.
+    pub fn is_for(&self, ecosystem: &str) -> bool {
+        self.ecosystem == ecosystem || self.ecosystem == ecosystems::directory(ecosystem)
     }
 
     /// Where people can read it.

@@ -17,6 +17,7 @@ const VERSIONS_BYTES_MAX: usize = 2048;
 pub struct Block {
     /// Such as `npm`.
     pub format: String,
+    /// A `*` in it matches any text, as in `@evil/*`.
     pub package: String,
     /// Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all.
     pub versions: String,

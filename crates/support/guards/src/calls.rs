@@ -1,5 +1,6 @@
 //! What cores and formats ask each other about guards, as JSON in a POST.
 
+use gossamer_oci::{Digest, RepositoryName};
 use serde::{Deserialize, Serialize};
 
 use crate::{Order, Verdict, Versions};
@@ -9,6 +10,15 @@ pub const VERDICTS_PATH: &str = "/gossamer/v1/verdicts";
 
 /// At a core: from an [`AdvisoryQuery`] to a list of advisories, or null if no source covers the ecosystem.
 pub const ADVISORIES_PATH: &str = "/gossamer/v1/advisories";
+
+/// At a core: from a [`HidingQuery`] to a [`Hiding`](crate::hiding::Hiding).
+pub const HIDING_PATH: &str = "/gossamer/v1/hiding";
+
+/// At a core: from a [`DownloadQuery`] to null, or to what the client would get once the file is stored: [`Refused`].
+pub const DOWNLOAD_PATH: &str = "/gossamer/v1/download";
+
+/// In a download that a core forwards, if indexes leave refused versions out. Its value changes when those can change.
+pub const STATE_HEADER: &str = "gossamer-guards";
 
 /// Of each of these bodies.
 pub const BYTES_MAX: usize = 64 << 20;
@@ -32,6 +42,36 @@ pub struct AdvisoryQuery {
     pub ecosystem: String,
     /// None for all.
     pub packages: Option<Vec<String>>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct HidingQuery {
+    /// Where the fetched files of these packages are stored.
+    pub part: RepositoryName,
+    /// The header by which the core has named the client and the repository of its request.
+    pub delegation: String,
+    pub packages: Vec<String>,
+}
+
+/// About a file of an upstream that is not fetched yet.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DownloadQuery {
+    /// Where it would be stored.
+    pub part: RepositoryName,
+    /// As in a [`HidingQuery`].
+    pub delegation: String,
+    pub package: String,
+    pub version: String,
+    pub file: String,
+    /// If the index states it.
+    pub digest: Option<Digest>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Refused {
+    pub status: u16,
+    pub code: String,
+    pub reason: String,
 }
 
 impl VerdictQuery {

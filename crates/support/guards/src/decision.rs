@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
-use crate::{ActiveGuard, Block, Flaw, IMAGE, Scan, Severity, Waiver, ecosystems};
+use crate::{ActiveGuard, Block, Flaw, IMAGE, Scan, Severity, Waiver};
 
 /// Maven and apt show only a status line, which has no room for more.
 const NAMED_MAX: usize = 2;
@@ -33,6 +33,19 @@ pub struct Evidence {
     pub signers: BTreeSet<String>,
     /// The newest by each key. None for what cannot be scanned.
     pub scans: Option<BTreeMap<String, Arc<Scan>>>,
+    pub fix: Fix,
+}
+
+/// What a reason says about fixes.
+#[derive(Clone, Debug, Default)]
+pub enum Fix {
+    /// The first version without each flaw, which may have others.
+    #[default]
+    OfEachFlaw,
+    /// This later version passes all guards.
+    Passing(String),
+    NonePasses,
+    Unnamed,
 }
 
 /// What a download gets, the mildest first.
@@ -115,8 +128,10 @@ impl Evidence {
         let status_of = |flaw: &Flaw| {
             let is_in =
                 |severities: &BTreeSet<Severity>| severities.iter().any(|it| it.includes(flaw.severity));
+            let is_spared = guard.only_fixed && flaw.fixed.is_none() && flaw.severity != Severity::Malware;
             match (is_in(&guard.refuse), is_in(&guard.report)) {
                 (false, false) => Status::Allowed,
+                _ if is_spared => Status::Allowed,
                 _ if is_waived(flaw) => Status::Waived,
                 (false, true) => Status::Reported,
                 (true, _) => Status::Refused,
@@ -157,14 +172,11 @@ impl Evidence {
         })
     }
 
-    fn is_named_by(&self, Waiver { format, package, version, .. }: &Waiver, flaw: &Flaw) -> bool {
-        let normalised = |name| ecosystems::normalised_in(format, name);
-        let is_meant = |name| {
-            name == package || (format != IMAGE && normalised(String::as_str(name)) == normalised(package))
-        };
+    fn is_named_by(&self, waiver: &Waiver, flaw: &Flaw) -> bool {
+        let Waiver { format, version, .. } = waiver;
         let names = if self.own_flaws.contains(&flaw.id) { 1 } else { self.names.len() };
         *format == self.format
-            && self.names.iter().take(names).any(is_meant)
+            && self.names.iter().take(names).any(|name| waiver.names(name))
             && version.as_ref().is_none_or(|version| self.has_version(version))
     }
 
@@ -176,9 +188,19 @@ impl Evidence {
     }
 
     fn sentence(&self, flaws: &[&Flaw]) -> Option<String> {
-        let mut named: Vec<_> = flaws.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+        let mut named: Vec<_> = flaws.iter().take(NAMED_MAX).map(|flaw| self.described(flaw)).collect();
         named.extend((flaws.len() > NAMED_MAX).then(|| format!("and {} more", flaws.len() - NAMED_MAX)));
         (!flaws.is_empty()).then(|| format!("{} has {}", self.label(), named.join(", ")))
+    }
+
+    fn described(&self, flaw: &Flaw) -> String {
+        let Flaw { id, severity, fixed, .. } = flaw;
+        match (&self.fix, fixed) {
+            (Fix::Passing(version), _) => format!("{id} ({severity}, fixed in {version})"),
+            (Fix::NonePasses, Some(_)) => format!("{id} ({severity}, no fix passes the guards)"),
+            (Fix::Unnamed, _) => format!("{id} ({severity})"),
+            (Fix::NonePasses | Fix::OfEachFlaw, _) => flaw.to_string(),
+        }
     }
 
     fn not_judged(&self, cause: &str) -> String {

@@ -8,7 +8,8 @@ use crate::{ActiveGuard, Block, Severity, Versions, ecosystems};
 /// The advisories by which some guards refuse a repository's packages.
 #[derive(Default)]
 struct Demands<'a> {
-    severities: BTreeSet<Severity>,
+    /// Each with whether it holds only for what has a fix.
+    severities: BTreeSet<(Severity, bool)>,
     ecosystems: BTreeSet<&'a str>,
     also_published: bool,
 }
@@ -41,7 +42,10 @@ impl<'a> Demands<'a> {
         let mut demands = Self::default();
         demands.ecosystems.extend(ecosystems::of_format(format));
         for active in guards {
-            demands.severities.extend(&active.guard.refuse);
+            let only_fixed = |severity| active.guard.only_fixed && severity != Severity::Malware;
+            demands
+                .severities
+                .extend(active.guard.refuse.iter().map(|severity| (*severity, only_fixed(*severity))));
             demands.ecosystems.extend(active.guard.ecosystems.iter().map(String::as_str));
             demands.also_published |= active.guard.also_published;
         }
@@ -49,7 +53,13 @@ impl<'a> Demands<'a> {
     }
 
     fn include(&self, other: &Self) -> bool {
-        let is_refused = |wanted: &Severity| self.severities.iter().any(|own| own.includes(*wanted));
+        let is_refused = |&(wanted, only_fixed): &(Severity, bool)| {
+            let suffices =
+                |spares_unfixed: bool| !spares_unfixed || only_fixed || wanted == Severity::Malware;
+            self.severities
+                .iter()
+                .any(|(own, spares_unfixed)| own.includes(wanted) && suffices(*spares_unfixed))
+        };
         other.severities.iter().all(is_refused)
             && other.ecosystems.is_subset(&self.ecosystems)
             && (self.also_published || !other.also_published)

@@ -1,5 +1,7 @@
 //! How formats relate to OSV's ecosystems, and what cores must know of them while no plugin runs.
 
+use gossamer_wildcard::Syntax;
+
 /// The formats whose public packages all belong to one ecosystem.
 pub const OF_FORMATS: [(&str, &str); 7] = [
     ("cargo", "crates.io"),
@@ -41,6 +43,27 @@ pub fn normalised_in(format: &str, package: &str) -> String {
     normalised(of_format(format).unwrap_or_default(), package)
 }
 
+/// Whether a name, in which `*` matches any text, means this package.
+pub fn names_package(format: &str, pattern: &str, package: &str) -> bool {
+    Syntax::Name.matches(&normalised_in(format, pattern), &normalised_in(format, package))
+}
+
+/// Other names under which advisories know a version, each with that version. Go has `stdlib` 1.21.0-rc.2 in
+/// `golang.org/toolchain` v0.0.1-go1.21rc2.linux-amd64.
+pub fn other_names(format: &str, package: &str, version: &str) -> Vec<(&'static str, String)> {
+    let of_toolchain =
+        version.strip_prefix("v0.0.1-go").filter(|_| (format, package) == ("go", "golang.org/toolchain"));
+    let Some((release, _platform)) = of_toolchain.and_then(|rest| rest.rsplit_once('.')) else {
+        return Vec::new();
+    };
+    let candidate = ["rc", "beta"].into_iter().find_map(|word| Some((word, release.split_once(word)?)));
+    let version = match candidate {
+        Some((word, (minor, number))) => format!("v{minor}.0-{word}.{number}"),
+        None => format!("v{release}"),
+    };
+    vec![("stdlib", version.clone()), ("toolchain", version)]
+}
+
 pub fn has_packages(format: &str) -> bool {
     !["advisories", "jobs", "mirror", "ostree", "static"].contains(&format)
 }
@@ -77,9 +100,16 @@ pub(crate) fn check_name(format: &str, package: &str) -> Result<(), String> {
         }
         _ => (true, "logger"),
     };
-    let is_plain = unscoped.chars().all(|letter| letter.is_alphanumeric() || "._-+~:/".contains(letter));
-    if fits && is_plain && package.len() <= 512 && !unscoped.split([':', '/']).any(str::is_empty) {
+    let is_plain = unscoped.chars().all(|letter| letter.is_alphanumeric() || "._-+~:/*".contains(letter));
+    // A star can stand for a separator.
+    if (fits || package.contains('*'))
+        && is_plain
+        && package.len() <= 512
+        && !unscoped.split([':', '/']).any(str::is_empty)
+    {
         return Ok(());
     }
-    Err(format!("\"{package:.80}\" is not one name such as {example}; versions follow the name after @"))
+    Err(format!(
+        "\"{package:.80}\" is neither one name such as {example} nor a pattern with *; versions follow the name after @"
+    ))
 }

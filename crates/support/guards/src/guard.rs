@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_oci::Digest;
+use gossamer_wildcard::Syntax;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
@@ -30,6 +31,12 @@ pub struct Guard {
     /// Like `refuse`, but downloads pass and are only reported.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub report: BTreeSet<Severity>,
+    /// Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_fixed: bool,
+    /// Whether indexes leave out the upstream's versions that any guard refuses.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hide_refused: bool,
     /// Whether advisories also apply to what was published or imported here.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub also_published: bool,
@@ -64,7 +71,7 @@ pub struct Guard {
 pub struct Waiver {
     /// Such as `npm`, or `image`.
     pub format: String,
-    /// For images, their repository.
+    /// For images, their repository. A `*` in it matches any text.
     pub package: String,
     /// As a refusal spells it. For an image, its digest with at least 12 digits. By default all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,6 +87,16 @@ pub struct Waiver {
     /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overrides: Option<bool>,
+}
+
+impl Waiver {
+    /// Whether it is for this package, or this repository of images.
+    pub fn names(&self, name: &str) -> bool {
+        if self.format == IMAGE {
+            return Syntax::Name.matches(&self.package, name);
+        }
+        ecosystems::names_package(&self.format, &self.package, name)
+    }
 }
 
 /// How a key is shown: the beginning of what `sha256sum` prints for cosign's file.
@@ -111,6 +128,11 @@ impl Guard {
         self.scope().check()?;
         let reach = self.scope().reach();
         let keys = self.signers.len() + self.scanners.len();
+        let has_indexes = match reach {
+            Reach::Images => false,
+            Reach::Format(format) => ecosystems::has_packages(format) && !["apt", "yum"].contains(&format),
+            Reach::Formats | Reach::Everything => true,
+        };
         if keys > KEYS_MAX || self.ecosystems.len() > ECOSYSTEMS_MAX {
             return Err(format!("it can have {KEYS_MAX} keys and {ECOSYSTEMS_MAX} ecosystems at most"));
         } else if self.signers.union(&self.scanners).any(|key| key.len() > KEY_BYTES_MAX) {
@@ -121,6 +143,10 @@ impl Guard {
             return Err("--ecosystem is only for repositories of one format, such as apt/debian".to_owned());
         } else if self.also_published && reach == Reach::Images {
             return Err("--also-published is only for packages".to_owned());
+        } else if self.hide_refused && !has_indexes {
+            return Err("--hide-refused is only for formats that render an upstream's index".to_owned());
+        } else if self.only_fixed && !self.judges_vulnerabilities() {
+            return Err("--only-fixed needs a severity in --refuse, such as high".to_owned());
         } else if self.report_unsigned && self.signers.is_empty() {
             return Err("`report_unsigned` needs `signers`".to_owned());
         }

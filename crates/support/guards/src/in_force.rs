@@ -3,8 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gossamer_oci::Digest;
+
 use crate::scope::REGISTRY;
 use crate::{Block, Guard, Reach, Scope, Severity, Versions, ecosystems, names_repository};
+
+/// In place of a package, the key of all blocks that have a pattern.
+const PATTERNS: &str = "*";
 
 type ByPackage = BTreeMap<String, Vec<(Block, Versions)>>;
 
@@ -22,6 +27,8 @@ pub struct ActiveGuard {
     pub is_readable: bool,
     /// By format.
     blocks: BTreeMap<String, ByPackage>,
+    /// Differs for guards that do, and is the same at each core.
+    pub fingerprint: Digest,
 }
 
 impl GuardSet {
@@ -65,7 +72,7 @@ impl GuardSet {
 }
 
 impl ActiveGuard {
-    fn new(name: &str, stored: Option<&Guard>, scanners: &BTreeSet<String>) -> Self {
+    pub(crate) fn new(name: &str, stored: Option<&Guard>, scanners: &BTreeSet<String>) -> Self {
         let mut guard = stored.cloned().unwrap_or_else(|| Guard::empty(name));
         if guard.scanners.is_empty() && guard.scope().reach().includes(None) {
             guard.scanners.clone_from(scanners);
@@ -73,22 +80,26 @@ impl ActiveGuard {
         let mut blocks = BTreeMap::<_, ByPackage>::new();
         for block in &guard.blocks {
             let versions = block.parse_versions().unwrap_or_else(|_| Versions::all());
-            let package = ecosystems::normalised_in(&block.format, &block.package);
+            let package = if block.package.contains('*') { PATTERNS } else { &block.package };
+            let package = ecosystems::normalised_in(&block.format, package);
             let of_format = blocks.entry(block.format.clone()).or_default();
             of_format.entry(package).or_default().push((block.clone(), versions));
         }
-        Self { guard, is_readable: stored.is_some(), blocks }
+        let fingerprint = Digest::sha256(serde_json::json!(guard).to_string().as_bytes());
+        Self { guard, is_readable: stored.is_some(), blocks, fingerprint }
     }
 
     pub fn has_blocks(&self, format: &str) -> bool {
         self.blocks.contains_key(format)
     }
 
-    pub fn blocks(&self, format: &str, package: &str) -> &[(Block, Versions)] {
-        let of_format = self.blocks.get(format);
-        of_format
-            .and_then(|all| all.get(&ecosystems::normalised_in(format, package)))
-            .map_or(&[], Vec::as_slice)
+    pub fn blocks(&self, format: &str, package: &str) -> Vec<&(Block, Versions)> {
+        let under = |key: &str| self.blocks.get(format).and_then(|all| all.get(key)).into_iter().flatten();
+        let name = ecosystems::normalised_in(format, package);
+        let by_name = under(&name).filter(|_| name != PATTERNS);
+        let by_pattern =
+            under(PATTERNS).filter(|(block, _)| ecosystems::names_package(format, &block.package, package));
+        by_name.chain(by_pattern).collect()
     }
 
     /// A guard that is also for packages leaves images alone until it has a scanner.

@@ -8,6 +8,7 @@ mod decision;
 mod demands;
 pub mod ecosystems;
 mod guard;
+pub mod hiding;
 mod in_force;
 mod scan;
 mod scope;
@@ -16,10 +17,11 @@ pub mod source;
 #[cfg(test)]
 mod tests;
 mod versions;
+pub mod vulnerabilities;
 
 pub use advisory::{Advisory, Flaw};
 pub use block::Block;
-pub use decision::{Evidence, Objection, Status, objections};
+pub use decision::{Evidence, Fix, Objection, Status, objections};
 pub use demands::refuse_more;
 pub use guard::{Guard, IMAGE, Waiver, key_id};
 pub use in_force::{ActiveGuard, GuardSet};

@@ -48,6 +48,8 @@ pub struct Source {
     pub changed: u64,
     /// Of the last sync.
     pub failures: Vec<String>,
+    /// The version of the rules by which all its records were read. With later rules, a sync reads them again.
+    pub reader: u32,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +76,10 @@ pub struct Directory {
     pub unrated: u64,
     /// Records that name no package of this ecosystem, or no version of it.
     pub without_effect: u64,
+    /// How many records apply only in part, or not as they were written.
+    pub partial: u64,
+    /// The newest of those, each as its id and the reason.
+    pub partial_records: Vec<String>,
     /// All that it has had, such as `Debian:12`.
     pub ecosystems: BTreeSet<String>,
     /// Tells whether the directory has changed since it was last read whole.
@@ -111,14 +117,9 @@ pub fn shard_name(directory: &str, hash: u32) -> String {
     format!("{directory}/{}", hash % SHARDS)
 }
 
-/// The advisories in a shard, or only those of one ecosystem's package.
-pub fn read_shard(packed: &[u8], package: Option<(&str, &str)>) -> io::Result<Vec<Advisory>> {
-    let beginning = match package {
-        Some((ecosystem, package)) => {
-            format!("{{\"package\":{},\"ecosystem\":{},", json!(package), json!(ecosystem))
-        }
-        None => String::new(),
-    };
+/// The advisories in a shard, or only those of one package.
+pub fn read_shard(packed: &[u8], package: Option<&str>) -> io::Result<Vec<Advisory>> {
+    let beginning = package.map(|package| format!("{{\"package\":{},", json!(package))).unwrap_or_default();
     read_lines(packed, |line| line.starts_with(&beginning))
 }
 
@@ -130,14 +131,23 @@ pub fn mentions(packed: &[u8], id: &str) -> io::Result<bool> {
 }
 
 fn read_lines(packed: &[u8], is_wanted: impl Fn(&str) -> bool) -> io::Result<Vec<Advisory>> {
+    let mut advisories = Vec::new();
+    each_line(packed, &mut |line| {
+        if is_wanted(line) {
+            advisories.push(serde_json::from_str(line)?);
+        }
+        Ok(())
+    })?;
+    Ok(advisories)
+}
+
+/// Each is the JSON of an advisory, with its line break.
+pub fn each_line(packed: &[u8], visit: &mut dyn FnMut(&str) -> io::Result<()>) -> io::Result<()> {
     let mut lines = BufReader::new(GzDecoder::new(packed)).take(LAYER_BYTES_MAX);
     let mut line = String::new();
-    let mut advisories = Vec::new();
     while lines.read_line(&mut line)? > 0 {
-        if is_wanted(&line) {
-            advisories.push(serde_json::from_str(&line)?);
-        }
+        visit(&line)?;
         line.clear();
     }
-    if lines.limit() == 0 { Err(io::Error::other("there are too many advisories")) } else { Ok(advisories) }
+    if lines.limit() == 0 { Err(io::Error::other("there are too many advisories")) } else { Ok(()) }
 }

@@ -1,5 +1,7 @@
 //! Tests of ranges against OSV's own evaluation, of what people type, and of who can lift what.
 
+mod hiding;
+
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,7 +59,10 @@ fn odd_ranges_are_read_with_care() {
         (json!([{"introduced": "2"}, {"limit": "4"}, {"limit": "5"}, {"introduced": "7"}]), vec![], "234"),
         (json!([{"introduced": "7"}, {"limit": "*"}]), vec![], "789"),
         (json!([{"introduced": "7"}, {"fixed": "junk"}]), vec![], "789"),
-        (json!([{"introduced": "7"}, {"fixed": "junk"}]), vec!["7", "junk"], "7"),
+        (json!([{"introduced": "7"}, {"fixed": "junk"}]), vec!["7", "junk"], "789"),
+        (json!([{"introduced": "2.0.1"}, {"fixed": "4.0.0.1218"}]), vec![], "234"),
+        (json!([{"introduced": "2"}, {"fixed": "4.0.beta.9"}]), vec!["2"], "23"),
+        (json!([{"introduced": "4"}, {"fixed": "4.0.7"}]), vec![], "4"),
     ] {
         assert_eq!(
             affected(&from_value(json!({"ranges": [events], "listed": listed})).unwrap()),
@@ -118,8 +123,11 @@ fn a_guard_that_could_have_no_effect_is_refused() {
         (json!({"name": "artifacts/npm/a", "blocks": blocks("pypi", "a")}), "nothing of the format"),
         (json!({"name": "**", "blocks": blocks("pypi", "a==1")}), "after @"),
         (json!({"name": "**", "blocks": blocks("maven", "a:b:1")}), "org.example:logger"),
-        (json!({"name": "**", "blocks": blocks("npm", "@acme/*")}), "not one name"),
-        (json!({"name": "**", "blocks": blocks("npm", "@acme")}), "not one name"),
+        (json!({"name": "**", "blocks": blocks("npm", "@acme/{a,b}*")}), "neither one name"),
+        (json!({"name": "**", "blocks": blocks("npm", "@acme")}), "neither one name"),
+        (json!({"name": "**", "refuse": ["malware"], "only_fixed": true}), "needs a severity"),
+        (json!({"name": "prod/**", "hide_refused": true}), "an upstream's index"),
+        (json!({"name": "artifacts/apt/debian", "hide_refused": true}), "an upstream's index"),
     ] {
         let refusal = from_value::<Guard>(guard).unwrap().check(false).unwrap_err();
         assert!(refusal.contains(expected), "{refusal}");
@@ -209,6 +217,9 @@ fn a_group_refuses_more_unless_the_members_own_guards_demand_as_much() {
         (high(), json!({"refuse": ["low"]}), "npm", true, false),
         (high(), json!({"refuse": ["critical"]}), "npm", true, true),
         (high(), json!({"report": ["high"]}), "npm", true, true),
+        (high(), json!({"refuse": ["low"], "only_fixed": true}), "npm", true, true),
+        (json!({"refuse": ["high"], "only_fixed": true}), high(), "npm", true, false),
+        (json!({"refuse": ["malware"]}), json!({"refuse": ["low"], "only_fixed": true}), "npm", true, false),
         (json!({"report": ["high"]}), json!({}), "npm", true, false),
         (json!({"also_published": true}), high(), "npm", false, true),
         (json!({"ecosystems": ["Charts"]}), high(), "helm", true, true),

@@ -68,28 +68,38 @@ impl Versions {
     }
 
     pub fn verdict(&self, version: &str, order: &Order) -> Verdict {
-        let intervals = self.intervals(order);
+        self.verdict_by(&self.intervals(order), version, order)
+    }
+
+    /// For many versions, which share the [`intervals`](Self::intervals).
+    pub(crate) fn verdict_by(&self, intervals: &[Interval<'_>], version: &str, order: &Order) -> Verdict {
         let is_affected = |version: &str| intervals.iter().any(|interval| interval.contains(version, order));
         if !is_affected(version) {
             return Verdict::Unaffected;
         }
         let fixes = self.ranges.iter().flatten().filter(|event| matches!(event, Event::Fixed(_)));
-        let later =
-            fixes.filter_map(Event::version).filter(|fix| order(version, fix) == Some(Ordering::Less));
+        let (fixes, odd): (Vec<_>, Vec<_>) =
+            fixes.filter_map(Event::version).partition(|fix| order(fix, fix).is_some());
+        let later = fixes.into_iter().filter(|fix| order(version, fix) == Some(Ordering::Less));
         let sound = later.filter(|fix| !is_affected(fix));
         let first = sound.min_by(|one, other| order(one, other).unwrap_or(Ordering::Equal));
-        Verdict::Affected { fixed: first.map(str::to_owned) }
+        let may_be_later = |fix: &&str| {
+            leading_numbers(fix, order)
+                .is_none_or(|numbers| order(version, numbers) != Some(Ordering::Greater))
+        };
+        Verdict::Affected { fixed: first.or(odd.into_iter().find(may_be_later)).map(str::to_owned) }
     }
 
-    /// A bound that is no version leaves its side open, unless the affected versions are also listed.
+    /// Whether a bound of a range is no version.
+    pub fn has_odd_bound(&self, order: &Order) -> bool {
+        self.ranges.iter().flatten().filter_map(Event::version).any(|bound| order(bound, bound).is_none())
+    }
+
+    /// A bound that is no version is compared by its leading numbers. Without any, it leaves its side open.
     pub fn intervals(&self, order: &Order) -> Vec<Interval<'_>> {
         let mut intervals = Vec::new();
         for range in &self.ranges {
-            let is_readable = range.iter().filter_map(Event::version).all(|it| order(it, it).is_some());
-            if is_readable || self.listed.is_empty() {
-                intervals
-                    .extend((0..range.len()).filter_map(|start| Interval::starting_at(range, start, order)));
-            }
+            intervals.extend((0..range.len()).filter_map(|start| Interval::starting_at(range, start, order)));
         }
         let is_apart = |version: &&String| !intervals.iter().any(|it| it.contains(version, order));
         let single: Vec<_> = self.listed.iter().filter(is_apart).collect();
@@ -111,6 +121,25 @@ impl Versions {
             is_empty.then(|| format!("no version is between {lower} and {upper}"))
         })
     }
+}
+
+/// The bound itself if it is a version, or else the longest beginning of numbers and dots that is one.
+fn leading_numbers<'a>(bound: &'a str, order: &Order) -> Option<&'a str> {
+    let is_number = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let rest = bound.strip_prefix('v').unwrap_or(bound).trim_start_matches(is_number);
+    let numbers = bound.strip_suffix(rest)?.trim_end_matches('.');
+    let shorter = std::iter::successors(Some(numbers), |numbers| Some(numbers.rsplit_once('.')?.0));
+    let mut candidates =
+        [bound].into_iter().chain(shorter.filter(|it| it.contains(|c: char| c.is_ascii_digit())));
+    candidates.find(|candidate| order(candidate, candidate).is_some())
+}
+
+/// Whether a bound comes after its leading numbers, as `1.2.3.4` does. `1.2.3.beta` comes before them.
+fn exceeds(bound: &str, numbers: &str) -> bool {
+    let rest = bound.strip_prefix(numbers).and_then(|rest| rest.strip_prefix('.'));
+    rest.is_some_and(|rest| {
+        rest.trim_start_matches(['0', '.']).starts_with(|next: char| next.is_ascii_digit())
+    })
 }
 
 // === impl Event ===
@@ -135,7 +164,7 @@ impl Event {
 impl<'a> Interval<'a> {
     /// From the event at `start`, if that opens an interval, to the lowest event that closes it.
     fn starting_at(range: &'a [Event], start: usize, order: &Order) -> Option<Self> {
-        let readable = |event: &'a Event| event.version().filter(|version| order(version, version).is_some());
+        let readable = |event: &'a Event| leading_numbers(event.version()?, order);
         let compare = |one: &str, other: &str| order(one, other).unwrap_or(Ordering::Equal);
         let opening = range.get(start)?;
         let first = readable(opening);
@@ -149,6 +178,9 @@ impl<'a> Interval<'a> {
             let Some(end) = readable(event) else { continue };
             let ordering = first.map_or(Ordering::Less, |first| compare(first, end));
             match event {
+                Event::Fixed(stated) if exceeds(stated, end) && ordering.is_le() => {
+                    ends.push((end, Included(end)))
+                }
                 // The same version may end one interval and begin the next.
                 Event::Fixed(_) if ordering.then(start.cmp(&position)).is_lt() => {
                     ends.push((end, Excluded(end)))

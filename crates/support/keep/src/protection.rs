@@ -101,7 +101,10 @@ pub(crate) fn range(text: &str) -> Option<Versions> {
 }
 
 fn is_in_range(text: &str, version: &str, order: &Order) -> bool {
-    range(text).is_some_and(|range| range.verdict(version, order) != Verdict::Unaffected)
+    // Nothing is deleted by a guess at what a bound means.
+    range(text).is_some_and(|range| {
+        range.has_odd_bound(order) || range.verdict(version, order) != Verdict::Unaffected
+    })
 }
 
 /// Some formats take `My_Lib` for `my-lib`, and a pattern had better protect too much.

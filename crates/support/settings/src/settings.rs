@@ -36,6 +36,9 @@ pub struct Settings {
     /// Names of files that need not match the upstream's checksum.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checksum_exceptions: Vec<String>,
+    /// Stored versions that indexes list although the upstream has withdrawn them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub relisted: Vec<String>,
     /// Patterns of plain files that are fetched again.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changing: Vec<String>,
@@ -69,6 +72,7 @@ impl Default for Settings {
             frozen: false,
             cache_of: None,
             checksum_exceptions: Vec::new(),
+            relisted: Vec::new(),
             changing: Vec::new(),
             includes: Vec::new(),
             assigned: Vec::new(),

@@ -59,6 +59,16 @@ pub struct AccessToken {
     is_exchanged: bool,
 }
 
+impl AccessToken {
+    /// Whether it is a robot's, and somebody should replace it. One for a day or less is meant to end.
+    fn ends_soon(&self, now: u64) -> bool {
+        const DAY: u64 = 24 * 60 * 60;
+        let lifetime = self.expires.saturating_sub(self.created);
+        let is_lasting = self.owner.starts_with(super::principal::ROBOT) && lifetime > DAY;
+        is_lasting && (1..=(lifetime / 4).min(14 * DAY)).contains(&self.expires.saturating_sub(now))
+    }
+}
+
 /// A text in the form of an access token.
 pub(super) struct Secret<'a> {
     id: &'a str,

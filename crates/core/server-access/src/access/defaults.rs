@@ -13,10 +13,12 @@ pub enum SafeDefault {
     Passwords,
     Undo,
     Scans,
+    RobotReaders,
+    HideMalware,
 }
 
 impl SafeDefault {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 9] = [
         Self::Configure,
         Self::HidingUploads,
         Self::EventLog,
@@ -24,6 +26,8 @@ impl SafeDefault {
         Self::Passwords,
         Self::Undo,
         Self::Scans,
+        Self::RobotReaders,
+        Self::HideMalware,
     ];
 
     /// None for one that only a later release knows.
@@ -40,6 +44,8 @@ impl SafeDefault {
             Self::Passwords => "passwords",
             Self::Undo => "undo",
             Self::Scans => "scans",
+            Self::RobotReaders => "robot-readers",
+            Self::HideMalware => "hide-malware",
         }
     }
 
@@ -61,6 +67,10 @@ impl SafeDefault {
             }
             Self::Scans => {
                 "A scan replaces the earlier ones with its key, and a scanner's pull counts as no download."
+            }
+            Self::RobotReaders => "`--readers authenticated` includes the robots of teams.",
+            Self::HideMalware => {
+                "Indexes leave out an upstream's versions that are refused as malware or by a block."
             }
         }
     }

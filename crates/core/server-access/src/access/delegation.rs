@@ -38,6 +38,8 @@ pub struct Delegation {
     client: Option<SocketAddr>,
     /// Whether what is downloaded is only described to the user.
     only_describes: bool,
+    /// Whether the request reads from a group, whose members its access token need not name.
+    reads_group: bool,
 }
 
 /// What the user has asked of the plugin, as far as guards depend on it.
@@ -94,12 +96,19 @@ impl Delegation {
             purpose: Some(Purpose::Other),
             client: None,
             only_describes: false,
+            reads_group: false,
         }
     }
 
     #[must_use]
     pub fn with_client(self, client: Option<SocketAddr>) -> Self {
         Self { client, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn through_group(self, reads_group: bool) -> Self {
+        Self { reads_group, ..self }
     }
 
     pub fn client(&self) -> Option<SocketAddr> {
@@ -174,13 +183,23 @@ impl Delegation {
         tag: Option<&Tag>,
     ) -> bool {
         let is_in_scope = self.scope.as_ref().is_none_or(|scope| scope.contains(&action));
-        if is_in_scope {
+        if is_in_scope && action == Action::Pull && self.reaches_member(access, repository).await {
+            return self.has_right(access, &self.user.owner(), action, (repository, tag)).await;
+        } else if is_in_scope {
             return self.has_right(access, &self.user, action, (repository, tag)).await;
         }
         // The scope of a token does not keep its holder from what visitors may pull.
         action == Action::Pull
             && self.has_right(access, &Principal::Anonymous, action, (repository, tag)).await
             && self.has_right(access, &self.user, action, (repository, tag)).await
+    }
+
+    /// Whether the user's token is for the group. Only its format knows which of its repositories that leads to.
+    async fn reaches_member(&self, access: &Access, repository: &RepositoryName) -> bool {
+        self.reads_group
+            && repository.plugin() == self.repository.plugin()
+            && self.user.is_in_scope(Action::Pull, Some(&self.repository))
+            && access.may_on_whole(&self.user, Action::Pull, &self.repository).await
     }
 
     async fn has_right(
@@ -258,6 +277,7 @@ impl Delegation {
             text.extend_pairs(entries.iter().map(|entry| ("token", entry)));
             text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
             text.extend_pairs(self.only_describes.then_some(("describes", "1")));
+            text.extend_pairs(self.reads_group.then_some(("members", "1")));
             text
         };
         let groups = self.user.groups().iter().map(|group| ("group", group));
@@ -282,6 +302,7 @@ impl Delegation {
         let mut client = None;
         let mut is_scoped = true;
         let mut only_describes = false;
+        let mut reads_group = false;
         for (key, value) in form_urlencoded::parse(text) {
             match &*key {
                 "repository" => repository = value.parse().ok(),
@@ -291,6 +312,7 @@ impl Delegation {
                 "token" => token.push(value.into_owned()),
                 "client" => client = value.parse().ok(),
                 "describes" => only_describes = true,
+                "members" => reads_group = true,
                 "unscoped" => is_scoped = false,
                 "large" => user = access.large_users.find(&value.parse().ok()?),
                 "scope" => {
@@ -306,7 +328,7 @@ impl Delegation {
         }
         let scope = scope.filter(|_| is_scoped);
         let user = user.restricted_to(Restrictions::from_entries(&token))?;
-        Some(Self { user, repository: repository?, scope, purpose, client, only_describes })
+        Some(Self { user, repository: repository?, scope, purpose, client, only_describes, reads_group })
     }
 }
 

@@ -4,13 +4,14 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
 
 use gossamer_access::accounts::Account;
+use gossamer_oci::RepositoryName;
 use serde::{Deserialize, Serialize};
 
 use super::authz::{self, Question};
 use super::defaults::SafeDefault;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
-use super::{Access, Action, AuthzError, Principal, Refusal, UserKind, lint, user};
+use super::{Access, Action, AuthzError, Principal, Refusal, User, UserKind, lint, user};
 
 /// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
 const HASH_END_BYTES: usize = 16;
@@ -210,6 +211,31 @@ impl Access {
     /// The role that gives a user rights in the team's repositories.
     pub fn role_of(&self, principal: &Principal, team: &str) -> Option<Role> {
         self.managed().teams.role_of(principal, team)
+    }
+
+    /// Whether a member of the team may pull from a plugin's repository. Administrators do not count.
+    pub async fn is_read_by_team(&self, team: &str, repository: &RepositoryName) -> bool {
+        for member in self.managed().teams.members(team) {
+            let principal = match member.split_once('/') {
+                Some(("user", name)) => self.account(name),
+                Some(("group", group)) => {
+                    let anybody = User {
+                        kind: UserKind::Password,
+                        name: "-".to_owned(),
+                        groups: vec![group.to_owned()],
+                    };
+                    Some(Principal::User(Arc::new(anybody)))
+                }
+                Some(_) | None => member.parse().ok(),
+            };
+            if let Some(principal) = principal
+                && self.may_on_whole(&principal, Action::Pull, repository).await
+                && !self.may_everywhere(&principal, Action::Administer).await
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Whether `principal` could use the admin API if these were the resources.

@@ -1,6 +1,6 @@
 //! Teams, as far as rights depend on them: their roles as rules, and the limits of their robots. Pure.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use gossamer_registry::management::OwnedNames;
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,10 @@ use super::authz::Question;
 use super::principal::ROBOT;
 use super::settings::{Right, Rule};
 use super::{Action, Principal, Restrictions};
+
+/// Among a repository's readers, this and a team's name stand for its members.
+pub const TEAM: &str = "team/";
+const AUTHENTICATED: &str = "authenticated";
 
 /// What a member may do in a team. Each role includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -63,6 +67,8 @@ pub struct Teams {
     members: BTreeMap<String, BTreeMap<String, Role>>,
     robots: HashMap<String, Robot>,
     rules: Vec<RoleRule>,
+    /// The readers among robots, by the pattern of each repository's rule for its readers.
+    shared: HashMap<String, HashSet<String>>,
 }
 
 // === impl Role ===
@@ -150,6 +156,43 @@ impl Teams {
         self.members.insert(name, members);
     }
 
+    /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
+    /// them leave their team for that repository. No other rule does that.
+    pub fn share(&mut self, mut readers: Rule, authenticated_has_robots: bool) -> Rule {
+        let teams: Vec<_> = readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
+        let members = teams.iter().filter_map(|team| self.members.get(team.strip_prefix(TEAM)?));
+        readers.principals.extend(members.flat_map(BTreeMap::keys).cloned());
+        let has_robots = |reader: &&String| {
+            self.robots.contains_key(*reader) || (authenticated_has_robots && *reader == AUTHENTICATED)
+        };
+        let robots: HashSet<_> = readers.principals.iter().filter(has_robots).cloned().collect();
+        if let Some(pattern) = readers.repositories.first().filter(|_| !robots.is_empty()) {
+            self.shared.insert(pattern.clone(), robots);
+        }
+        readers
+    }
+
+    fn is_shared_with(&self, robot: &str, question: &Question<'_>) -> bool {
+        let is_pull = question.action == Action::Pull && question.right.is_none();
+        let Some(name) = question.whole_repository().filter(|_| is_pull) else { return false };
+        let has_robot = |pattern: &str| {
+            self.shared.get(pattern).is_some_and(|it| it.contains(robot) || it.contains(AUTHENTICATED))
+        };
+        if name.starts_with("artifacts/") {
+            return has_robot(&format!("{name}/**"));
+        }
+        // The readers of a cache have all images below its prefix.
+        has_robot(name)
+            || name
+                .match_indices('/')
+                .filter_map(|(end, _)| name.get(..end))
+                .any(|it| has_robot(&format!("{it}/**")))
+    }
+
+    pub(super) fn members(&self, team: &str) -> impl Iterator<Item = &String> {
+        self.members.get(team).into_iter().flat_map(BTreeMap::keys)
+    }
+
     pub(super) fn rules(&self) -> &[RoleRule] {
         &self.rules
     }
@@ -158,13 +201,16 @@ impl Teams {
         self.robots.get(principal)
     }
 
-    /// False if a team's robot asks for more than its role gives it in that team, whatever other rules grant.
+    /// False if a team's robot asks for more than its role gives it in that team, unless it is among the readers.
     pub(super) fn confine(&self, question: &Question<'_>) -> bool {
         match &question.principal {
             Principal::User(user) if user.team().is_some() => {
                 // No other right of a role includes `configure`.
                 let question = Question { is_included: false, ..question.clone() };
-                self.robots.get(&user.name).is_some_and(|robot| robot.confinement.covers(&question))
+                let may_ask = |robot: &Robot| {
+                    robot.confinement.covers(&question) || self.is_shared_with(&user.name, &question)
+                };
+                self.robots.get(&user.name).is_some_and(may_ask)
             }
             Principal::User(_)
             | Principal::Anonymous

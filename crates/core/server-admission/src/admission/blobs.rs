@@ -113,7 +113,7 @@ impl Admission {
                 let question = Question { principal, action: Action::Pull, repository, tags: &[], manifest };
                 if may_push {
                     // It may be the user's own upload, but another part may have it as a refused package.
-                    return Ok(self.ask_guards(head, question, Source::Nothing).await.map(drop)?);
+                    return self.ask_guards(head, question, Source::Nothing).await.map(drop);
                 }
                 self.check(head, question).await
             }

@@ -1,12 +1,15 @@
 //! Applies the guards of repositories, teams and the registry. Admission asks here, before it asks a policy.
 
+mod ahead;
 mod checks;
 mod coverage;
+mod fixes;
 mod groups;
 mod images;
 mod inventory;
 mod memo;
 mod packages;
+mod refusals;
 mod scans;
 mod shared;
 mod sources;
@@ -35,6 +38,7 @@ use crate::problem::Problem;
 use coverage::{Coverage, Coverages};
 pub use groups::OpenGroup;
 pub use inventory::{Entry, Extent, Selection, Unchecked};
+pub(crate) use refusals::RefusedDownload;
 pub use sources::Sources;
 
 /// Its members pull images that have no scan yet. Only administrators set a user's groups.
@@ -75,6 +79,7 @@ pub struct Guards {
     verdicts: verdicts::Verdicts,
     images: images::Images,
     unshared: shared::Unshared,
+    refusals: refusals::Refusals,
     /// Why the last walk has left stored versions without their verdicts.
     unjudged: ArcSwapOption<String>,
 }
@@ -106,6 +111,7 @@ impl Guards {
             verdicts: verdicts::Verdicts::new(registry.clone(), directory.clone(), Arc::clone(formats)),
             images: images::Images::default(),
             unshared: shared::Unshared::default(),
+            refusals: refusals::Refusals::default(),
             unjudged: ArcSwapOption::empty(),
         }
     }
@@ -131,7 +137,7 @@ impl Guards {
                 }
             }
         };
-        tokio::join!(refreshing, self.keep_judging());
+        tokio::join!(refreshing, self.keep_judging(), self.keep_writing_refusals());
     }
 
     async fn keep_judging(&self) {
@@ -219,7 +225,13 @@ impl Guards {
             Box::pin(self.of_image(coverage, source.of_manifests(repository), manifest)).await
         } else {
             match self.inspector.package(question, source).await {
-                Ok(Some(package)) => Ok(self.of_package(coverage, &package, coverage.judges_flaws()).await),
+                Ok(Some(package)) => {
+                    let mut evidence = self.of_package(coverage, &package, coverage.judges_flaws()).await;
+                    if let Some(evidence) = evidence.as_mut().filter(|_| action == Action::Pull) {
+                        self.add_fix(coverage, &package, evidence).await;
+                    }
+                    Ok(evidence)
+                }
                 other => other.map(|_| None),
             }
         };
@@ -228,7 +240,7 @@ impl Guards {
         }
         let Some(evidence) = evidence? else { return Ok(None) };
         let objections = coverage.objections(&evidence);
-        objections.first().map_or(Ok(()), |gravest| enforce(gravest, question))?;
+        objections.first().map_or(Ok(()), |gravest| enforce(gravest, question.principal, repository))?;
         Ok(Some(Passed { coverage: Arc::clone(coverage), evidence, objections }))
     }
 }
@@ -243,13 +255,16 @@ impl Passed {
     }
 }
 
-fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'_>) -> Result<(), Problem> {
+fn enforce(
+    Objection { guard, status, reason }: &Objection,
+    user: &Principal,
+    repository: &RepositoryName,
+) -> Result<(), Problem> {
     let scope = Scope::of(guard);
     match status {
         Status::Allowed | Status::Waived => Ok(()),
         Status::Reported => {
-            let principal = question.principal.name();
-            info!(guard, repository = %question.repository, %principal, reason, "A guard would refuse a download");
+            info!(guard, %repository, principal = %user.name(), reason, "A guard would refuse a download");
             Ok(())
         }
         Status::Unjudged => {
@@ -263,7 +278,7 @@ fn enforce(Objection { guard, status, reason }: &Objection, question: Question<'
     }
 }
 
-fn through(head: &Parts) -> Option<&RepositoryName> {
+pub(super) fn through(head: &Parts) -> Option<&RepositoryName> {
     head.extensions.get().map(|Through(repository)| repository)
 }
 

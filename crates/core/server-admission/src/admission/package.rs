@@ -11,7 +11,7 @@ use time::{OffsetDateTime, UtcOffset};
 const CREATED: &str = "org.opencontainers.image.created";
 
 /// The value of `input.access.artifact.package`.
-#[derive(Serialize)]
+#[derive(Clone, Serialize)]
 pub struct Package {
     pub(crate) format: PluginName,
     pub name: String,
@@ -19,7 +19,7 @@ pub struct Package {
     /// None if the manifest does not say.
     #[serde(with = "time::serde::rfc3339::option")]
     pub published: Option<OffsetDateTime>,
-    upstream: bool,
+    pub(crate) upstream: bool,
     #[serde(skip)]
     pub(crate) file: String,
     /// The OCI repository that has the file.
@@ -43,6 +43,17 @@ impl Package {
         let package = Self::new(repository, file.as_ref(), identity)?;
         let facts = file.and_then(|file| file.facts);
         Some(Self { published: published(facts.as_ref(), &stored.manifest), ..package })
+    }
+
+    /// For a file that `part` does not have yet.
+    pub(crate) fn unstored(
+        format: PluginName,
+        (name, version): (String, String),
+        (part, file): (RepositoryName, String),
+        origin: Origin,
+    ) -> Self {
+        let upstream = origin == Origin::Fetched;
+        Self { format, name, version, published: None, upstream, file, part, source: None, origin }
     }
 
     /// The package has no time, since that takes its manifest.

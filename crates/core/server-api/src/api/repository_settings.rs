@@ -81,5 +81,8 @@ answers! {
         url: String,
         /// What has failed, and what to do about it. None if the upstream has answered and accepted the login.
         failure: Option<String>,
+        /// Which login of the plugin's environment the repository does not get, and why.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        withheld: Option<String>,
     }
 }

@@ -245,7 +245,8 @@ answers! {
         time: u64,
         /// A principal.
         user: String,
-        /// `publish`, `attach`, `configure`, `create`, `change` or `delete`.
+        /// `publish`, `attach`, `configure`, `create`, `change`, `delete`, or `refuse` for a download that a guard has
+        /// refused.
         action: String,
         #[serde(skip_serializing_if = "Option::is_none")]
         team: Option<String>,

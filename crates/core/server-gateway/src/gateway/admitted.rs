@@ -69,6 +69,10 @@ async fn check_blob(
     if head.method == Method::HEAD && (may(Action::Push).await || may(Action::Delete).await) {
         return Ok(());
     }
+    let mut refuse = |refusal| {
+        admission.count(&refusal);
+        record.not_admitted(refusal)
+    };
     let mut is_judged = false;
     for (reference, tag) in sources(trail, repository, digest) {
         let manifest = registry.manifest(repository, &reference).await.map_err(|error| {
@@ -89,7 +93,7 @@ async fn check_blob(
             tags: tag.as_slice(),
             manifest: &manifest,
         };
-        admission.check(head, question).await.map_err(|refusal| record.not_admitted(refusal))?;
+        admission.check(head, question).await.map_err(&mut refuse)?;
         is_judged = true;
     }
     if is_judged {
@@ -97,7 +101,7 @@ async fn check_blob(
     }
     // The router has the digest from elsewhere, such as the path.
     let question = BlobQuestion { principal, repository, digest, may_push: false };
-    admission.check_blob(head, question).await.map_err(|refusal| record.not_admitted(refusal))
+    admission.check_blob(head, question).await.map_err(refuse)
 }
 
 /// The manifests of `repository` that the router looked into and that may have the blob, with their tags.

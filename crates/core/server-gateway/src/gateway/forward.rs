@@ -8,10 +8,10 @@ use gossamer_oci::files::supplied::Serve;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
-use gossamer_server_access::access::{Delegation, Principal, Purpose};
+use gossamer_server_access::access::{Principal, Purpose};
 use gossamer_server_base::headers::{
-    ADMISSION, BASE_URL, DELEGATION, REFUSAL, REPOSITORY_URL, STORED, X_ACCEL_BUFFERING, escape, unescape,
-    value,
+    ADMISSION, BASE_URL, DELEGATION, GUARDS, REFUSAL, REPOSITORY_URL, STORED, X_ACCEL_BUFFERING, escape,
+    unescape, value,
 };
 use gossamer_server_routing::decisions::{Replica, Verdict};
 use gossamer_server_routing::directory::{Instance, Route};
@@ -76,12 +76,19 @@ impl Gateway {
         let stored = head.extensions.remove::<Stored>();
         let purpose = Purpose::of(&head.method, head.uri.path());
         let repository = access::authorised(plugin, key)?;
-        let judge = match Admission::for_pulls(&head, &principal).filter(|_| purpose == Purpose::Download) {
+        let admission = Admission::for_pulls(&head, &principal).filter(|_| purpose == Purpose::Download);
+        let judge = match admission {
             Some(admission) if admission.has_policy() => Some("1"),
             Some(admission) => admission.guards().apply_below(&repository).await.then_some("guards"),
             None => None,
         };
-        let delegation = Delegation::new(&principal, repository)
+        let hiding = match admission.filter(|it| !it.guards().in_force().is_empty()) {
+            Some(admission) => Box::pin(admission.guards().hiding_state(&repository)).await,
+            None => None,
+        };
+        let delegation = self
+            .delegation(&head, repository)
+            .await?
             .for_request(&head.method, head.uri.path())
             .with_client(record.client())
             .encode(&self.access);
@@ -93,6 +100,7 @@ impl Gateway {
         request.headers_mut().insert(USER, escape(&principal.name()));
         request.headers_mut().extend(stored.map(|stored| (STORED, value(stored))));
         request.headers_mut().extend(judge.map(|judge| (ADMISSION, HeaderValue::from_static(judge))));
+        request.headers_mut().extend(hiding.map(|state| (GUARDS, value(state))));
         let first = destination.instances.first().filter(|_| record.is_counted());
         let mut waiting =
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));

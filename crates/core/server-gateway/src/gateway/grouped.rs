@@ -7,7 +7,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_policy::parts::Part;
 use gossamer_policy::routes::Right;
 use gossamer_policy::{Decision, Input, Trail};
-use gossamer_server_access::access::Action;
+use gossamer_server_access::access::{Action, Delegation};
 use gossamer_server_base::headers::value;
 use gossamer_server_routing::directory::Snapshot;
 use gossamer_settings::LEASE;
@@ -59,7 +59,7 @@ impl Gateway {
             rewrite::replace_prefix(&format!("/{group}"), &format!("/{member}"), &mut input, head)?;
             ruling = self.settle(record, snapshot, ruling.route, PolicyRequest { head, input, body }).await?;
         }
-        Err(Problem::new(StatusCode::CONFLICT, "groups pass this upload on in a circle"))
+        Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "groups pass this upload on in a circle"))
     }
 
     /// Whether a request that is forwarded with this key reads from a group.
@@ -69,6 +69,18 @@ impl Gateway {
             Some(part) => Ok(self.leased(&part).await?.grouping.is_group()),
             None => Ok(false),
         }
+    }
+
+    /// The client of a request that is authorised for this repository.
+    pub(super) async fn delegation(
+        &self,
+        head: &Parts,
+        repository: RepositoryName,
+    ) -> Result<Delegation, Problem> {
+        let principal = access::principal(head)?;
+        let is_limited = principal.restrictions().is_some();
+        let reads_group = is_limited && self.reads_group(head, Some(repository.as_str())).await?;
+        Ok(Delegation::new(principal, repository).through_group(reads_group))
     }
 
     /// A group's own file may have a name that belongs to a member.

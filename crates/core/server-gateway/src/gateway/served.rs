@@ -4,7 +4,7 @@ use axum::body::Body;
 use gossamer_oci::files::supplied::Serve;
 use gossamer_oci::{MediaType, PluginName, RepositoryName, media_type};
 use gossamer_policy::{Decision, FoundBlob, Trail};
-use gossamer_server_access::access::{Action, Delegation, Missing, Principal};
+use gossamer_server_access::access::{Action, Missing, Principal};
 use http::request::Parts;
 use http::{HeaderMap, Request, Response, StatusCode, header};
 
@@ -79,7 +79,7 @@ impl Gateway {
             ));
         }
         let user = access::principal(head)?;
-        let delegation = Delegation::new(user, access::authorised(plugin, key)?);
+        let delegation = self.delegation(head, access::authorised(plugin, key)?).await?;
         if !delegation.may_pull(&self.access, part).await {
             return Err(Problem::missing(&Missing::new(user, Action::Pull, Some(part))));
         }

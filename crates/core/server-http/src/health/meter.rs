@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_wire::Finding;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
@@ -17,8 +16,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Adding up the sizes reads the row of every blob.
 const SIZE_HOLDS: Duration = Duration::from_secs(300);
 
-/// How long the findings of plugins and agents count. Asking for them takes a call to each.
-const MEMBERS_HOLD: Duration = Duration::from_secs(30);
+/// How long the findings of `doctor` count. It calls each member, and reads the list of repositories.
+const FINDINGS_HOLD: Duration = Duration::from_secs(30);
 
 /// A plugin chooses the names of its findings, and each one is a series for good.
 const CAUSES_MAX: usize = 128;
@@ -31,7 +30,8 @@ pub struct Meter(Arc<Mutex<State>>);
 struct State {
     sized: Option<Instant>,
     asked: Option<Instant>,
-    of_members: Vec<Finding>,
+    /// Without those that each scrape finds anew.
+    of_doctor: BTreeSet<String>,
     /// All that were ever found.
     causes: BTreeSet<String>,
 }
@@ -40,7 +40,7 @@ impl Health {
     /// Brings the metrics up to date. That is done for each scrape, so that an idle core asks its bucket nothing.
     pub(crate) async fn update_metrics(
         &self,
-        of_members: impl Future<Output = Vec<Finding>> + Send + 'static,
+        of_doctor: impl Future<Output = BTreeSet<String>> + Send + 'static,
     ) {
         let Ok(mut state) = Arc::clone(&self.meter.0).try_lock_owned() else { return };
         let health = self.clone();
@@ -55,9 +55,9 @@ impl Health {
             metrics::gauge!("gossamer_health_ready", "requests" => "all").set(u8::from(is_ready));
             metrics::gauge!("gossamer_health_ready", "requests" => "reads").set(u8::from(reads));
             state.set_findings(&conditions);
-            if state.asked.is_none_or(|at| at.elapsed() >= MEMBERS_HOLD) {
+            if state.asked.is_none_or(|at| at.elapsed() >= FINDINGS_HOLD) {
                 state.asked = Some(Instant::now());
-                state.of_members = of_members.await;
+                state.of_doctor = &of_doctor.await - &causes(&conditions);
                 state.set_findings(&conditions);
             }
             if reads && state.sized.is_none_or(|at| at.elapsed() >= SIZE_HOLDS) {
@@ -74,10 +74,9 @@ impl Health {
 impl State {
     /// Sets the metric of each finding to 1, and of each earlier one to 0.
     fn set_findings(&mut self, conditions: &[Condition]) {
-        let own = conditions.iter().filter_map(|condition| condition.finding.as_ref());
-        let mut found: BTreeSet<_> = own.map(|finding| finding.cause().to_owned()).collect();
+        let mut found = causes(conditions);
         self.causes.extend(found.iter().cloned());
-        for cause in self.of_members.iter().map(Finding::cause) {
+        for cause in &self.of_doctor {
             found.insert(cause.to_owned());
             if self.causes.len() < CAUSES_MAX {
                 self.causes.insert(cause.to_owned());
@@ -88,4 +87,8 @@ impl State {
                 .set(u8::from(found.contains(cause)));
         }
     }
+}
+
+fn causes(conditions: &[Condition]) -> BTreeSet<String> {
+    conditions.iter().filter_map(|condition| Some(condition.finding.as_ref()?.cause().to_owned())).collect()
 }

@@ -58,7 +58,7 @@ use gossamer_server_routing::decisions::Refusal;
 use http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
-pub(super) use self::doctor::members::of_plugins_and_agents;
+pub(super) use self::doctor::causes;
 use super::handler::boxed;
 use super::problem::Problem;
 use super::v2::{Settings, V2};

@@ -2,7 +2,7 @@
 
 mod teams;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::extract::{Request, State};
@@ -87,7 +87,9 @@ pub(super) async fn show_current(State(state): State<super::AppState>, request: 
             }
         }
     }
-    state.health.update_metrics(super::admin::of_plugins_and_agents(state.admin.cluster.clone())).await;
+    let mut extensions = head.extensions;
+    extensions.insert(Arc::new(state.health.clone()));
+    state.health.update_metrics(super::admin::causes(Arc::clone(&state.admin), extensions)).await;
     let shares = state.gateway.registry.team_shares();
     let owners = teams::Owners {
         owns_prefix: &|prefix| shares.owner(prefix).is_some(),

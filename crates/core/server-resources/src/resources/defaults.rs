@@ -82,7 +82,9 @@ impl Resources {
             | SafeDefault::Metrics
             | SafeDefault::Passwords
             | SafeDefault::Undo
-            | SafeDefault::Scans => None,
+            | SafeDefault::Scans
+            | SafeDefault::RobotReaders
+            | SafeDefault::HideMalware => None,
         }
     }
 }

@@ -237,6 +237,7 @@ impl<'a> Draft<'a> {
         self.remove(kind, name)?;
         if kind == Kind::Team {
             self.remove_webhooks_of(name);
+            self.remove_team_from_readers(name);
             for kind in [Kind::Guard, Kind::Repository] {
                 self.set(kind, &gossamer_guards::Scope::Team(name).name(), None);
             }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::is_wide;
 use gossamer_server_access::access::settings::{Right, Rule};
+use gossamer_server_access::access::teams::TEAM;
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
 use serde::{Deserialize, Serialize};
@@ -134,7 +135,7 @@ impl Draft<'_> {
         }
         self.require_rights(caller, name, &present, &repository)?;
         if repository.readers != present.readers {
-            self.check_readers(&repository.readers)?;
+            self.check_readers(&repository.readers, &present.readers)?;
         }
         if let Some(upstream) = &repository.upstream {
             checks::upstream(&upstream.opened(name, &state.keys))?;
@@ -156,17 +157,22 @@ impl Draft<'_> {
     }
 
     /// The policy matches each as a pattern, also in the requests of other teams, so it gets none from an owner.
-    fn check_readers(&self, readers: &[String]) -> Result<(), Error> {
+    fn check_readers(&self, readers: &[String], present: &[String]) -> Result<(), Error> {
         if readers.len() > READERS_MAX {
             return Err(Error::invalid(format!("it can have {READERS_MAX} readers at most: name a group")));
         }
         for reader in readers {
             if reader.len() > PRINCIPAL_BYTES_MAX || reader.contains(['*', '?', '{', '[', '\\']) {
                 return Err(Error::invalid(format!(
-                    "{reader:.80} cannot be a reader: write a user, a group, authenticated or anonymous, without wildcards"
+                    "{reader:.80} cannot be a reader: write a user, a group, a team, authenticated or anonymous, without wildcards"
                 )));
-            } else if let Some(mistake) = self.files.why_nobody(reader) {
+            } else if let Some(mistake) = self.files.why_nobody(reader).filter(|_| !reader.starts_with(TEAM))
+            {
                 return Err(Error::invalid(mistake));
+            } else if let Some(team) = team_of_reader(reader).filter(|_| !present.contains(reader))
+                && self.view().state.team(team).is_none()
+            {
+                return Err(Error::unknown(Kind::Team, team));
             }
         }
         Ok(())
@@ -197,11 +203,19 @@ impl Draft<'_> {
 
     /// A later user with that name must not inherit the right.
     pub(super) fn remove_from_readers(&mut self, reader: &str) {
-        let read =
-            self.view().state.repositories().filter(|(_, it)| it.readers.iter().any(|it| it == reader));
+        self.remove_readers(&|it| it == reader);
+    }
+
+    /// Neither must a later team, or its robots.
+    pub(super) fn remove_team_from_readers(&mut self, team: &str) {
+        self.remove_readers(&|reader| team_of_reader(reader) == Some(team));
+    }
+
+    fn remove_readers(&mut self, goes: &dyn Fn(&str) -> bool) {
+        let read = self.view().state.repositories().filter(|(_, it)| it.readers.iter().any(|it| goes(it)));
         let read: Vec<_> = read.map(|(name, it)| (name.to_owned(), it.clone())).collect();
         for (name, mut repository) in read {
-            repository.readers.retain(|it| it != reader);
+            repository.readers.retain(|it| !goes(it));
             self.set(Kind::Repository, &name, repository.into_record());
         }
     }
@@ -240,6 +254,11 @@ impl Draft<'_> {
         }
         Ok(())
     }
+}
+
+/// Of `team/NAME`, and of `robot/NAME/ROBOT`.
+fn team_of_reader(reader: &str) -> Option<&str> {
+    reader.strip_prefix(TEAM).or_else(|| Some(reader.strip_prefix("robot/")?.split_once('/')?.0))
 }
 
 fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {

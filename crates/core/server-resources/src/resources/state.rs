@@ -236,14 +236,16 @@ impl State {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
         let mut managed = Managed { teams, is_in_use: !self.entries.is_empty(), ..Managed::default() };
         managed.defaults.clone_from(&self.defaults);
+        let has_robots = self.defaults.contains(&SafeDefault::RobotReaders);
         for ((kind, name), entry) in &self.entries {
             match &*entry.record {
                 Record::User(user) => user.add_to(name, &mut managed),
                 Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
-                Record::Repository(repository) if is_of_format(name) => {
-                    managed.readers.extend(repository.for_access(name));
+                Record::Repository(repository) => {
+                    let rule =
+                        repository.for_access(name).map(|readers| managed.teams.share(readers, has_robots));
+                    if is_of_format(name) { &mut managed.readers } else { &mut managed.rules }.extend(rule);
                 }
-                Record::Repository(repository) => managed.rules.extend(repository.for_access(name)),
                 Record::Team(_) | Record::Webhook(_) | Record::Guard(_) | Record::Plugin(_) => {}
                 Record::Unreadable => {
                     managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));

@@ -16,7 +16,7 @@ const HOP_BY_HOP: [HeaderName; 7] = [
 ];
 
 /// Credentials, which plugins must not see, and headers that only the core may set.
-const NOT_FOR_PLUGINS: [HeaderName; 17] = [
+const NOT_FOR_PLUGINS: [HeaderName; 18] = [
     USER,
     RETRY,
     HeaderName::from_static("gossamer-registry"), // from a sidecar to its program
@@ -28,6 +28,7 @@ const NOT_FOR_PLUGINS: [HeaderName; 17] = [
     gossamer_server_base::headers::ADMISSION,
     gossamer_server_base::headers::BASE_URL,
     gossamer_server_base::headers::DELEGATION,
+    gossamer_server_base::headers::GUARDS,
     gossamer_server_base::headers::REPOSITORY_URL,
     gossamer_server_base::headers::STORED,
     FORWARDED,

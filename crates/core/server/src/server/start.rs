@@ -104,7 +104,7 @@ async fn serve(
     let subsystems = start_subsystems(&mut local, &state, &background);
 
     let [for_clients, for_nodes, for_cores] = http::routers(state.clone(), &subsystems, metrics.is_none());
-    serve_metrics(metrics, &state, &background);
+    serve_metrics(metrics, &state, &subsystems, &background);
     let admin = Arc::new(for_cores);
     drop(local.admin.set(Arc::downgrade(&admin))); // set only here
     let health = Arc::new(state.health);
@@ -179,13 +179,18 @@ fn watch_certificate(certificate: Option<ServedCertificate>, background: &Backgr
     kind
 }
 
-fn serve_metrics(listener: Option<Listener>, state: &AppState, background: &Background) {
+fn serve_metrics(
+    listener: Option<Listener>,
+    state: &AppState,
+    subsystems: &http::Subsystems,
+    background: &Background,
+) {
     let Some(listener) = listener else { return };
     info!(address = %listener.address(), "Serving metrics");
     let tasks = background.tasks();
     tasks.spawn(listener.serve(
         ListenerKind::Public,
-        http::monitoring(state),
+        http::monitoring_all(state, subsystems),
         tasks.clone(),
         background.closing(),
     ));

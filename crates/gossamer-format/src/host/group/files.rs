@@ -67,18 +67,19 @@ impl Group {
             return Ok(String::new());
         }
         let mut choice = self.choose("").await?;
+        let mut failure = None;
         for member in choice.upstreams.clone() {
             let remote = self.remote(member).await?;
-            let entry = remote.describe(download).await;
-            if entry.is_err() && remote.has_lacked(download, true).await? {
-                continue;
-            }
-            let entry = entry.map_err(|error| choice.note_error(member, error))?;
-            if let Some(file) = entry.filter(|file| member.admits(&file.package)) {
-                return Ok(file.package);
+            match remote.describe(download).await {
+                Ok(Some(file)) if member.admits(&file.package) => return Ok(file.package),
+                // It is asked again if it may supply the package that a later one names.
+                Err(error) if !remote.has_lacked(download, true).await? => {
+                    failure = failure.or(Some(choice.note_error(member, error)));
+                }
+                Ok(_) | Err(_) => {}
             }
         }
-        Err(choice.missing(&download.name))
+        Err(failure.unwrap_or_else(|| choice.missing(&download.name)))
     }
 
     /// Names the package if the download's index does not depend on that.

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use futures::FutureExt as _;
+use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::Surveyed;
 
 use super::choice::Choice;
 use super::member::{self, Member};
 use super::{Group, as_plugin};
+use crate::host::additions::Additions;
 use crate::host::answer::Rendered;
 use crate::host::index::Rendering;
+use crate::host::notes;
 use crate::host::proxy::{Offer, Remote, Supply};
 use crate::host::store::{Rows, hashed};
 use crate::{Error, File, Kind, Lookup, Result};
@@ -33,12 +36,17 @@ struct Share {
 }
 
 impl Group {
-    pub(in crate::host) async fn index(&self, lookup: &Lookup, url: &str) -> Result<Arc<Rendered>> {
+    pub(in crate::host) async fn index(
+        &self,
+        lookup: &Lookup,
+        url: &str,
+        additions: Additions,
+    ) -> Result<Arc<Rendered>> {
         as_plugin(async {
             let surveyed =
                 self.survey(&lookup.package, lookup.package.is_empty() || lookup.also.is_some()).await?;
             let mut choice = self.choose_by(&lookup.package, &surveyed).await?;
-            let rendered = self.render(lookup, url, &surveyed, &mut choice).await;
+            let rendered = self.render((lookup, additions), url, &surveyed, &mut choice).await;
             self.explain(&choice);
             rendered
         })
@@ -47,7 +55,7 @@ impl Group {
 
     async fn render<'a>(
         &'a self,
-        lookup: &Lookup,
+        (lookup, additions): (&Lookup, Additions),
         url: &str,
         surveyed: &[Surveyed],
         choice: &mut Choice<'a>,
@@ -57,7 +65,15 @@ impl Group {
         for owner in suppliers {
             choice.note(owner, "answers with what it has published");
         }
-        let suppliers = self.upstreams_with(lookup, choice).await?;
+        let (suppliers, failure) = self.upstreams_with(lookup, choice).await?;
+        if let Some(failure) = failure {
+            let has_files =
+                |answer: &Surveyed| answer.may_pull && answer.revisions.last() != Some(&Digest::sha256(b""));
+            if suppliers.is_empty() && !surveyed.iter().any(has_files) {
+                return Err(failure);
+            }
+            notes::warn(&format!("the packages of a member are left out: {failure}"));
+        }
         let mut state = Vec::new();
         for (member, answer) in self.members.iter().zip(surveyed) {
             state.extend(
@@ -76,6 +92,7 @@ impl Group {
             url,
             audience: surveyed.iter().map(|answer| if answer.may_pull { '1' } else { '0' }).collect(),
             state: hashed(&format!("{} {supplies:?}", hex::encode(state))),
+            additions,
         };
         let choice = &*choice;
         let content = async {
@@ -94,12 +111,14 @@ impl Group {
         self.host.render_once(rendering, content.boxed()).await
     }
 
-    /// The first upstream that has the package, and those that are merged with it.
+    /// The first upstream that has the package, and those that are merged with it. An index of all packages goes without
+    /// those that fail, and the first failure is returned beside: a download still asks them first.
     async fn upstreams_with<'a>(
         &self,
         lookup: &Lookup,
         choice: &mut Choice<'a>,
-    ) -> Result<Vec<Supplier<'a>>> {
+    ) -> Result<(Vec<Supplier<'a>>, Option<Error>)> {
+        let mut failure = None;
         let package = lookup.package.as_str();
         let mut suppliers = Vec::<Supplier<'a>>::new();
         let upstreams = if lookup.upstream.is_some() { choice.upstreams.clone() } else { Vec::new() };
@@ -111,10 +130,13 @@ impl Group {
                 || (upstreams.last() != Some(&member) && !self.host.description.merges_upstreams);
             match self.supplier(member, lookup, choice, may_hide).await {
                 Err(error) if error.is_miss() => drop(choice.note_error(member, error)),
+                Err(error) if package.is_empty() => {
+                    failure = failure.or(Some(choice.note_error(member, error)))
+                }
                 Err(error) => return Err(choice.note_error(member, error)),
                 Ok(_) if !package.is_empty() && !choice.may_read(member) => {
                     let is_all = suppliers.is_empty() && choice.owners.is_empty();
-                    return if is_all { Err(choice.hidden()) } else { Ok(suppliers) };
+                    return if is_all { Err(choice.hidden()) } else { Ok((suppliers, None)) };
                 }
                 Ok(supplier) => {
                     choice.note(member, "answers from its upstream");
@@ -122,7 +144,7 @@ impl Group {
                 }
             }
         }
-        Ok(suppliers)
+        Ok((suppliers, failure))
     }
 
     /// 404 if the upstream lacks the package. One that `may_hide` others must list some of it, or have served it.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use futures::future::try_join_all;
 use serde_json::Value;
 
 use super::member::Member;
 use super::{Group, as_plugin};
 use crate::host::proxy::{NEEDS_MAX, Relayed, several_in_relay, too_many_needs};
-use crate::{Document, Error, Fetch, Fetched, Need, Result, Upstream};
+use crate::{Document, Error, Fetch, Fetched, File, Need, Result, Upstream};
 
 /// The names that one upstream is asked about.
 struct Share<'a> {
@@ -63,6 +64,46 @@ impl Group {
         .await
     }
 
+    /// Each upstream is asked unless one of the `searched` names must not go there. Of a package that several find, the
+    /// first counts.
+    pub(in crate::host) async fn search_upstreams(
+        &self,
+        searched: &[String],
+        view: &Value,
+    ) -> Result<Vec<File>> {
+        as_plugin(async {
+            let names = self.names().await?;
+            let all = self.choose_among("", &names).await?;
+            let mut asked: Vec<_> =
+                all.upstreams.iter().copied().filter(|member| all.may_read(member)).collect();
+            for name in searched {
+                let allowed = self.choose_among(name, &names).await?.upstreams;
+                // A word need not be a name that an inclusion is for.
+                asked.retain(|member| {
+                    allowed.contains(member) || (!member.admits(name) && !allowed.is_empty())
+                });
+            }
+            let searches: Vec<_> = asked.iter().map(|member| self.search_at(member, view)).collect();
+            let mut seen = BTreeSet::new();
+            let mut found = Vec::new();
+            for (member, files) in asked.iter().zip(try_join_all(searches).await?) {
+                for file in files {
+                    let may_supply =
+                        self.choose_among(&file.package, &names).await?.upstreams.contains(member);
+                    if may_supply && seen.insert(file.package.clone()) {
+                        found.push(file);
+                    }
+                }
+            }
+            Ok(found)
+        })
+        .await
+    }
+
+    async fn search_at(&self, member: &Member, view: &Value) -> Result<Vec<File>> {
+        Ok(self.remote(member).await?.search(view.clone()).await)
+    }
+
     async fn share_out(&self, packages: Vec<String>, shares: &mut [Share<'_>]) -> Result<()> {
         let names = self.names().await?;
         for package in packages {
@@ -96,7 +137,10 @@ impl Group {
         let mut sum: Option<Fetched> = None;
         let mut open: BTreeSet<_> =
             shares.iter().filter(|it| !it.member.is_limited()).flat_map(|it| &it.names).collect();
-        for Share { member, names } in shares {
+        let has_online = shares.iter().any(|share| !share.member.settings.is_offline());
+        for Share { member, names } in
+            shares.iter().filter(|it| !has_online || !it.member.settings.is_offline())
+        {
             let url = member.settings.upstream.clone().unwrap_or_default();
             let upstream = Upstream { url, public: Some(names.clone()), ..all.clone() };
             let Err(Error::Needs(need)) = relayed.call(&self.host, upstream).await else { continue };

@@ -167,6 +167,7 @@ fn check_effect(new: &Settings, stored: &Settings) -> Result<(), String> {
     let idle = [
         ("--refresh", new.refresh_seconds != stored.refresh_seconds),
         ("--checksum-exception", grows(&new.checksum_exceptions, &stored.checksum_exceptions)),
+        ("--relist", grows(&new.relisted, &stored.relisted)),
         (
             "--age-exception",
             new.minimum_age_seconds == 0 && grows(&new.age_exceptions, &stored.age_exceptions),

@@ -21,6 +21,8 @@ use crate::{Error, Result, rules};
 pub const GROUP: &str = "gossamer-group";
 /// Where a core lists the registry's safe defaults. Cores before 0.4.0 have none.
 const DEFAULTS_PATH: &str = "/gossamer/v1/defaults";
+/// Where a core tells whether the team of a group may read a member. Older cores do not.
+const GRANT_PATH: &str = "/gossamer/v1/grant";
 const READS_AT_ONCE: usize = 8;
 /// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.
 const KEPT_FACTOR: u32 = 20;
@@ -131,11 +133,27 @@ impl Shared {
                 .filter(|member| member.repository == *repository && member.admits(package));
             let publications: Vec<_> =
                 ways.map(|member| Publication { member, name: package.to_owned() }).collect();
-            for member in member::upstreams(&group.members, package, &publications) {
+            let upstreams = member::upstreams(&group.members, package, &publications);
+            if upstreams.is_empty() || !self.binds(&group.repository, repository).await? {
+                continue;
+            }
+            for member in upstreams {
                 merged.push((group.remote(member).await?, group.rule_for(&settings)));
             }
         }
         Ok(merged)
+    }
+
+    /// Whether a group may keep a member from changing. That of a team which has lost its access may not.
+    async fn binds(&self, group: &Repository, member: &Repository) -> Result<bool> {
+        if group == member {
+            return Ok(true);
+        }
+        let unknown =
+            |reason: String| Error::new(503, format!("cannot learn who may read this repository: {reason}"));
+        let answer = self.as_plugin.reader()(format!("{GRANT_PATH}?group={group}&member={member}")).await;
+        let Some(answer) = answer.map_err(unknown)? else { return Ok(true) };
+        serde_json::from_slice(&answer).map_err(|error| unknown(error.to_string()))
     }
 
     /// The rule of a repository that is no group. Few uploads need it, so the core is asked each time.
@@ -170,7 +188,9 @@ impl Shared {
         self.forget_groups();
         for group in &self.groups().await?.all {
             let member = short(repository);
-            if self.settings(group).await?.includes.iter().any(|it| it.repository == member) {
+            if self.settings(group).await?.includes.iter().any(|it| it.repository == member)
+                && self.binds(group, repository).await?
+            {
                 let name = self.name_for_caller(group, repository).await?;
                 return Err(Error::conflict(format!(
                     "{member} is in a group, whose upstreams would then answer for its names: first run \
@@ -246,7 +266,7 @@ impl Shared {
             losses.push(Loss { repository: repository.clone(), rule: self.hiding_rule(&settings).await? });
         }
         for group in groups {
-            if group.loses(repository, package).await? {
+            if group.loses(repository, package).await? && self.binds(&group.repository, repository).await? {
                 let rule = group.rule_for(&settings);
                 losses.push(Loss { repository: group.repository.clone(), rule });
             }

@@ -10,7 +10,7 @@ use super::exchange::Exchange;
 use super::status::Topic;
 use super::stored_index::{Listed, version_key};
 use super::{Remote, dates, reconcile};
-use crate::host::origin::CallOrigin;
+use crate::host::origin;
 use crate::host::row::Row;
 use crate::host::settings::Settings;
 use crate::host::store::hashed;
@@ -36,7 +36,8 @@ impl Remote {
 
     /// The same upstream for a request through these groups, whose minimum ages hold too.
     pub(in crate::host) fn within(self, groups: impl Iterator<Item = Arc<Settings>>) -> Self {
-        Self { groups: groups.filter(|group| group.minimum_age_seconds > 0).collect(), ..self }
+        let groups = groups.filter(|group| group.minimum_age_seconds > 0).collect();
+        Self { groups, is_member: true, ..self }
     }
 
     /// Keeps work apart whose result depends on the groups.
@@ -192,13 +193,12 @@ pub(super) fn is_judged() -> bool {
 }
 
 /// Guards need no dates.
-fn has_policy() -> bool {
+pub(super) fn has_policy() -> bool {
     admission().is_some_and(|judge| judge != "guards")
 }
 
-fn admission() -> Option<axum::http::HeaderValue> {
-    let Some(CallOrigin::Request(head)) = CallOrigin::current() else { return None };
-    head.headers.get("gossamer-admission").cloned()
+fn admission() -> Option<String> {
+    origin::header("gossamer-admission")
 }
 
 pub(super) fn withheld(file: &File, until: OffsetDateTime) -> Error {

@@ -52,6 +52,11 @@ pub(super) struct Verified {
 }
 
 impl Received {
+    /// For content that the upstream at this URL has sent inside another file.
+    pub(super) fn extracted(spool: Spool, url: Url) -> Self {
+        Self { spool, url, is_packed: false, etag: None, last_modified: None }
+    }
+
     /// None if the body is not the file.
     pub(super) fn arriving(&self, size: Option<u64>) -> Option<Arriving> {
         (!self.is_packed).then(|| Arriving { content: self.spool.follower(), size })
@@ -146,6 +151,7 @@ impl Remote {
         let _memory = Memory::for_text(if may_be_index { unpacked_size(received.size()) } else { 0 }).await;
         let algorithms = self.host.description.checksums.clone();
         let directory = self.host.context.directory.clone();
+        let is_excepted = self.settings.checksum_exceptions.contains(&file.name);
         let verified = self.host.call(move |format| {
             let mut body = received.spool.file()?;
             if received.is_packed {
@@ -154,6 +160,14 @@ impl Remote {
             let is_page = [".html", ".htm"].iter().any(|ending| file.name.ends_with(ending));
             if file.checksums.is_empty() && !is_page && is_web_page(&body)? {
                 return Err(Error::invalid(format!("it has sent a web page for {}", file.name)));
+            }
+            // An upstream that is itself a proxy derives the checksum from whatever it has.
+            if format.needs_content(&file)
+                && !is_excepted
+                && (body.metadata()?.len() == 0 || is_web_page(&body)?)
+            {
+                let reason = format!("it has sent an empty file or a web page for {}", file.name);
+                return Err(with_advice(Error::invalid(reason)));
             }
             content::measure(&mut file, &body, &algorithms).map_err(with_advice)?;
             body.rewind()?;

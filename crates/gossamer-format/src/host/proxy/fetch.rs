@@ -35,6 +35,9 @@ impl Remote {
         if self.settings.frozen {
             return Err(Error::new(404, "it had not been fetched when this snapshot was taken"));
         }
+        if self.has_only_stored() {
+            return Err(Error::new(404, "it is not stored, and the repository is offline"));
+        }
         if self.settings.offline { Err(self.outage()) } else { Ok(()) }
     }
 

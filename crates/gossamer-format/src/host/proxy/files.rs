@@ -38,6 +38,8 @@ struct Pull<'a> {
     /// Its entry in a listing.
     listed: Option<File>,
     stored: Option<Row>,
+    /// Whether the client gets nothing before the file is stored and judged.
+    is_held: bool,
 }
 
 /// What the upstream calls the stored content of a file that changes.
@@ -117,15 +119,19 @@ impl Remote {
             Fallback::Nothing
         };
 
+        let is_held = if fallback == Fallback::Nothing {
+            self.judge_unfetched(download).boxed().await?
+        } else {
+            is_judged()
+        };
         let flights = &self.host.proxy.files;
-        // What arrives unstored is not for a client whose download a policy must judge.
-        let flight = format!("{what} {} {}{}", download.package, is_judged(), self.age_key());
+        let flight = format!("{what} {} {is_held}{}", download.package, self.age_key());
         let download = download.clone();
         let result = self.obtain(flights, &flight, fallback, move |remote, reporter| {
             async move {
                 let _turn = remote.turn("files", fallback).await;
                 let stored = remote.fetched_file(&download.package, &download.name).await?;
-                let result = Pull { remote, reporter, download, listed, stored }.run().await;
+                let result = Pull { remote, reporter, download, listed, stored, is_held }.run().await;
                 if notes_misses {
                     remote.note_presence(&what, was_missing, result.as_ref().err()).await;
                 }
@@ -191,7 +197,7 @@ impl Remote {
     }
 
     /// A request does not always tell the package and the version of its file.
-    async fn require_public_file(&self, download: &Download, file: &File) -> Result<()> {
+    pub(super) async fn require_public_file(&self, download: &Download, file: &File) -> Result<()> {
         if self.is_checked(&download.package, &file.package) {
             return Ok(());
         }
@@ -221,7 +227,7 @@ impl Pull<'_> {
         let Some((verified, arriving)) = fetched? else { return Ok((None, remote.refresh())) };
         let is_refreshed = verified.file.may_change(&remote.settings) && self.listed.is_none();
         let arriving =
-            arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !is_judged());
+            arriving.filter(|_| verified.listing.is_none() && self.stored.is_none() && !self.is_held);
         match (self.store(verified).await, arriving) {
             (Ok(()), _) => Ok((None, if is_refreshed { remote.refresh() } else { Duration::ZERO })),
             // A full disk or a full quota stops only writes.
@@ -254,6 +260,9 @@ impl Pull<'_> {
                 None => Some(remote.sighting(&file, self.stored.is_some(), received.is_some()).await?),
             };
             remote.require_age(&file)?;
+        }
+        if received.is_none() {
+            received = remote.extract(&file).boxed().await;
         }
         if received.is_none() {
             received = self.receive(&file).await?;
@@ -293,7 +302,7 @@ impl Pull<'_> {
         }
         // The clients of pypi and static give up on silence, and do not all follow redirects.
         let streams = remote.host.is_embedded() || remote.host.description.streams_downloads;
-        let is_passed_on = streams && self.stored.is_none() && !is_judged();
+        let is_passed_on = streams && self.stored.is_none() && !self.is_held;
         let pass_on = |arriving| {
             if is_passed_on {
                 self.reporter.report(Ok(Some(arriving)));

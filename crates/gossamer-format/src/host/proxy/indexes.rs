@@ -108,7 +108,7 @@ impl Remote {
         let read =
             self.ask(&mut exchange, move |format, upstream| format.upstream_index(&argument, upstream)).await;
         let (files, memory) = match (read, last) {
-            (Err(error), Some(last)) if error.is_miss() && !self.settings.frozen => {
+            (Err(error), Some(last)) if error.is_miss() && !self.settings.is_offline() => {
                 let _memory = Memory::for_text(last.size).await;
                 let last = last.unpack().await?;
                 let fetched = self.fetched_files(&name.package).await?;
@@ -165,6 +165,7 @@ impl Remote {
             new.lists_vanished = !vanished.is_empty();
             new.files.extend(vanished);
         }
+        new.withdrawn = self.withdrawn_entries(name, &last, &new.files, &fetched);
         fetched.retain(|file| !self.settings.checksum_exceptions.contains(&file.name));
         if let Some(changed) = reconcile::with_stored(&mut new.files, &last, &fetched) {
             let reason =

@@ -1,4 +1,4 @@
-//! What an upstream adds to an index, without local names and young versions.
+//! What an upstream adds to an index, without local names, young versions and refused ones.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,6 +11,7 @@ use super::stored_index::UpstreamIndex;
 use super::waiting::{FAILED_FOR, Fallback};
 use super::{Remote, age, names};
 use crate::host::memory::Memory;
+use crate::host::settings::LEASE;
 use crate::host::store::Rows;
 use crate::{Error, File, Kind, Lookup, Result};
 
@@ -32,7 +33,7 @@ pub(in crate::host) struct Offer {
     /// When it may change although the supply does not.
     pub(in crate::host) expires: Option<OffsetDateTime>,
     /// What a client is told if no version is left. Without it, an empty index is an answer.
-    if_empty: Option<Error>,
+    pub(super) if_empty: Option<Error>,
     /// Set if the version that the client asks about is withheld.
     pub(in crate::host) of_version: Option<Error>,
     memory: Option<Memory>,
@@ -73,7 +74,7 @@ impl Offer {
         self.memory = later.memory;
     }
 
-    fn expire_at(&mut self, time: OffsetDateTime) {
+    pub(super) fn expire_at(&mut self, time: OffsetDateTime) {
         self.expires = Some(self.expires.map_or(time, |other| other.min(time)));
     }
 }
@@ -96,7 +97,9 @@ impl Remote {
             fetched = self.fetched_files(package).await?;
             fetched.retain(is_version);
         }
-        match self.index(&name, if fetched.is_empty() { Fallback::Nothing } else { Fallback::Guess }).await {
+        // A group's index of all packages can do without one member.
+        let has_fallback = !fetched.is_empty() || (self.is_member && package.is_empty());
+        match self.index(&name, if has_fallback { Fallback::Guess } else { Fallback::Nothing }).await {
             Ok(digest) => Ok(Supply::Index(digest)),
             Err(error) if error.is_miss() && package.is_empty() => {
                 self.note_absence(&name.name, own)?;
@@ -117,7 +120,7 @@ impl Remote {
         if is_required || self.last_served.lock().is_ok_and(|served| served.is_none()) {
             self.record(Topic::Indexes, index, Some(&reason));
         }
-        if is_required && own.all.is_empty() && !self.settings.frozen { Err(reason) } else { Ok(()) }
+        if is_required && own.all.is_empty() && !self.has_only_stored() { Err(reason) } else { Ok(()) }
     }
 
     pub(in crate::host) async fn offer(&self, supply: Supply, lookup: &Lookup, own: &Rows) -> Result<Offer> {
@@ -145,7 +148,30 @@ impl Remote {
         if self.may_withhold() {
             self.hide_young(&mut index, lookup, &mut offer);
         }
-        Ok(Offer { files: index.files, ..offer })
+        let mut withdrawn = self.stored_withdrawn(index.withdrawn, lookup, &mut offer).await?;
+        self.hide_local(&mut withdrawn, lookup, own);
+        index.files.append(&mut withdrawn);
+        self.outdate_relisted(&mut index.files)?;
+        let files = self.hide_refused(index.files, lookup, &mut offer).await?;
+        Ok(Offer { files, ..offer })
+    }
+
+    async fn stored_withdrawn(
+        &self,
+        withdrawn: Vec<File>,
+        lookup: &Lookup,
+        offer: &mut Offer,
+    ) -> Result<Vec<File>> {
+        let mut files = self.listed_again(withdrawn, &lookup.package).await?;
+        if files.is_empty() {
+            return Ok(files);
+        }
+        let now = OffsetDateTime::now_utc();
+        // A clean-up may delete them, which changes no index.
+        offer.expire_at(now + LEASE);
+        hide_unfetched(&mut files, &self.fetched_files(&lookup.package).await?);
+        files.retain(|file| self.withheld_until(file, now).is_none());
+        Ok(files)
     }
 
     /// The index with the dates that a client needs. If some are still open, it is sorted.
@@ -216,7 +242,7 @@ impl Remote {
     }
 }
 
-fn is_version(file: &File) -> bool {
+pub(super) fn is_version(file: &File) -> bool {
     !file.version.is_empty() && file.kind != Kind::Pointer
 }
 

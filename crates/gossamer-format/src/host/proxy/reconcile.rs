@@ -36,6 +36,28 @@ pub(super) fn of_vanished(listed: &[File], last: &[File], stored: &[File]) -> Ve
     last.iter().filter(|file| packages.contains(&file.package)).filter(is_served).cloned().collect()
 }
 
+/// Those of the `known` entries that lead to a stored file, and are no longer listed. One without a URL stands for its
+/// whole version.
+pub(super) fn withdrawn<'a>(
+    listed: &[File],
+    known: impl Iterator<Item = &'a File>,
+    stored: &'a [File],
+) -> Vec<File> {
+    let mut names: HashSet<_> = stored.iter().map(|file| &file.name).collect();
+    let mut versions: HashSet<_> = stored.iter().map(|file| (&file.package, &file.version)).collect();
+    for file in listed.iter().filter(|file| file.kind != Kind::Pointer) {
+        names.remove(&file.name);
+        versions.remove(&(&file.package, &file.version));
+    }
+    let is_withdrawn = |file: &&File| match file.url {
+        Some(_) => names.contains(&file.name),
+        None => versions.contains(&(&file.package, &file.version)),
+    };
+    let mut seen = HashSet::new();
+    let versioned = known.filter(|file| !file.version.is_empty() && file.kind != Kind::Pointer);
+    versioned.filter(is_withdrawn).filter(|file| seen.insert(&file.name)).cloned().collect()
+}
+
 /// Adds those that have made room for a higher version. Any other was taken down, and must not stay the latest.
 pub(super) fn with_superseded(
     format: &dyn Format,
@@ -60,7 +82,8 @@ pub(super) fn with_superseded(
 pub(super) fn with_stored(files: &mut Vec<File>, last: &UpstreamIndex, stored: &[File]) -> Option<String> {
     let stored = stored.iter().filter(|file| file.kind != Kind::Mutable);
     let stored: HashMap<_, _> = stored.map(|file| (&file.name, file)).collect();
-    let before: HashMap<_, _> = last.files.iter().map(|file| (&file.name, file)).collect();
+    let before: HashMap<_, _> =
+        last.withdrawn.iter().chain(&last.files).map(|file| (&file.name, file)).collect();
     let mut changed = None;
     files.retain_mut(|file| {
         let old = before.get(&file.name).copied().filter(|old| old.version == file.version);

@@ -80,6 +80,10 @@ impl Remote {
         Ok((self.url.as_str(), self.client.try_upstream(&self.url).await.map_err(without_core)?))
     }
 
+    pub(in crate::host) async fn withheld_login(&self) -> Option<String> {
+        self.client.withheld_login(self.url.host_str()?).await.ok()?
+    }
+
     pub(in crate::host) async fn status(&self) -> Result<Status> {
         let state = if self.settings.is_offline() {
             "offline"

@@ -47,6 +47,9 @@ pub(super) struct UpstreamIndex {
     /// Whether it has packages that the upstream no longer lists.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) lists_vanished: bool,
+    /// The last entries of the stored files that the upstream no longer lists.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) withdrawn: Vec<File>,
 }
 
 /// The fields of an [`UpstreamIndex`] that tell whether it is still current.

@@ -9,8 +9,8 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::status::Topic;
-use super::stored_index::IndexName;
-use super::{Proxy, Remote};
+use super::stored_index::{IndexName, UpstreamIndex};
+use super::{Proxy, Remote, reconcile};
 use crate::host::store::{Repository, hashed};
 use crate::{Facts, File, Result, rules};
 
@@ -23,8 +23,9 @@ const REPORTED_MAX: usize = 100;
 /// Another instance may have changed the records.
 const READ_EVERY: Duration = Duration::from_secs(60);
 
-const ADVICE: &str = "Find out why: upstreams take down malware. Lock files with its URL still get the stored \
-    file, until `gossamer package purge REPOSITORY NAME`.";
+const ADVICE: &str = "Find out why: upstreams take down malware. `gossamer package purge REPOSITORY NAME` deletes the \
+    stored files. If a build needs the version, and does not find it, `gossamer repo set REPOSITORY --relist \
+    NAME@VERSION` lists it again.";
 
 /// The records as they were last read.
 #[derive(Default)]
@@ -108,6 +109,55 @@ impl Remote {
             self.read_withdrawn().await?;
         }
         Ok(())
+    }
+
+    /// What a new index keeps beside the entries that are `listed`.
+    pub(super) fn withdrawn_entries(
+        &self,
+        index: &IndexName,
+        last: &UpstreamIndex,
+        listed: &[File],
+        fetched: &[File],
+    ) -> Vec<File> {
+        let stored: Vec<_> =
+            fetched.iter().filter(|file| !self.host.format.is_metadata(file)).cloned().collect();
+        // Earlier releases have dropped the entries. A stored file has most of its own.
+        let has_entries = !index.package.is_empty() && listed.iter().any(|file| file.url.is_some());
+        let described = stored.iter().filter(|file| has_entries && file.facts.as_str() != "null");
+        let described: Vec<_> =
+            described.map(|file| File { url: Some(file.name.clone()), ..file.clone() }).collect();
+        let known = last.files.iter().chain(&last.withdrawn).chain(&described);
+        reconcile::withdrawn(listed, known.filter(|file| !self.is_passing(file, index)), &stored)
+    }
+
+    /// Those of an index's withdrawn entries that clients see: as yanked, or as before if the settings say so.
+    pub(super) async fn listed_again(&self, withdrawn: Vec<File>, package: &str) -> Result<Vec<File>> {
+        let mut files = Vec::new();
+        for file in withdrawn.into_iter().filter(|file| package.is_empty() || file.package == package) {
+            if self.settings.relisted.iter().any(|pattern| self.host.is_named(pattern, &file)) {
+                files.push(file);
+            } else {
+                files.extend(self.host.format.yanked(&file, None)?);
+            }
+        }
+        Ok(files)
+    }
+
+    /// An index of all packages may tell clients that their copy of a package's index is still that of the upstream.
+    pub(super) fn outdate_relisted(&self, entries: &mut [File]) -> Result<()> {
+        let names: Vec<_> =
+            self.settings.relisted.iter().map(|pattern| rules::split_version(pattern).0).collect();
+        let is_relisted = |entry: &&mut File| names.iter().any(|name| self.host.is_named(name, entry));
+        let naming = entries.iter_mut().filter(|entry| entry.version.is_empty());
+        naming.filter(is_relisted).try_for_each(|entry| self.host.format.outdate(entry))
+    }
+
+    /// As `NAME@VERSION`, however long ago.
+    pub(in crate::host) async fn all_withdrawn(&self) -> Result<Vec<String>> {
+        let rows = self.records("", RECORDS).await?;
+        let mut versions: Vec<String> = rows.iter().filter_map(|row| row.file.facts.parse().ok()).collect();
+        versions.sort();
+        Ok(versions)
     }
 
     /// Whether an index lists it only until the next one comes: a snapshot's build, or the head of a branch.

@@ -164,6 +164,7 @@ pub(super) fn changed(resource: &Value, change: &RepoSet) -> anyhow::Result<Sett
         ("merged", &change.merge),
         ("age_exceptions", &change.age_exception),
         ("checksum_exceptions", &change.checksum_exception),
+        ("relisted", &change.relist),
         ("changing", &change.changing),
     ];
     for (key, names) in lists.into_iter().filter(|(_, names)| !names.is_empty()) {

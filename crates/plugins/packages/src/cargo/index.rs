@@ -34,6 +34,15 @@ impl Yank {
     }
 }
 
+/// An upstream's line, which then only a lock file leads to.
+pub(super) fn yanked(file: &File) -> Result<File> {
+    let mut line: Map<String, Value> = file.facts.parse()?;
+    line.insert("yanked".into(), true.into());
+    let mut file = file.clone();
+    file.facts = Facts::new(&line)?;
+    Ok(file)
+}
+
 /// The index file `name`. That of `a_b` does not list `a-b`: cargo asks for each spelling itself.
 pub(super) fn lines(name: &str, files: &[File]) -> Result<String> {
     let is_own = |file: &&File| file.url.is_none();

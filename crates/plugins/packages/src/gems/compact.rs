@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use gossamer_format::{Document, File};
+use gossamer_format::{Document, Facts, File, Result};
 use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
@@ -119,11 +119,22 @@ fn version_lines(files: &[File]) -> Vec<Line<'_>> {
         }
         // The `info` of a merged name is unknown here, and a client may have that of one source.
         if sources.len() > 1 {
-            text = format!("{} {UNKNOWN_MD5}", text.rsplit_once(' ').unwrap_or_default().0);
+            text = without_md5(&text);
         }
         result.push(Line { place, text });
     }
     result
+}
+
+/// For an upstream's line of `versions`, if our `info` of that gem is not the upstream's.
+pub(super) fn outdate(entry: &mut File) -> Result<()> {
+    let copied: Copied = entry.facts.parse()?;
+    entry.facts = Facts::new(&Copied { line: without_md5(&copied.line), ..copied })?;
+    Ok(())
+}
+
+fn without_md5(line: &str) -> String {
+    format!("{} {UNKNOWN_MD5}", line.rsplit_once(' ').unwrap_or_default().0)
 }
 
 impl Place<'_> {

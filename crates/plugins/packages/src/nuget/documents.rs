@@ -1,11 +1,13 @@
 //! Renders the service index, and a package's versions and registration. Every link leads to this repository. Pure.
 
 use gossamer_format::{Document, Error, File, Index, Result, escape};
+use gossamer_guards::Advisory;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::audit;
 use super::metadata::Metadata;
 use super::names::is_package;
 use super::search::Query;
@@ -51,39 +53,40 @@ pub(super) fn service_index(url: &str) -> Document {
 }
 
 impl View {
-    pub(super) fn render(&self, Index { files, url, .. }: &Index) -> Result<Value> {
+    pub(super) fn render(&self, Index { files, url, found, advisories, .. }: &Index) -> Result<Value> {
         let packages: Vec<_> = files.iter().filter(|file| is_package(file)).collect();
         let document = match self {
             Self::Versions => {
                 Some(json!({"versions": Vec::from_iter(packages.iter().map(|file| &file.version))}))
             }
-            Self::Registration => registration(url, &packages),
+            Self::Registration => registration(url, &packages, advisories),
             Self::Leaf(version) => {
                 packages.iter().find(|file| file.version == *version).map(|file| leaf_document(url, file))
             }
-            Self::Search(query) => Some(query.answer(url, &packages)),
+            Self::Search(query) => Some(query.answer(url, &packages, found)),
         };
         document.ok_or_else(|| Error::not_found("this version"))
     }
 }
 
 /// With one page, so that a client needs one request.
-fn registration(url: &str, packages: &[&File]) -> Option<Value> {
+fn registration(url: &str, packages: &[&File], advisories: &[Advisory]) -> Option<Value> {
     let own = registration_url(url, packages.first()?, "index");
     let page = json!({
         "@id": format!("{own}#page"),
         "count": packages.len(),
         "lower": packages.first()?.version,
         "upper": packages.last()?.version,
-        "items": Vec::from_iter(packages.iter().map(|file| leaf(url, file))),
+        "items": Vec::from_iter(packages.iter().map(|file| leaf(url, file, advisories))),
     });
     Some(json!({"@id": own, "count": 1, "items": [page]}))
 }
 
-fn leaf(url: &str, file: &File) -> Value {
+fn leaf(url: &str, file: &File, advisories: &[Advisory]) -> Value {
     let own = registration_url(url, file, &file.version);
     let content = content_url(url, file);
-    let metadata = Metadata::of(file);
+    let mut metadata = Metadata::of(file);
+    audit::add_to_entry(&mut metadata.details, &file.version, advisories);
     let entry = CatalogEntry {
         url: &own,
         listed: !metadata.yanked,

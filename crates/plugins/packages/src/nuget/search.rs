@@ -2,7 +2,8 @@
 
 use gossamer_format::{Error, File, Request, Result};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use url::form_urlencoded;
 
 use super::documents::registration_url;
 use super::metadata::Metadata;
@@ -20,6 +21,24 @@ pub(super) struct Query {
     has_semver2: bool,
     skip: usize,
     take: usize,
+}
+
+/// A result of an upstream.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Found {
+    pub(super) id: String,
+    pub(super) version: String,
+    #[serde(default)]
+    versions: Vec<FoundVersion>,
+    #[serde(flatten)]
+    pub(super) details: Map<String, Value>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct FoundVersion {
+    version: String,
+    #[serde(default)]
+    downloads: u64,
 }
 
 /// A package that matches.
@@ -49,14 +68,36 @@ impl Query {
         })
     }
 
-    pub(super) fn answer(&self, url: &str, files: &[&File]) -> Value {
+    /// The words that may be the names of packages.
+    pub(super) fn names(&self) -> Vec<String> {
+        let words = self.words.split(|letter: char| !letter.is_alphanumeric() && !"._-".contains(letter));
+        words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+    }
+
+    /// Own packages come first, so the upstream is asked for all up to the end of the page.
+    pub(super) fn for_upstream(&self) -> String {
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.append_pair("q", &self.words);
+        query.append_pair("skip", "0");
+        query.append_pair("take", &self.skip.saturating_add(self.take).min(TAKE_MAX).to_string());
+        query.append_pair("prerelease", &self.has_pre_releases.to_string());
+        query.extend_pairs(self.has_semver2.then_some(("semVerLevel", "2.0.0")));
+        query.extend_pairs((!self.package_type.is_empty()).then_some(("packageType", &self.package_type)));
+        query.finish()
+    }
+
+    pub(super) fn answer(&self, url: &str, files: &[&File], found: &[File]) -> Value {
         let packages = files.chunk_by(|one, other| one.package == other.package);
         let mut hits: Vec<_> = packages.filter_map(|files| self.hit(files)).collect();
         hits.sort_by_key(|hit| {
             (hit.highest.package != self.words, !hit.highest.package.contains(&self.words))
         });
-        let total = hits.len();
-        let page = hits.into_iter().skip(self.skip).take(self.take).map(|hit| self.result(url, hit));
+        let is_new = |file: &&File| hits.iter().all(|hit| hit.highest.package != file.package);
+        let found: Vec<_> = found.iter().filter(is_new).filter_map(|file| of_upstream(url, file)).collect();
+        let own = hits.len();
+        let total = own + found.len();
+        let page = hits.into_iter().skip(self.skip).map(|hit| self.result(url, hit));
+        let page = page.chain(found.into_iter().skip(self.skip.saturating_sub(own))).take(self.take);
         json!({"totalHits": total, "data": Vec::from_iter(page)})
     }
 
@@ -101,4 +142,18 @@ impl Query {
             .insert("packageTypes".into(), metadata.types.iter().map(|name| json!({"name": name})).collect());
         result.into()
     }
+}
+
+/// With links that lead to this repository.
+fn of_upstream(url: &str, file: &File) -> Option<Value> {
+    let Found { id, version, versions, details: mut result } = file.facts.parse().ok()?;
+    let versions = versions.into_iter().filter_map(|FoundVersion { version, downloads }| {
+        let leaf = registration_url(url, file, &Version::parse(&version).ok()?.in_paths());
+        Some(json!({"@id": leaf, "version": version, "downloads": downloads}))
+    });
+    result.insert("versions".into(), versions.collect());
+    result.insert("id".into(), id.into());
+    result.insert("version".into(), version.into());
+    result.insert("registration".into(), registration_url(url, file, "index").into());
+    Some(result.into())
 }

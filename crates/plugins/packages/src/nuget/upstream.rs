@@ -1,8 +1,8 @@
-//! Reads a package's registration at another server, whose service index says where that is. Pure.
+//! Reads registrations and search results at another server, whose service index says where they are. Pure.
 
 use std::collections::BTreeMap;
 
-use gossamer_format::{Error, Fetch, Fetched, File, Result, Upstream, escape};
+use gossamer_format::{Error, Facts, Fetch, Fetched, File, Result, Upstream, escape};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
@@ -12,6 +12,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::metadata::{DependencyGroup, Metadata};
 use super::names::Identity;
+use super::search::{Found, Query};
 
 /// The best first: the later ones hide the versions that only SemVer 2 allows.
 const REGISTRATIONS: [&str; 6] = [
@@ -21,6 +22,13 @@ const REGISTRATIONS: [&str; 6] = [
     "RegistrationsBaseUrl/3.0.0-rc",
     "RegistrationsBaseUrl/3.0.0-beta",
     "RegistrationsBaseUrl",
+];
+
+const SEARCHES: [&str; 4] = [
+    "SearchQueryService/3.5.0",
+    "SearchQueryService/3.0.0-rc",
+    "SearchQueryService/3.0.0-beta",
+    "SearchQueryService",
 ];
 
 /// What is passed on of an entry. Its icon and its README would lead clients to the upstream.
@@ -56,6 +64,11 @@ struct Resource {
 #[derive(Deserialize)]
 struct Items<T> {
     items: Vec<T>,
+}
+
+#[derive(Deserialize)]
+struct Results {
+    data: Vec<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -98,6 +111,28 @@ pub(super) fn files(id: &str, upstream: &Upstream) -> Result<Vec<File>> {
         files.extend(usable.map(|file| (file.name.clone(), file)));
     }
     Ok(files.into_values().collect())
+}
+
+/// A server need not have a search.
+pub(super) fn search(query: &Query, upstream: &Upstream) -> Result<Vec<File>> {
+    let service = ServiceIndex::of(upstream)?;
+    let Some(url) = SEARCHES.iter().find_map(|kind| service.find(kind)) else { return Ok(Vec::new()) };
+    let Some(answer) = upstream.find(format!("{url}?{}", query.for_upstream()))? else {
+        return Ok(Vec::new());
+    };
+    let mut files = Vec::new();
+    for result in parse::<Results>(answer)?.data {
+        let Ok(mut found) = serde_json::from_str::<Found>(result.get()) else { continue };
+        let Ok(identity) = Identity::parse(&found.id, &found.version) else { continue };
+        let is_passed_on =
+            |key: &str| DETAILS.contains(&key) || ["packageTypes", "totalDownloads"].contains(&key);
+        found.details.retain(|key, value| is_passed_on(key) && !value.is_null());
+        found.details.values_mut().for_each(remove_links);
+        let mut file = identity.package();
+        file.facts = Facts::new(&found)?;
+        files.push(file);
+    }
+    Ok(files)
 }
 
 fn leaves(registration: &str, upstream: &Upstream) -> Result<Vec<Box<RawValue>>> {

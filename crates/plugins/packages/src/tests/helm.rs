@@ -161,3 +161,28 @@ async fn a_served_chart_stays_with_its_member_even_if_none_of_its_versions_is_li
     instance.purge("vendor", "a").await;
     assert_eq!(entries().await["a"][0]["version"], "9");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_member_is_left_out_of_the_index_and_holds_up_only_the_names_that_it_may_have() {
+    let instance = Instance::start::<Helm>().await;
+    let [dead, public] = [(); 2].map(|()| Upstream::start());
+    dead.handle(|_, _| Reply::status(503));
+    public.put("file", chart("a", "1.0.0-1", ""));
+    list(&public, &[entry("a", "1.0.0-1", "file")]);
+    for (name, upstream) in [("dead", &dead), ("public", &public)] {
+        instance.set(name, json!({ "upstream": upstream.url("") })).await;
+    }
+    instance.set("all", json!({ "includes": ["helm/dead", "helm/own"] })).await;
+    assert!(as_time_passes(instance.get("all/index.yaml")).await.status >= 502);
+
+    instance.put("own/b-1.tgz", chart("b", "1", "")).await.ok();
+    instance.set("all", json!({ "includes": ["helm/dead", "helm/public", "helm/own"] })).await;
+    let index = as_time_passes(instance.get("all/index.yaml")).await;
+    assert!(index.json()["entries"].as_object().unwrap().keys().eq(["a", "b"]));
+    assert!(index.header("warning").contains("helm/dead"));
+    instance.get("all/charts/b-1.tgz").await.ok();
+    assert!(as_time_passes(instance.get("all/charts/a-1.0.0-1.tgz")).await.status >= 502);
+
+    instance.set("all", json!({ "includes": ["helm/dead=vendor-*", "helm/public"] })).await;
+    as_time_passes(instance.get("all/charts/a-1.0.0-1.tgz")).await.ok();
+}

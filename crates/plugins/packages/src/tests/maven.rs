@@ -413,3 +413,42 @@ async fn a_group_merges_upstreams_but_no_version_gets_past_the_one_that_withhold
     maven.get("all/com/acme/x/1/x-1.pom").await.is_refused(404, "");
     assert_never_asked(&second, &["acme"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_checksum_does_not_vouch_for_an_empty_file_or_a_web_page() {
+    let (maven, upstream) = with_upstream().await;
+    let place = |name: &str, content: &str| {
+        upstream.put(&format!("g/a/1/{name}"), content);
+        upstream.put(&format!("g/a/1/{name}.sha1"), checksum("sha1", content));
+    };
+    for content in ["", "<html>Back soon</html>"] {
+        for name in ["a-1.pom", "a-1.jar"] {
+            place(name, content);
+            maven.get(&format!("team/g/a/1/{name}")).await.is_refused(502, "an empty file or a web page");
+        }
+    }
+    offer(&upstream, "a", "1", None);
+    assert_eq!(maven.get("team/g/a/1/a-1.pom").await.text(), pom("g", "a", "1", ""));
+    place("a-1-sources.jar", "");
+    maven.get("team/g/a/1/a-1-sources.jar").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_offline_member_adds_only_what_it_has_stored() {
+    let (maven, upstream) = with_upstream().await;
+    let retired = Upstream::start();
+    offer(&retired, "old", "1", None);
+    maven.set("retired", json!({ "upstream": retired.url("") })).await;
+    maven.get("retired/g/old/1/old-1.pom").await.ok();
+    maven.set("retired", json!({ "offline": true })).await;
+    maven.set("all", json!({ "includes": ["maven/retired", "maven/team"] })).await;
+    offer(&upstream, "a", "1", None);
+    upstream.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+
+    assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2");
+    for path in ["a/1/a-1.pom", "old/1/old-1.pom"] {
+        maven.get(&format!("all/g/{path}")).await.ok();
+    }
+    maven.get("all/g/a/1/a-1-sources.jar").await.is_refused(404, "");
+    maven.get("retired/g/a/1/a-1.pom").await.is_refused(503, "--online");
+}

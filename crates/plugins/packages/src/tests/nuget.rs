@@ -77,3 +77,52 @@ async fn pages_are_joined_and_unlisting_makes_no_version_old() {
     instance.get("team/v3/content/a/2.0.0/a.2.0.0.nupkg").await.is_refused(502, "contains a 1.0.0");
     instance.get("team/v3/content/a/30.0.0/a.30.0.0.nupkg").await.is_refused(403, "minimum age");
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_a_version_that_exists_is_a_conflict() {
+    let instance = Instance::start::<Nuget>().await;
+    let push = async |version, more| instance.put("team/v3/package/", nupkg("A", version, more)).await;
+    for version in ["2.0.0", "3.0.0"] {
+        push(version, "").await.ok();
+    }
+    push("3.0.0", "<tags>other</tags>").await.is_refused(409, "already exists");
+    instance.keep("team", 2).await;
+    push("1.0.0", "").await.is_refused(422, "");
+    instance.delete("team", json!({ "package": "A", "version": "3.0.0" })).await.ok();
+    push("3.0.0", "<tags>other</tags>").await.is_refused(422, "deleted");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_search_includes_the_upstream_but_for_own_and_reserved_names() {
+    let instance = Instance::start::<Nuget>().await;
+    let upstream = Upstream::start();
+    let resources = json!([{ "@id": upstream.url("query"), "@type": "SearchQueryService" }]);
+    upstream.put("index.json", json!({ "resources": resources }).to_string());
+    let results = ["Z.Lib", "Own.Lib", "Acme.Lib", "A.Lib"].map(|id| {
+        let versions = json!([{ "@id": upstream.url("leaf"), "version": "9.0.0" }]);
+        json!({ "id": id, "version": "9.0.0", "versions": versions, "iconUrl": upstream.url("icon") })
+    });
+    let answer = json!({ "totalHits": 4, "data": results }).to_string();
+    upstream
+        .handle(move |asked, usual| if asked.path.starts_with("query") { Reply::ok(&answer) } else { usual });
+    instance.set("team", json!({ "upstream": upstream.url(""), "reserved": ["acme.*"] })).await;
+    instance.put("team/v3/package/", nupkg("Own.Lib", "1.0.0", "")).await.ok();
+    instance.set("all", json!({ "includes": ["nuget/team"] })).await;
+    let found = async |repository: &str, query: &str| {
+        let answer = as_time_passes(instance.get(&format!("{repository}/v3/search?{query}"))).await;
+        assert!(!answer.text().contains("127.0.0.1"));
+        let data = answer.json()["data"].take();
+        let shown = |result: &Value| format!("{}@{}", result["id"], result["version"]).replace('"', "");
+        Vec::from_iter(data.as_array().unwrap().iter().map(shown)).join(" ")
+    };
+    for repository in ["team", "all"] {
+        assert_eq!(found(repository, "q=lib").await, "Own.Lib@1.0.0 Z.Lib@9.0.0 A.Lib@9.0.0");
+        assert_eq!(found(repository, "q=lib&skip=2&take=1").await, "A.Lib@9.0.0");
+        upstream.take_requests();
+        assert_eq!(found(repository, "q=packageid:Own.Lib").await, "Own.Lib@1.0.0");
+        assert_eq!(found(repository, "q=lib+Acme.Secret").await, "");
+        assert!(upstream.requests().is_empty());
+    }
+    upstream.handle(|_, _| Reply::status(503));
+    assert_eq!(found("all", "q=lib").await, "Own.Lib@1.0.0");
+}

@@ -87,12 +87,33 @@ impl Format for Simple {
         }
         let base = answer.url.parse().map_err(Error::invalid)?;
         let page = foreign::parse(&answer.content, &base, &project.parse().map_err(Error::invalid)?)?;
-        // Such as the page of a proxy that wants a login.
+        if page.files().iter().any(|entry| is_of_project(&entry.filename, project)) {
+            return files(project, page.into_files());
+        }
+        // Such as the page of a proxy that wants a login, or one about maintenance.
         let marks = ["\"files\"", "pypi:repository-version", "Links for", "Index of"];
-        if page.files().is_empty() && !marks.into_iter().any(has) {
+        if !marks.into_iter().any(has) {
             return Err(Error::invalid("its page does not list any file"));
         }
-        files(project, page.into_files())
+        Ok(Vec::new())
+    }
+
+    /// Installers show the reason to whoever pins the version.
+    fn yanked(&self, file: &File, refusal: Option<&str>) -> Result<Option<File>> {
+        let mut file = file.clone();
+        if let Some(entry) = file.facts.parse::<Option<Entry>>()? {
+            let reason = refusal.unwrap_or("the upstream has withdrawn it");
+            file.facts = Facts::new(&Entry { yanked: FlagOr::More(reason.to_owned()), ..entry })?;
+        }
+        Ok(Some(file))
+    }
+
+    fn container<'a>(&self, name: &'a str) -> Option<&'a str> {
+        name.strip_suffix(METADATA)
+    }
+
+    fn extract(&self, container: &File, content: &mut fs::File) -> Result<Vec<u8>> {
+        crate::inspect::metadata_of(&container.name, content)
     }
 
     /// What is stored is served for good, so without a hash there are at least these checks.
@@ -115,6 +136,14 @@ impl Format for Simple {
         }
         Ok(None)
     }
+}
+
+/// Installers skip a link unless it has the name of the project, in any spelling, and then a version.
+fn is_of_project(filename: &str, project: &str) -> bool {
+    let filename = filename.to_ascii_lowercase();
+    let mut words = filename.split(['-', '_', '.']).filter(|word| !word.is_empty());
+    let has_name = project.split('-').all(|word| words.next() == Some(word));
+    has_name && words.next().is_some_and(|word| word.trim_start_matches('v').starts_with(char::is_numeric))
 }
 
 /// If the name tells no version, it stands for one, so that a minimum age holds for it too.

@@ -8,7 +8,6 @@ use crate::names::Project;
 
 /// Refuses patterns that could never match, such as the requirement `demo==1.0`.
 pub(super) fn check(settings: &Settings) -> Result<(), String> {
-    check_patterns("age_exceptions", &settings.age_exceptions)?;
     for (key, patterns) in [("reserved", &settings.reserved), ("merged", &settings.merged)] {
         check_patterns(key, patterns)?;
         if let Some(invalid) = patterns.iter().find(|pattern| !is_name_pattern(pattern)) {
@@ -16,10 +15,13 @@ pub(super) fn check(settings: &Settings) -> Result<(), String> {
         }
     }
     let is_version = |text: &str| text.contains(['*', '?', '[']) || text.parse::<Version>().is_ok();
-    for exception in &settings.age_exceptions {
-        let (name, version) = split_version(exception);
-        if !is_name_pattern(name) || !version.is_none_or(is_version) {
-            return Err(format!("{exception:?} in age_exceptions is neither NAME nor NAME@VERSION"));
+    for (key, patterns) in [("age_exceptions", &settings.age_exceptions), ("relisted", &settings.relisted)] {
+        check_patterns(key, patterns)?;
+        for pattern in patterns {
+            let (name, version) = split_version(pattern);
+            if !is_name_pattern(name) || !version.is_none_or(is_version) {
+                return Err(format!("{pattern:?} in {key} is neither NAME nor NAME@VERSION"));
+            }
         }
     }
     Ok(())
@@ -39,7 +41,7 @@ pub(super) fn for_proxy(mut settings: Settings) -> Settings {
     for pattern in settings.reserved.iter_mut().chain(&mut settings.merged) {
         *pattern = normalised(pattern);
     }
-    for exception in &mut settings.age_exceptions {
+    for exception in settings.age_exceptions.iter_mut().chain(&mut settings.relisted) {
         *exception = match split_version(exception) {
             (names, Some(versions)) => format!("{}@{versions}", normalised(names)),
             (names, None) => normalised(names),

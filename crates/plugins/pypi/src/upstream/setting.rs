@@ -105,8 +105,8 @@ impl Upstreams {
         rules::check(&given).map_err(ApiError::Invalid)?;
         let checked = self.proxy.checked(rules::for_proxy(given.clone())).map_err(ApiError::Invalid)?;
         let checked = self.proxy.with_members(repository.as_str(), checked).await?;
-        let Settings { reserved, merged, age_exceptions, .. } = given;
-        Ok(Settings { reserved, merged, age_exceptions, ..checked })
+        let Settings { reserved, merged, age_exceptions, relisted, .. } = given;
+        Ok(Settings { reserved, merged, age_exceptions, relisted, ..checked })
     }
 
     /// None if the stored settings are not the expected ones.

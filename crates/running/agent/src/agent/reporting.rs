@@ -63,6 +63,6 @@ impl Owner {
         // Warning `process-stalled`: A process of an agent is waiting to start, was given up, or is not the version
         // that its files name.
         let stalled = (!evidence.is_empty()).then(|| Finding::new("process-stalled", evidence, advice));
-        stalled.into_iter().chain(variables::ignored(&self.loaded.desired)).collect()
+        stalled.into_iter().chain(variables::ignored(&self.loaded)).collect()
     }
 }

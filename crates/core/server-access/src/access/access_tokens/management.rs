@@ -269,6 +269,22 @@ impl Access {
         Ok((listed, next))
     }
 
+    /// The tokens of robots that are in the last quarter of their time, and end within two weeks.
+    pub async fn ending_robot_tokens(&self) -> Result<Vec<AccessToken>, StoreError> {
+        let mut ending = Vec::new();
+        let mut after = String::new();
+        loop {
+            let page = self.store.page::<AccessToken>(None, &after).await?;
+            let Some(last) = page.last() else { return Ok(ending) };
+            after.clone_from(&last.id);
+            for Stored { record, .. } in page {
+                if record.ends_soon(now()) && self.token_owner(&record).await.is_ok() {
+                    ending.push(record);
+                }
+            }
+        }
+    }
+
     /// The access token with which `principal` has come.
     #[doc(hidden)]
     pub async fn access_token_of(&self, principal: &Principal) -> Option<Listed> {

@@ -25,6 +25,7 @@ pub struct Selection<'a> {
     pub user: Option<&'a Principal>,
     /// Gets the full name of each repository.
     pub includes: &'a (dyn Fn(&str) -> bool + Sync),
+    /// A name, or a pattern with `*`.
     pub package: Option<&'a str>,
     /// One image, which is then found even if nothing is known against it.
     pub image: Option<Digest>,
@@ -328,7 +329,9 @@ impl Walk<'_> {
     /// Only for the selected package, where its normalised name is the one in the catalog.
     fn query(&self) -> Query {
         let mut query = Query::default();
-        if !released::states_packages(self.stored) {
+        if !released::states_packages(self.stored)
+            || self.selection.package.is_some_and(|it| it.contains('*'))
+        {
             return query;
         }
         let ecosystem = self.stored.plugin().and_then(|format| ecosystems::of_format(format.as_str()));
@@ -339,8 +342,8 @@ impl Walk<'_> {
     }
 
     fn is_selected(&self, package: &Package) -> bool {
-        let normalised = |name| ecosystems::normalised_in(package.format.as_str(), name);
-        self.selection.package.is_none_or(|name| normalised(name) == normalised(&package.name))
+        let is_meant = |pattern| ecosystems::names_package(package.format.as_str(), pattern, &package.name);
+        self.selection.package.is_none_or(is_meant)
     }
 
     /// Those with a tag, and the platforms below them.

@@ -1,6 +1,6 @@
 //! Gathers the blocks and the advisories that apply to one version of a package.
 
-use gossamer_guards::{Event, Evidence, Verdict, Versions, ecosystems};
+use gossamer_guards::{Event, Evidence, Verdict, Versions, ecosystems, vulnerabilities};
 use gossamer_registry::identity::{Origin, released};
 
 use super::Guards;
@@ -41,6 +41,10 @@ impl Guards {
         // Whoever builds a package chooses its source, so that can only add to what is known against it.
         if source.is_none() || !released::has_debian_packages(part) {
             self.add_flaws(coverage, own, Epochs::Compared, &mut evidence).await;
+        }
+        for (package, version) in ecosystems::other_names(format.as_str(), name, version) {
+            let release = Release { format, package, version: &version };
+            self.add_flaws(coverage, release, Epochs::Compared, &mut evidence).await;
         }
         let Some(source) = source else { return Some(evidence) };
         // For the same reason, a waiver for the source must not lift an advisory that names the package itself.
@@ -109,7 +113,7 @@ impl Guards {
         }
         let found = self.sources.of_package(&edition, ecosystem, release.package).await;
         let found = found.map_err(|problem| problem.detail().to_owned())?;
-        let advisories: Vec<_> = found.iter().flat_map(|found| found.iter()).collect();
+        let advisories = found.as_slice();
         if advisories.is_empty() {
             return Ok(());
         }
@@ -127,15 +131,15 @@ impl Guards {
             if ecosystem == "Go" { format!("v{}", fixed.trim_start_matches('v')) } else { fixed }
         };
         let mut result = Ok(());
+        let mut flaws = Vec::new();
         for (verdict, (advisory, _)) in self.verdicts.of(release, &sets).await.into_iter().zip(advisories) {
             match verdict {
                 Ok(Verdict::Unaffected) => {}
-                Ok(Verdict::Affected { fixed }) => {
-                    evidence.flaws.extend([advisory.flaw(fixed.map(as_typed))])
-                }
+                Ok(Verdict::Affected { fixed }) => flaws.push(advisory.flaw(fixed.map(as_typed))),
                 Err(cause) => result = Err(cause),
             }
         }
+        evidence.flaws.extend(vulnerabilities::distinct(flaws));
         result
     }
 }

@@ -75,12 +75,22 @@ impl Guards {
                 Some(rank) => Box::pin(self.against_layer(coverage, rank, &others)).await?,
                 None => Box::pin(self.against_file(coverage, &blob, &others)).await?,
             };
-            objection.map_or(Ok(()), |objection| enforce(&objection, question))?;
+            objection.map_or(Ok(()), |objection| enforce(&objection, question.principal, repository))?;
         }
         if is_unshared {
             self.unshared.insert(own, until, repository.as_str().len());
         }
         Ok(())
+    }
+
+    /// For a file that is not stored yet.
+    pub(super) async fn against_bytes(
+        &self,
+        coverage: &Coverage,
+        part: &RepositoryName,
+        blob: &Digest,
+    ) -> Result<Option<Objection>, Problem> {
+        self.against_file(coverage, blob, &self.naming(coverage, part, blob).await?).await
     }
 
     /// The manifests that name a blob in the repository. A snapshot need not have all of its source's, so those count too.

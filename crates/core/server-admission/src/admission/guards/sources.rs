@@ -1,6 +1,6 @@
 //! Reads the advisories that their plugin has stored. In memory are only the hashes of all names, and recent packages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
@@ -8,7 +8,7 @@ use futures::TryStreamExt as _;
 use gossamer_guards::source::{
     self, LAYER_BYTES_MAX, NAMES, REPOSITORY, SHARDS, Source, name_hash, shard_name,
 };
-use gossamer_guards::{Advisory, ecosystems};
+use gossamer_guards::{Advisory, ecosystems, vulnerabilities};
 use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
 use gossamer_registry::{Page, Registry};
 use http::StatusCode;
@@ -32,7 +32,7 @@ pub struct Sources {
     edition: ArcSwapOption<Edition>,
     refreshing: Mutex<()>,
     reading: Semaphore,
-    /// By the shard, the ecosystem, and the package or none for all.
+    /// By the shard or the edition, the ecosystem, and the package or none for all.
     found: Memo<(Digest, String, Option<String>), Found, { 16 << 20 }>,
 }
 
@@ -120,17 +120,21 @@ impl Sources {
         }
         let mut found = Vec::new();
         for package in packages.iter().flatten() {
-            found.extend(self.of_package(&edition, ecosystem, package).await?);
+            let of_package = self.of_package(&edition, ecosystem, package).await?;
+            found.extend(of_package.iter().map(|(advisory, _)| advisory.clone()));
         }
-        for loaded in edition.sources.values().filter(|_| packages.is_none()) {
-            for shard in 0..SHARDS {
-                found.extend(self.in_shard(loaded, ecosystem, shard, None).await?);
+        for shard in (0..SHARDS).filter(|_| packages.is_none()) {
+            let mut stored = Vec::new();
+            for loaded in edition.sources.values() {
+                stored.extend(self.in_shard(loaded, ecosystem, shard, None).await?);
             }
+            let mut by_package = BTreeMap::<_, Vec<_>>::new();
+            for (advisory, _) in stored.iter().flat_map(|stored| stored.iter()) {
+                by_package.entry(&advisory.package).or_default().push(advisory);
+            }
+            found.extend(by_package.into_values().flat_map(vulnerabilities::in_force));
         }
-        let mut seen = BTreeSet::new();
-        let all = found.iter().flat_map(|found| found.iter());
-        let distinct = all.filter(|(it, versions)| seen.insert((&it.id, &it.package, *versions)));
-        Ok(Some(distinct.map(|(advisory, _)| advisory.clone()).collect()))
+        Ok(Some(found))
     }
 
     /// Whether any advisory is about this id. It may read all of them.
@@ -154,21 +158,31 @@ impl Sources {
         Ok(false)
     }
 
-    /// What each source has.
+    /// What counts of all that the sources have.
     pub(super) async fn of_package(
         &self,
         edition: &Edition,
         ecosystem: &str,
         package: &str,
-    ) -> Result<Vec<Found>, Problem> {
+    ) -> Result<Found, Problem> {
         let package = ecosystems::normalised(ecosystem, package);
         let hash = name_hash(ecosystems::directory(ecosystem), &package);
-        let mut found = Vec::new();
-        for loaded in edition.sources.values() {
-            if loaded.names.binary_search(&hash).is_ok() {
-                found.extend(self.in_shard(loaded, ecosystem, hash, Some(package.clone())).await?);
-            }
+        let having: Vec<_> =
+            edition.sources.values().filter(|it| it.names.binary_search(&hash).is_ok()).collect();
+        if having.is_empty() {
+            return Ok(Found::default());
         }
+        let key = (edition.id, ecosystem.to_owned(), Some(package));
+        if let Some(known) = self.found.get(&key) {
+            return Ok(known);
+        }
+        let mut stored = Vec::new();
+        for loaded in having {
+            stored.extend(self.in_shard(loaded, ecosystem, hash, key.2.clone()).await?);
+        }
+        let records = stored.iter().flat_map(|stored| stored.iter()).map(|(advisory, _)| advisory);
+        let found = with_fingerprints(vulnerabilities::in_force(records));
+        self.found.insert(key, Arc::clone(&found), bytes(&found));
         Ok(found)
     }
 
@@ -187,11 +201,7 @@ impl Sources {
             return Ok(known);
         }
         let found = Box::pin(self.search(layer, ecosystem.to_owned(), key.2.clone())).await?;
-        let texts: usize = found
-            .iter()
-            .map(|(it, _)| it.versions.bounds().count() + 2 * it.aliases.len() + it.upstream.len())
-            .sum();
-        self.found.insert(key, Arc::clone(&found), found.len() * ADVISORY_BYTES + texts * TEXT_BYTES);
+        self.found.insert(key, Arc::clone(&found), bytes(&found));
         Ok(Some(found))
     }
 
@@ -204,12 +214,9 @@ impl Sources {
         let _turn = self.reading.acquire().await;
         let packed = self.read(shard).await?;
         let searching = spawn_blocking(move || {
-            let package = package.as_deref().map(|package| (ecosystem.as_str(), package));
-            let mut advisories = source::read_shard(&packed, package).map_err(unusable)?;
-            advisories.retain(|advisory| advisory.ecosystem == ecosystem && !advisory.package.is_empty());
-            let fingerprints: Vec<_> =
-                advisories.iter().map(|advisory| fingerprint(&advisory.versions)).collect();
-            Ok(Arc::new(advisories.into_iter().zip(fingerprints).collect()))
+            let mut advisories = source::read_shard(&packed, package.as_deref()).map_err(unusable)?;
+            advisories.retain(|advisory| advisory.is_for(&ecosystem) && !advisory.package.is_empty());
+            Ok(with_fingerprints(advisories))
         });
         searching.await.map_err(unusable)?
     }
@@ -239,6 +246,17 @@ impl Edition {
     pub(super) fn covers(&self, ecosystem: &str) -> bool {
         self.sources().any(|(_, source)| source.covers(ecosystem))
     }
+}
+
+fn with_fingerprints(advisories: Vec<Advisory>) -> Found {
+    let fingerprints: Vec<_> = advisories.iter().map(|advisory| fingerprint(&advisory.versions)).collect();
+    Arc::new(advisories.into_iter().zip(fingerprints).collect())
+}
+
+fn bytes(found: &Found) -> usize {
+    let texts =
+        found.iter().map(|(it, _)| it.versions.bounds().count() + 2 * it.aliases.len() + it.upstream.len());
+    found.len() * ADVISORY_BYTES + texts.sum::<usize>() * TEXT_BYTES
 }
 
 fn repository() -> Result<RepositoryName, Problem> {

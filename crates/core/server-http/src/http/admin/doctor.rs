@@ -9,16 +9,18 @@ mod resources;
 mod subscriptions;
 mod tokens;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
-use axum::{Extension, Json};
 use gossamer_cluster::diagnosis::diagnose;
 use gossamer_server_api::{Fields, api, json, texts};
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_resources::resources::Resources;
-use http::StatusCode;
+use gossamer_wire::Role;
+use http::{Extensions, StatusCode};
 
 use super::Admin;
 use crate::doctor::consult;
@@ -27,20 +29,37 @@ use crate::http::problem::Problem;
 
 pub(super) async fn examine(
     State(admin): State<Arc<Admin>>,
-    caches: Option<Extension<Caches>>,
-    health: Option<Extension<Arc<Health>>>,
-    resources: Option<Extension<Arc<Resources>>>,
-    admission: Option<Extension<Admission>>,
+    extensions: Extensions,
 ) -> Result<Json<api::Diagnosis>, Problem> {
+    diagnosis(admin, extensions).await.map(Json)
+}
+
+/// Those of all faults and warnings, for the metrics. What is only about other cores is in theirs.
+pub(in crate::http) async fn causes(admin: Arc<Admin>, extensions: Extensions) -> BTreeSet<String> {
+    let cluster = admin.cluster.clone();
+    let Ok(diagnosis) = diagnosis(admin, extensions).await else { return BTreeSet::new() };
+    let view = cluster.view();
+    let other_cores = view.members().filter(|it| it.role() == Some(&Role::Core) && it.node != cluster.node());
+    let other_cores: Vec<_> = other_cores.map(|core| core.node.to_string()).collect();
+    let is_of_others =
+        |it: &api::Finding| !it.nodes.is_empty() && it.nodes.iter().all(|node| other_cores.contains(node));
+    let all = diagnosis.findings.into_iter().chain(diagnosis.warnings);
+    all.filter(|finding| !is_of_others(finding)).map(|finding| finding.cause).collect()
+}
+
+/// A router that an embedding program has put together lacks some of the extensions.
+async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Diagnosis, Problem> {
+    let caches = extensions.get::<Caches>();
+    let resources = extensions.get::<Arc<Resources>>().map(Arc::as_ref);
     let examiner = admin.examiner_slot.examiner().ok_or_else(|| {
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
-    let health = health.as_deref().map(Arc::as_ref);
+    let health = extensions.get::<Arc<Health>>().map(Arc::as_ref);
     let (observations, of_plugins, providers, of_members, of_tokens, of_cores, of_resources) = tokio::join!(
         consult(&admin.cluster, examiner),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
-        members::reports(&admin, caches.as_deref(), health),
+        members::reports(&admin, caches, health),
         tokens::warnings(&admin),
         async { cores::finding(&admin.cluster, Arc::clone(&health?.configuration)).await },
         resources::faults(&admin),
@@ -49,16 +68,17 @@ pub(super) async fn examine(
     let mut warnings = members::warnings(of_members, &starved);
     let mut findings: Vec<_> = warnings.extract_if(.., |warning| members::is_fault(warning)).collect();
     findings.extend(of_cores.into_iter().chain(of_resources));
-    warnings.extend(resources::warnings(&admin, resources.as_deref().map(Arc::as_ref)));
-    warnings.extend(resources::idle_plugins(&admin, resources.as_deref().map(Arc::as_ref)).await);
+    warnings.extend(resources::warnings(&admin, resources));
+    warnings.extend(resources::idle_plugins(&admin, resources).await);
     warnings.extend(plugins::absent_versions(&admin));
     warnings.extend(plugins::dead_routes(&admin));
     warnings.extend(subscriptions::warnings(&admin).await);
     warnings.extend(of_tokens);
+    warnings.extend(tokens::of_robots(&admin).await);
     findings.extend(of_plugins);
-    if let Some(admission) = admission {
+    if let Some(admission) = extensions.get::<Admission>() {
         guards::examine(&admin, admission.guards(), &mut findings, &mut warnings).await;
-        warnings.extend(guards::detours(&admin, admission.guards(), caches.as_deref().cloned()).await);
+        warnings.extend(guards::detours(&admin, admission.guards(), caches.cloned()).await);
     }
     for (sink, reason) in super::events::webhooks::outages(&admin).await {
         let advice = "Check that the receiver runs, and its address and credentials. Events wait meanwhile.";
@@ -90,17 +110,9 @@ pub(super) async fn examine(
     let missing_defaults = missing.map(|it| (it.name().to_owned(), it.effect().to_owned())).collect();
     let heard = observations.reports.len();
     let unheard = texts(&observations.unheard);
-    Ok(Json(
-        Fields::<api::Diagnosis> {
-            findings,
-            warnings,
-            missing_defaults,
-            heard,
-            unheard,
-            observations: json(&observations),
-        }
-        .build(),
-    ))
+    let observations = json(&observations);
+    Ok(Fields::<api::Diagnosis> { findings, warnings, missing_defaults, heard, unheard, observations }
+        .build())
 }
 
 /// A fault of this core, in the form of the cluster's findings.

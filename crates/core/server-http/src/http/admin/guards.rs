@@ -5,7 +5,11 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use gossamer_guards::calls::{ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX};
+use gossamer_guards::calls::{
+    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, DOWNLOAD_PATH, DownloadQuery, HIDING_PATH, HidingQuery,
+    Refused,
+};
+use gossamer_guards::hiding::Hiding;
 use gossamer_guards::{Advisory, Guard, IMAGE, Scope};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Missing, Principal};
@@ -33,8 +37,32 @@ pub(in crate::http) fn for_users(gateway: &Arc<Gateway>, guards: &Arc<Guards>) -
 }
 
 pub(in crate::http) fn for_nodes(guards: &Arc<Guards>) -> Router {
-    let route = post(boxed(guards, advisories)).layer(DefaultBodyLimit::max(BYTES_MAX));
-    Router::new().route(ADVISORIES_PATH, route).with_state(())
+    Router::new()
+        .route(ADVISORIES_PATH, post(boxed(guards, advisories)))
+        .route(HIDING_PATH, post(boxed(guards, hiding)))
+        .route(DOWNLOAD_PATH, post(boxed(guards, download)))
+        .layer(DefaultBodyLimit::max(BYTES_MAX))
+        .with_state(())
+}
+
+async fn hiding(
+    State(guards): State<Arc<Guards>>,
+    call: BodyOf<HidingQuery>,
+) -> Result<Json<Hiding>, Problem> {
+    guards.hiding(&body(call)?).await.map(Json)
+}
+
+/// A refusal is an answer, which the plugin must not try to get otherwise from the next core.
+async fn download(
+    State(guards): State<Arc<Guards>>,
+    call: BodyOf<DownloadQuery>,
+) -> Result<Json<Option<Refused>>, Problem> {
+    let refused = |problem: Problem| Refused {
+        status: problem.status().as_u16(),
+        code: problem.code().as_str().to_owned(),
+        reason: problem.detail().to_owned(),
+    };
+    Ok(Json(guards.check_unfetched(body(call)?).await.err().map(refused)))
 }
 
 async fn advisories(
@@ -85,14 +113,13 @@ async fn covering(
     for active in guards.covering(&repository).await? {
         let mut guard = active.guard.clone();
         guard.blocks.retain(|block| block.format == format);
-        guard
-            .waivers
-            .retain(|it| it.format == format && (format != IMAGE || it.package == repository.as_str()));
+        guard.waivers.retain(|it| it.format == format && (format != IMAGE || it.names(repository.as_str())));
         if !sees_all && guard.name != repository.as_str() {
             hide_packages(&mut guard);
         }
         guard.signers.retain(|_| format == IMAGE);
         guard.report_unsigned &= format == IMAGE;
+        guard.hide_refused &= format != IMAGE;
         guard.scanners.retain(|_| format == IMAGE);
         answer.guards.extend(Some(guard).filter(|guard| *guard != Guard::empty(&guard.name)));
     }

@@ -54,17 +54,6 @@ pub(super) fn warnings(mut reports: Vec<Report>, starved: &BTreeSet<NodeId>) -> 
     merge(reports)
 }
 
-/// For the metrics. Other cores have metrics of their own.
-pub(crate) async fn of_plugins_and_agents(cluster: Cluster) -> Vec<Finding> {
-    let view = cluster.view();
-    let mut questions = Vec::new();
-    for member in view.members() {
-        let role = member.role().filter(|role| **role != Role::Core);
-        questions.extend(role.map(|role| ask(&cluster, member.node, role)));
-    }
-    join_all(questions).await.concat()
-}
-
 /// A router that an embedding program has put together has no `health`.
 async fn of_this_core(admin: &Admin, health: Option<&Health>) -> Vec<Finding> {
     let Some(health) = health else { return findings_of_parts(&admin.gateway.registry, &admin.issuer).await };

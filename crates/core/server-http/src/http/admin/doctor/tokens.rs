@@ -1,4 +1,4 @@
-//! Warnings about the join tokens that a rotation of the root ends.
+//! Warnings about tokens that end: join tokens with a rotation of the root, and robots' tokens with their time.
 
 use gossamer_server_api::api;
 use time::OffsetDateTime;
@@ -6,6 +6,8 @@ use time::format_description::well_known::Rfc3339;
 
 use super::finding_of;
 use crate::http::admin::{Admin, tokens};
+
+const ROBOT_TOKENS_MAX: usize = 50;
 
 const ADVICE: &str = "Create a new token with `gossamer token create`, and put it wherever the old one is stored. Then \
                       run `gossamer token revoke ID`. Nodes that have joined stay.";
@@ -33,6 +35,18 @@ pub(super) async fn warnings(admin: &Admin) -> Vec<api::Finding> {
     let found = [("token-ending", of_ending), ("token-ended", of_ended)];
     let found = found.into_iter().filter(|(_, evidence)| !evidence.is_empty());
     found.map(|(cause, evidence)| finding_of(&[], cause, &evidence, ADVICE)).collect()
+}
+
+pub(super) async fn of_robots(admin: &Admin) -> Option<api::Finding> {
+    // The catalog's outage has a finding of its own.
+    let ending = admin.gateway.access.ending_robot_tokens().await.ok()?;
+    let lines = ending.iter().take(ROBOT_TOKENS_MAX).map(|token| {
+        format!("the token {} of {} ends at {}", token.name, token.owner, date(token.expires.cast_signed()))
+    });
+    let advice = "Create a new token with `gossamer access-token create`, give it to the builds, and revoke the old one.";
+    // Warning `robot-token-ending`: The access token of a robot is in the last quarter of its time, and ends within two
+    // weeks. Tokens for a day or less are left out.
+    (!ending.is_empty()).then(|| finding_of(&[], "robot-token-ending", &lines.collect::<Vec<_>>(), advice))
 }
 
 fn date(seconds: i64) -> String {
