@@ -143,7 +143,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "The upstream of a repository has been failing for half an hour"
+          summary: "A repository has failed to fetch from its upstream, or to store that, for half an hour"
           description: "Clients get only what is stored. gossamer doctor has the cause."
       - alert: GossamerGuardCannotJudge
         expr: max(gossamer_health_finding{cause="guard-cannot-judge"}) == 1

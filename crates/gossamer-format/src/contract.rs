@@ -88,9 +88,9 @@ pub trait Format: Send + Sync + 'static {
         false
     }
 
-    /// Whether an upstream's file cannot be empty or a web page, whatever checksum comes with it.
+    /// Whether an upstream's file that begins like this is plainly something else, whatever checksum comes with it.
     #[doc(hidden)]
-    fn needs_content(&self, _file: &File) -> bool {
+    fn is_substitute(&self, _file: &File, _beginning: &[u8]) -> bool {
         false
     }
 

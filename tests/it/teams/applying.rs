@@ -94,6 +94,25 @@ async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() 
     assert_eq!(admin.json("doctor")["missing_defaults"], json!({}));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_file_that_could_have_them_takes_away_the_switches_of_a_guard_and_what_is_relisted() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    admin.run("repo set npm/public --upstream https://mirror.example.org/ --offline --refuse high");
+    let before = admin.run("export");
+    admin.run("repo set npm/public --only-fixed --hide-refused --relist a@1.0.0");
+    for (file, is_kept) in [(without_stamp(&before), true), (before, false)] {
+        std::fs::write(mesh.path("registry.toml"), file).unwrap();
+        admin.run("apply -f registry.toml --yes");
+        let after = admin.run("export");
+        assert_eq!(
+            ["only_fixed", "hide_refused", "relisted"].map(|key| after.contains(key)),
+            [is_kept; 3],
+            "{after}"
+        );
+    }
+}
+
 /// A file leaves alone what its release could not export. A new key needs a rule with `Stamp::is_since`, as mirrors have.
 #[test]
 fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
@@ -112,7 +131,8 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
         ),
         (
             "GuardResource",
-            "also_published blocks ecosystems name refuse report report_unsigned revision scanners signers waivers warnings",
+            // `keep_switches` has the rule for `hide_refused` and `only_fixed`.
+            "also_published blocks ecosystems hide_refused name only_fixed refuse report report_unsigned revision scanners signers waivers warnings",
         ),
         // The stamp of 0.4.0 tells these.
         ("PluginResource", "name next next_is_canary previous revision settings"),

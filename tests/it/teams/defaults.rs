@@ -85,7 +85,10 @@ async fn a_registry_that_exists_keeps_its_defaults_until_each_is_adopted() {
     admin.add_user("bob").is_refused("adopt default metrics", "`administer`");
     admin.is_refused("adopt default password", "there are configure, ");
     admin.run("adopt default metrics passwords");
-    assert_eq!(missing(&admin), ["configure", "event-log", "hiding-uploads", "scans", "undo"]);
+    assert_eq!(
+        missing(&admin),
+        ["configure", "event-log", "hide-malware", "hiding-uploads", "robot-readers", "scans", "undo"]
+    );
     assert_eq!(in_force(&admin, "between").await, ["metrics", "passwords"]);
     admin.run(&format!("adopt default {}", ALL.join(" ")));
     assert_eq!(missing(&admin), [""; 0]);

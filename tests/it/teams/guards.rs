@@ -15,7 +15,10 @@ async fn with_cache(format: &str) -> (TestMesh, Upstream) {
     let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await.plugin(format).await;
     let upstream = Upstream::start();
     let admin = Person::admin(&mesh);
-    admin.run(&format!("repo set {format}/public --upstream {} --refresh 0s", upstream.url("")));
+    admin.run(&format!(
+        "repo set {format}/public --upstream {} --upstream-allow 127.0.0.1 --refresh 0s",
+        upstream.url("")
+    ));
     admin.run(&format!("repo set {format}/all --include {format}/public"));
     (mesh, upstream)
 }
@@ -83,6 +86,11 @@ async fn refused_versions_leave_the_index_at_once_and_a_pinned_one_gets_the_reas
     admin.run("block add npm p* --repo npm/all --reason hijacked");
     let (status, reason) = get(&admin, "/artifacts/npm/all/pad").await;
     assert!(status == 403 && reason.contains("hijacked"), "{status} {reason}");
+    wait::until("the refused index is in the activity", async || {
+        let activity = admin.run("activity --action refuse");
+        if activity.contains("hijacked") { Ok(()) } else { Err(activity) }
+    })
+    .await;
     assert_eq!(versions(&admin, "public").await, "1.0.0 2.0.0 3.0.0 3.0.0");
 }
 

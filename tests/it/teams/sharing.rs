@@ -121,14 +121,25 @@ async fn the_group_of_another_team_binds_a_member_only_while_that_team_may_read_
     assert_eq!(admin.publish("shop", "free").await, 409);
     admin.is_refused("repo delete npm/shop --yes", "is in a group");
 
+    // Whoever is in the one group may be in the other.
     admin.run("repo set npm/shop --remove --readers team/blog");
+    admin.run("repo set npm/shop --readers group/staff");
+    admin.run("team add blog group/authors --role reader");
+    assert_eq!(admin.publish("shop", "free").await, 409);
+
+    admin.run("repo set npm/shop --remove --readers group/staff");
     assert_eq!(admin.publish("shop", "free").await, 201);
     admin.run("repo delete npm/shop --yes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_is_told_what_its_cache_loses_and_an_allowed_network_holds_for_links_and_redirects() {
-    let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await.plugin("npm").await;
+    let mut mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await;
+    let token = mesh.token("npm", &["*"]).await;
+    let mut command = mesh.command();
+    command.args(["plugin", "run", "npm"]).env("GOSSAMER_EGRESS_ALLOW", "127.0.0.1");
+    mesh.spawn_plugin(command, "npm-1", &token);
+    mesh.until_routed("npm", "npm-1").await;
     let admin = Person::admin(&mesh);
     let [upstream, store, last] = [(); 3].map(|()| Upstream::start());
     offer(&upstream, &store, "free", &["1.0.0"]);

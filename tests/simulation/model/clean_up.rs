@@ -35,7 +35,7 @@ impl Model {
             let images = self.surplus_images(self.at(repo), rule, has_grace);
             self.at_mut(repo).delete(now, |image| images.contains(&image.build));
         } else {
-            let files = self.surplus_files(self.at(repo), rule);
+            let files = self.surplus_files(repo, self.at(repo), rule);
             self.at_mut(repo).delete_versions(now, |file| files.contains(&(file.item(), file.is_fetched)));
         }
     }
@@ -44,7 +44,7 @@ impl Model {
     pub fn hourly_clean_up(&self) -> Option<Step> {
         self.repos().into_iter().filter(|repo| repo.0 != Kind::Image).find_map(|repo| {
             let (scope, rule) = self.rule_of(repo)?;
-            let is_due = !self.surplus_files(self.at(repo), rule).is_empty();
+            let is_due = !self.surplus_files(repo, self.at(repo), rule).is_empty();
             is_due.then_some(Step::Set(Who::Admin, Setting::Keep(scope, Some(rule))))
         })
     }
@@ -55,11 +55,11 @@ impl Model {
         };
         let mut repository = self.at(repo).clone();
         repository.put(Artifact::new(item, 0, self.now), self.now);
-        self.surplus_files(&repository, rule).contains(&(item, false))
+        self.surplus_files(repo, &repository, rule).contains(&(item, false))
     }
 
     /// Each with whether it was fetched.
-    fn surplus_files(&self, repository: &Repository, rule: Keep) -> BTreeSet<(Item, bool)> {
+    fn surplus_files(&self, repo: Repo, repository: &Repository, rule: Keep) -> BTreeSet<(Item, bool)> {
         let origins: &[bool] = match (rule.is_only_fetched, rule.has_older_than) {
             (true, _) => &[true],
             (false, true) => &[false, true],
@@ -69,7 +69,12 @@ impl Model {
         for (is_fetched, package) in
             origins.iter().flat_map(|it| crate::names::Package::ALL.iter().map(|p| (*it, p)))
         {
-            let highest_first = package.items().rev().filter_map(|item| repository.find(item, is_fetched));
+            let is_spared = |item: &Item| is_fetched && self.is_spared_as_relisted(repo, *item);
+            let highest_first = package
+                .items()
+                .rev()
+                .filter(|item| !is_spared(item))
+                .filter_map(|item| repository.find(item, is_fetched));
             let is_latest =
                 |file: &Artifact| !is_fetched && repository.latest.get(package) == Some(&file.item().1);
             let files = self.beyond(rule, highest_first).into_iter().filter(|file| !is_latest(file));

@@ -120,6 +120,11 @@ impl Model {
         self.upstream.is_down || (cache.0.has_groups() && !is_offered && self.at(cache).has_fetched(package))
     }
 
+    /// `formats/upstreams.md`: a clean-up spares what is relisted, except in Python.
+    pub(super) fn is_spared_as_relisted(&self, repo: Repo, item: Item) -> bool {
+        repo.1 == Place::Shop && repo.0 != Kind::Pypi && self.settings.relisted.contains(&(repo.0, item))
+    }
+
     /// `formats/repositories.md`, "Deleting a repository": its readers stay unless the user may change its settings.
     pub(super) fn may_keep_readers(&self, who: Who, repo: Repo) -> bool {
         !self.may(who, Right::Configure, repo) && self.settings.readers.iter().any(|(read, _)| *read == repo)
@@ -148,12 +153,13 @@ impl Model {
     }
 
     /// `reference/formats.md`, "Upstreams": above its quota, a cache does not pass on what a guard has yet to judge.
+    /// Only the indexes of Python state a SHA-256.
     pub(super) fn may_be_judged(&self, cache: Repo) -> bool {
         let mut near = vec![cache, cache.beside(Place::Nested), cache.beside(Place::Group)];
         near.extend(&self.settings.members);
         let has_guard =
             self.settings.blocks.iter().any(|(scope, ..)| near.iter().any(|repo| scope.covers(*repo)));
-        has_guard && is_judged_once_stored(cache.0)
+        has_guard && cache.0 != Kind::Pypi
     }
 
     /// The same page: a withdrawn file has no entry if that was lost while the file was deleted, or the registry restored.

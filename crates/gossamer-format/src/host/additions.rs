@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use gossamer_guards::Advisory;
 
-use super::Shared;
 use super::store::{Repository, hashed};
+use super::{Shared, notes};
 use crate::{Audited, File, Lookup, Result};
 
 /// Each costs a look at the names of all members.
@@ -37,7 +37,11 @@ impl Shared {
         let mut additions = Additions::default();
         if lookup.is_audited {
             let audited = Audited::Packages(vec![lookup.package.clone()]);
-            additions.advisories = self.advisories(repository, audited).await?.unwrap_or_default();
+            // Clients also need this document to install the package.
+            match self.advisories(repository, audited).await {
+                Ok(advisories) => additions.advisories = advisories.unwrap_or_default(),
+                Err(error) => notes::warn(&format!("the registry's advisories are left out: {error}")),
+            }
         }
         if let Some(names) = lookup.searched.as_deref().filter(|names| names.len() <= SEARCHED_NAMES_MAX) {
             additions.found = self.search_upstreams(repository, names, lookup).await?;

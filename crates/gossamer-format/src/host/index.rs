@@ -79,7 +79,8 @@ impl Shared {
         };
 
         let fingerprints = [Some(own.fingerprint), also.as_ref().map(|rows| rows.fingerprint)];
-        let state = format!("{fingerprints:?} {:?} {}", settings.revision, supply.state());
+        let has_vanished = remote.as_ref().is_some_and(|remote| remote.has_vanished(&lookup.package));
+        let state = format!("{fingerprints:?} {:?} {} {has_vanished}", settings.revision, supply.state());
         let content = async {
             let offer = match &remote {
                 Some(remote) => remote.offer(supply, lookup, &own).boxed().await?,
@@ -118,7 +119,7 @@ impl Shared {
         // Each view of all packages copies all their files, and a search has a view for each query.
         let _turn =
             self.permits.acquire(format!("views {repository} {}", lookup.package), VIEWS_AT_ONCE).await;
-        let (mut files, offer) = content.await?;
+        let (mut files, mut offer) = content.await?;
         let mut names = BTreeSet::new();
         files.retain(|file| names.insert(file.name.clone()));
         let index = Index {
@@ -133,11 +134,16 @@ impl Shared {
         };
         let expires = offer.expires;
         let may_be_empty = !index.files.is_empty() || lookup.package.is_empty();
-        let result = match offer.refusal(may_be_empty) {
+        let refusal = offer.refusal(may_be_empty);
+        let refused = offer.refused.take().filter(|_| refusal.is_some() || index.files.is_empty());
+        let result = match refusal {
             Some(refusal) => Err(refusal),
             None => self.render_with(index, offer).await,
         };
-        if result.as_ref().err().is_none_or(|error| matches!(error.status(), 403 | 404)) {
+        if let Some(query) = refused {
+            // Not kept, so that the next client is recorded too.
+            self.report_refusal(&query).await;
+        } else if result.as_ref().err().is_none_or(|error| matches!(error.status(), 403 | 404)) {
             self.scratch.put(&key, Cached { state, expires, result: result.clone() });
         }
         result

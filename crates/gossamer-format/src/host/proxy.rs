@@ -109,6 +109,8 @@ pub(super) struct Remote {
     groups: Vec<Arc<Settings>>,
     /// Whether it has come through any group.
     is_member: bool,
+    /// Whether it asks a service that can fail while all else works, such as the search.
+    is_aside: bool,
 }
 
 impl Proxy {
@@ -193,7 +195,7 @@ impl std::ops::Deref for Remote {
 
 impl Remote {
     fn new(host: &Arc<Shared>, link: Arc<Link>) -> Self {
-        Self { host: Arc::clone(host), link, groups: Vec::new(), is_member: false }
+        Self { host: Arc::clone(host), link, groups: Vec::new(), is_member: false, is_aside: false }
     }
 
     /// The key of something that is remembered of this upstream.

@@ -293,7 +293,7 @@ impl Brought {
     pub(super) fn fields(&self, warning: Option<&str>) -> Vec<(&'static str, Value)> {
         let Self { copied, stranded, refused_reports, .. } = self;
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
-        warnings.extend(self.left_out());
+        warnings.extend(self.left_out().map(|reason| format!("some files are left out: {reason}")));
         if *stranded > 0 {
             warnings.push(format!(
                 "the target has {stranded} of the files under another manifest, which their signatures and attestations do not name: sign them there"

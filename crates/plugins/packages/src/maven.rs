@@ -150,10 +150,8 @@ impl Format for Maven {
         Ok(upstream.find(head(&file.name))?.and_then(|found| found.last_modified))
     }
 
-    /// Placeholders for sources and documentation may be empty.
-    fn needs_content(&self, file: &File) -> bool {
-        let has = |endings: &[&str]| endings.iter().any(|ending| file.name.ends_with(ending));
-        has(&[".pom", ".module", ".jar", ".war", ".aar"]) && !has(&["-sources.jar", "-javadoc.jar"])
+    fn is_substitute(&self, file: &File, beginning: &[u8]) -> bool {
+        content::is_substitute(&file.name, beginning)
     }
 
     /// What has its checksum passes as it is: builds depend on old files that we would refuse as uploads.

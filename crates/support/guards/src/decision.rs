@@ -197,7 +197,9 @@ impl Evidence {
         let Flaw { id, severity, fixed, .. } = flaw;
         match (&self.fix, fixed) {
             (Fix::Passing(version), _) => format!("{id} ({severity}, fixed in {version})"),
-            (Fix::NonePasses, Some(_)) => format!("{id} ({severity}, no fix passes the guards)"),
+            (Fix::NonePasses, Some(_)) => {
+                format!("{id} ({severity}, the fixes that advisories name are refused too)")
+            }
             (Fix::Unnamed, _) => format!("{id} ({severity})"),
             (Fix::NonePasses | Fix::OfEachFlaw, _) => flaw.to_string(),
         }

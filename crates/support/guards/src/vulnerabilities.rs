@@ -33,17 +33,20 @@ pub fn in_force<'a>(records: impl IntoIterator<Item = &'a Advisory>) -> Vec<Advi
     all
 }
 
-/// One flaw for each vulnerability: the gravest, with the ids of the others among its aliases.
+/// One flaw for each vulnerability: the gravest, with the ids of the others among its aliases, and a fix if any has one.
 pub fn distinct(mut flaws: Vec<Flaw>) -> Vec<Flaw> {
     flaws.sort_by_key(|flaw| std::cmp::Reverse((flaw.severity, flaw.fixed.is_some())));
     let mut distinct = Vec::<Flaw>::new();
     for flaw in flaws {
         let is_alias =
             |known: &&mut Flaw| flaw.aliases.iter().chain([&flaw.id]).any(|name| known.is_called(name));
-        match distinct.iter_mut().find(is_alias) {
-            Some(known) if !known.is_called(&flaw.id) => known.aliases.push(flaw.id),
-            Some(_) => {}
-            None => distinct.push(flaw),
+        let Some(known) = distinct.iter_mut().find(is_alias) else {
+            distinct.push(flaw);
+            continue;
+        };
+        known.fixed = known.fixed.take().or(flaw.fixed);
+        if !known.is_called(&flaw.id) {
+            known.aliases.push(flaw.id);
         }
     }
     distinct

@@ -74,13 +74,21 @@ pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
     let reason = format!("MAL-2026-1 (malware, fixed in {fixed})");
     world.refuses(&with("public", bad, install), if case.shows_reason { &reason } else { "403" });
     world.sh(&with("public", fixed, install));
+    world.eventually("gossamer activity --action refuse | grep -F MAL-2026-1");
+    // A file that an index names is refused before it is fetched.
+    let is_stored = ["apt", "go", "maven", "yum"].contains(&format);
     let listed = world.sh("gossamer advisories affected MAL-2026-1");
-    assert!(listed.contains(&reason) && listed.contains("never") && listed.lines().count() == 2, "{listed}");
-    assert_no_manifest_frees_it(world, format);
-    world.sh(&format!(
-        "gossamer waiver add {format} {package} MAL-2026-1 --repo {format}/public --reason test --until 1d"
-    ));
+    assert_eq!(listed.contains(&reason) && listed.contains("never"), is_stored, "{listed}");
+    let waiver = format!("{format} {package} MAL-2026-1 --repo {format}/public");
+    let waive = format!("gossamer waiver add {waiver} --reason test --until 1d");
+    world.sh(&waive);
     world.sh(&with("public", bad, install));
+
+    world.sh(&format!("gossamer waiver remove {waiver}"));
+    let listed = world.sh("gossamer advisories affected MAL-2026-1");
+    assert!(listed.contains(&reason) && listed.lines().count() == 2, "{listed}");
+    assert_no_manifest_frees_it(world, format);
+    world.sh(&waive);
 }
 
 /// Names the refused file of `FORMAT/public` in a manifest without a tag, which says nothing of its package.
@@ -429,6 +437,7 @@ fn guards_and_audits_hold_without_the_feed_the_plugins_and_over_a_restart() {
 #[test]
 fn a_team_adds_to_what_the_registry_demands_and_lifts_none_of_it() {
     let Some((world, _plugin)) = world("admission.policy = 'admission.rego'") else { return };
+    assert_eq!(statuses(&world, "public"), "200 200");
     critical(&world, "GHSA-1", "1.3.0");
     as_admin(&world, "gossamer advisories add osv www/osv; gossamer repo set 'npm/**' --refuse critical
         gossamer team create shop; gossamer team add shop user/ada --role owner; gossamer repo set npm/shop --include npm/public");

@@ -75,6 +75,12 @@ fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
             ("/artifacts/npm/api/v1/repository/settings?repository=artifacts/npm/all", 200),
             (&settings, refusal),
         ] {
+            // Through the group, a token for it pulls what its owner may.
+            if caller.contains("part") && path.starts_with("/artifacts/npm/all/") {
+                let status = if path.ends_with("ours-1.0.0.tgz") { 404 } else { 200 };
+                assert!(answer(&world, caller, path).starts_with(&format!("HTTP/1.1 {status}")), "{path}");
+                continue;
+            }
             let said = answer(&world, caller, path);
             assert!(said.starts_with(&format!("HTTP/1.1 {status}")), "{caller} {path}: {said}");
             assert!(!said.contains("shop") && !said.contains("3.0.0"), "{caller} {path}: {said}");

@@ -215,18 +215,27 @@ impl Access {
 
     /// Whether a member of the team may pull from a plugin's repository. Administrators do not count.
     pub async fn is_read_by_team(&self, team: &str, repository: &RepositoryName) -> bool {
-        for member in self.managed().teams.members(team) {
-            let principal = match member.split_once('/') {
+        let managed = self.managed();
+        let mut names: BTreeSet<_> = managed.teams.members(team).collect();
+        // Only a sign-in tells all groups of such a member, so it may be in any that has been given a right.
+        if names.iter().any(|name| name.starts_with("group/") || name.starts_with("oidc/")) {
+            let pattern = format!("{repository}/**");
+            let readers = managed.readers.iter().filter(|rule| rule.repositories.contains(&pattern));
+            let named = readers.chain(&managed.rules).flat_map(|rule| &rule.principals);
+            names.extend(named.filter(|name| name.starts_with("group/")));
+        }
+        for name in names {
+            let principal = match name.split_once('/') {
                 Some(("user", name)) => self.account(name),
                 Some(("group", group)) => {
-                    let anybody = User {
+                    let groups = vec![group.to_owned()];
+                    Some(Principal::User(Arc::new(User {
                         kind: UserKind::Password,
                         name: "-".to_owned(),
-                        groups: vec![group.to_owned()],
-                    };
-                    Some(Principal::User(Arc::new(anybody)))
+                        groups,
+                    })))
                 }
-                Some(_) | None => member.parse().ok(),
+                Some(_) | None => name.parse().ok(),
             };
             if let Some(principal) = principal
                 && self.may_on_whole(&principal, Action::Pull, repository).await

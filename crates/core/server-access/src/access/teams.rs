@@ -1,6 +1,6 @@
 //! Teams, as far as rights depend on them: their roles as rules, and the limits of their robots. Pure.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use gossamer_registry::management::OwnedNames;
 use serde::{Deserialize, Serialize};
@@ -159,7 +159,8 @@ impl Teams {
     /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
     /// them leave their team for that repository. No other rule does that.
     pub fn share(&mut self, mut readers: Rule, authenticated_has_robots: bool) -> Rule {
-        let teams: Vec<_> = readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
+        let teams: BTreeSet<_> =
+            readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
         let members = teams.iter().filter_map(|team| self.members.get(team.strip_prefix(TEAM)?));
         readers.principals.extend(members.flat_map(BTreeMap::keys).cloned());
         let has_robots = |reader: &&String| {

@@ -12,6 +12,7 @@ use time::OffsetDateTime;
 
 use super::repositories::Repository;
 use super::stamp::Stamp;
+use super::state::State;
 use super::undone::{self, ChangesSince};
 use super::writing::Writing;
 use super::{Client, Document, Error, Kind, Resources};
@@ -27,6 +28,9 @@ const WINDOW_WITHOUT_STAMP: u64 = 100_000;
 
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
+
+/// The first release that exports `only_fixed` and `hide_refused`.
+const EXPORTS_GUARD_SWITCHES: [u64; 2] = [0, 4];
 
 /// The first release that exports plugins.
 const EXPORTS_PLUGINS: [u64; 2] = [0, 4];
@@ -72,7 +76,7 @@ impl Resources {
         recorder: &dyn Recorder,
         call: api::ApplyResources,
     ) -> Result<api::ResourceChanges, Error> {
-        let stamp = call.resources.stamp.as_deref().map(str::parse).transpose()?;
+        let stamp: Option<Stamp> = call.resources.stamp.as_deref().map(str::parse).transpose()?;
         let mut wanted = Document::all(call.resources);
         check_documents(&wanted)?;
         if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
@@ -84,6 +88,9 @@ impl Resources {
                 unnamed.remove(&named.name);
             }
             wanted.extend(unnamed.iter().map(|name| Repository::unset(name)));
+        }
+        if !stamp.as_ref().is_some_and(|stamp| stamp.is_since(EXPORTS_GUARD_SWITCHES)) {
+            keep_switches(&mut wanted, &self.latest().await?.0);
         }
         let agreed = call.undo.into_iter().collect();
         let pruned = if call.prune { kinds_of_file(stamp.as_ref(), &wanted) } else { Vec::new() };
@@ -173,6 +180,18 @@ fn kinds_of_file(stamp: Option<&Stamp>, wanted: &[Document]) -> Vec<Kind> {
     let knows_plugins = stamp.is_some_and(|stamp| stamp.is_since(EXPORTS_PLUGINS))
         || wanted.iter().any(|document| document.kind() == Kind::Plugin);
     Kind::ALL.into_iter().filter(|kind| knows_plugins || *kind != Kind::Plugin).collect()
+}
+
+/// A file of an earlier release lacks them because it could not have them.
+fn keep_switches(wanted: &mut [Document], state: &State) {
+    for document in wanted {
+        if let Document::Guard(guard) = document
+            && let Some(present) = state.guard(&guard.name)
+        {
+            guard.hide_refused |= present.hide_refused;
+            guard.only_fixed |= present.only_fixed && guard.judges_vulnerabilities();
+        }
+    }
 }
 
 fn check_documents(wanted: &[Document]) -> Result<(), Error> {

@@ -21,6 +21,7 @@ const RETENTION: &str = "/retention";
 
 /// The key of the URL among a format's settings.
 pub(super) const UPSTREAM: &str = "upstream";
+const RELISTED: &str = "relisted";
 
 pub(super) type Values = BTreeMap<String, Value>;
 
@@ -148,6 +149,10 @@ impl FormatPart {
         let mut settings = stored.defaults.clone().ok_or_else(too_old)?;
         if wanted.settings.contains_key(UPSTREAM) {
             return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
+        }
+        // A file of an earlier release lacks it because it could not have it.
+        if matches!(knowledge, Knowledge::Unknown) {
+            settings.extend(stored.settings.get(RELISTED).map(|names| (RELISTED.to_owned(), names.clone())));
         }
         settings.extend(wanted.settings.clone());
         settings.insert(UPSTREAM.to_owned(), json!(wanted.upstream.as_ref().map(|it| &it.url)));

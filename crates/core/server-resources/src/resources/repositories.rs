@@ -21,6 +21,7 @@ use super::{Document, Error, checks};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
+const TEAM_READERS_MAX: usize = 256;
 /// More readers are a group.
 const READERS_MAX: usize = 200;
 
@@ -136,6 +137,7 @@ impl Draft<'_> {
         self.require_rights(caller, name, &present, &repository)?;
         if repository.readers != present.readers {
             self.check_readers(&repository.readers, &present.readers)?;
+            self.check_shares(name, &repository.readers)?;
         }
         if let Some(upstream) = &repository.upstream {
             checks::upstream(&upstream.opened(name, &state.keys))?;
@@ -174,6 +176,26 @@ impl Draft<'_> {
             {
                 return Err(Error::unknown(Kind::Team, team));
             }
+        }
+        Ok(())
+    }
+
+    /// Each core keeps all members of a team for each time that it is a reader.
+    fn check_shares(&self, name: &str, readers: &[String]) -> Result<(), Error> {
+        let count = |readers: &[String]| readers.iter().filter(|reader| reader.starts_with(TEAM)).count();
+        if count(readers) == 0 {
+            return Ok(());
+        }
+        let state = self.view().state;
+        let shares = state.shares();
+        let Some(owner) = Kind::Guard.team(name, &shares) else { return Ok(()) };
+        let is_other =
+            |other: &str| other != name && Kind::Guard.team(other, &shares).as_ref() == Some(&owner);
+        let others = state.repositories().filter(|(other, _)| is_other(other));
+        if others.map(|(_, other)| count(&other.readers)).sum::<usize>() + count(readers) > TEAM_READERS_MAX {
+            return Err(Error::Conflict(format!(
+                "the repositories of one team can name teams as readers {TEAM_READERS_MAX} times: ask for a rule instead"
+            )));
         }
         Ok(())
     }

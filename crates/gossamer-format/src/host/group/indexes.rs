@@ -83,7 +83,14 @@ impl Group {
         }
         let supplies: Vec<_> = suppliers
             .iter()
-            .map(|it| (it.member.name(), it.supply.state(), it.remote.purge_state()))
+            .map(|it| {
+                (
+                    it.member.name(),
+                    it.supply.state(),
+                    it.remote.purge_state(),
+                    it.remote.has_vanished(&lookup.package),
+                )
+            })
             .collect();
         let rendering = Rendering {
             repository: &self.repository,

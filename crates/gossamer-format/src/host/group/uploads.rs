@@ -192,9 +192,11 @@ impl Shared {
                 && self.binds(group, repository).await?
             {
                 let name = self.name_for_caller(group, repository).await?;
+                let otherwise =
+                    if name == short(group) { "" } else { ", or end the access of the group's team" };
                 return Err(Error::conflict(format!(
                     "{member} is in a group, whose upstreams would then answer for its names: first run \
-                     `gossamer repo set {name} --remove --include {member}`"
+                     `gossamer repo set {name} --remove --include {member}`{otherwise}"
                 )));
             }
         }

@@ -30,11 +30,15 @@ impl Shared {
         let part = part(repository, FETCHED)?;
         let rule = newest.rule().clone();
         let mut found = Vec::new();
-        let mut visit = |Row { file: File { name, package, version, .. }, manifest, .. }| {
+        let relisted = self.settings(repository).await?.relisted;
+        let mut visit = |Row { file, manifest, .. }| {
+            // It cannot be fetched again.
+            let is_relisted = relisted.iter().any(|pattern| self.is_named(pattern, &file));
+            let File { name, package, version, .. } = file;
             let Some((upstream, name)) = name.split_once('/').filter(|_| !version.is_empty()) else { return };
             let entry = Entry {
                 group: upstream.to_owned(),
-                is_protected: rule.protects(&package, &[&version, name]),
+                is_protected: is_relisted || rule.protects(&package, &[&version, name]),
                 package,
                 version,
                 ..Entry::default()

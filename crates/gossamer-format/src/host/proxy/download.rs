@@ -21,6 +21,8 @@ use crate::{Error, File, Kind, Result, archive, escape};
 
 /// A download that ends within this time fails with a status and a reason, and not in the middle of a body.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
+/// Enough for the licence before the first element of a document.
+const EXAMINED_BYTES: u64 = 64 << 10;
 const CHUNKS_AT_ONCE: usize = 32;
 /// An index that names other files is mostly compressed to this part of its size.
 const COMPRESSION: u64 = 6;
@@ -162,11 +164,8 @@ impl Remote {
                 return Err(Error::invalid(format!("it has sent a web page for {}", file.name)));
             }
             // An upstream that is itself a proxy derives the checksum from whatever it has.
-            if format.needs_content(&file)
-                && !is_excepted
-                && (body.metadata()?.len() == 0 || is_web_page(&body)?)
-            {
-                let reason = format!("it has sent an empty file or a web page for {}", file.name);
+            if !is_excepted && format.is_substitute(&file, &beginning(&body, EXAMINED_BYTES)?) {
+                let reason = format!("it has sent an empty file or a message for {}", file.name);
                 return Err(with_advice(Error::invalid(reason)));
             }
             content::measure(&mut file, &body, &algorithms).map_err(with_advice)?;
@@ -217,12 +216,16 @@ fn decoded(file: &File, mut body: fs::File, directory: &Path) -> Result<fs::File
 }
 
 /// Such as that of a proxy which wants a login.
-fn is_web_page(mut body: &fs::File) -> Result<bool> {
-    let mut beginning = Vec::new();
-    body.rewind()?;
-    body.take(256).read_to_end(&mut beginning)?;
-    let text = String::from_utf8_lossy(&beginning).to_lowercase();
+fn is_web_page(body: &fs::File) -> Result<bool> {
+    let text = String::from_utf8_lossy(&beginning(body, 256)?).to_lowercase();
     Ok(["<!doctype html", "<html"]
         .iter()
         .any(|start| text.trim_start_matches('\u{feff}').trim_start().starts_with(start)))
+}
+
+fn beginning(mut body: &fs::File, bytes_max: u64) -> Result<Vec<u8>> {
+    let mut beginning = Vec::new();
+    body.rewind()?;
+    body.take(bytes_max).read_to_end(&mut beginning)?;
+    Ok(beginning)
 }

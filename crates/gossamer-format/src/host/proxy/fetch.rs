@@ -52,7 +52,7 @@ impl Remote {
         let request = request.map_err(|error| failed(&error))?;
         let url = request.url().clone();
         // A service such as the audit can fail while all else works.
-        let is_relayed = request.method() == Method::POST;
+        let is_relayed = self.is_aside || request.method() == Method::POST;
         let how = if self.state.borrow().is_lasting(now) { Fetch::ONCE } else { Fetch::BRIEF };
         let how = if has_checksum { how.verified() } else { how };
         let this = self.clone();
@@ -79,7 +79,9 @@ impl Remote {
             // The client itself observes a pause that the upstream has named.
             let seconds = status.retry_after().filter(|seconds| *seconds > 0).unwrap_or_else(|| {
                 let until = Instant::now() + Duration::from_secs(PAUSE_SECONDS.into());
-                self.state.send_modify(|state| state.limit(until));
+                if !self.is_aside {
+                    self.state.send_modify(|state| state.limit(until));
+                }
                 PAUSE_SECONDS
             });
             return Error::Limited { seconds };

@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 use super::offer::{Offer, is_version};
 use super::waiting::FAILED_FOR;
 use super::{Remote, age};
-use crate::host::origin;
+use crate::host::{Shared, origin};
 use crate::{Download, Error, File, Lookup, Result, Source};
 
 impl Remote {
@@ -37,7 +37,7 @@ impl Remote {
         let packages = listed.keys().cloned().collect();
         let query = HidingQuery { part: self.fetched_part(&lookup.package)?, delegation, packages };
         // Each download is judged anyway.
-        let hiding: Hiding = self.ask_guards(HIDING_PATH, &query).await.unwrap_or_default();
+        let hiding: Hiding = self.host.ask_guards(HIDING_PATH, &query).await.unwrap_or_default();
         let now = OffsetDateTime::now_utc();
         if hiding.state != state {
             offer.expire_at(now + FAILED_FOR);
@@ -52,6 +52,15 @@ impl Remote {
             Ok(hiding.refused(name, &listed, &*format.order(versions.into_iter().collect())?, now))
         });
         let refused = judging.await?;
+        let is_refused = |file: &&File| refused.contains_key(&(file.package.clone(), file.version.clone()));
+        let is_asked =
+            |file: &&File| is_version(file) && lookup.version.as_ref().is_none_or(|it| *it == file.version);
+        if !lookup.package.is_empty()
+            && files.iter().filter(is_asked).all(|file| is_refused(&file))
+            && let Some(last) = files.iter().rfind(is_asked)
+        {
+            offer.refused = Some(Box::new(self.query(last.clone(), query.delegation)?));
+        }
         let mut shown = Vec::with_capacity(files.len());
         for file in files {
             match refused.get(&(file.package.clone(), file.version.clone())).filter(|_| is_version(&file)) {
@@ -89,23 +98,34 @@ impl Remote {
         let listed = self.find_listed(&self.index_name(index, &download.package), &download.name).await?;
         let Some(file) = listed.map(|listed| listed.file).filter(is_version) else { return Ok(true) };
         self.require_public_file(download, &file).await?;
-        let query = DownloadQuery {
-            part: self.fetched_part(&file.package)?,
-            delegation,
-            digest: format!("sha256:{}", file.checksum("sha256")).parse().ok(),
-            package: file.package,
-            version: file.version,
-            file: file.name,
-        };
-        match self.ask_guards::<Option<Refused>>(DOWNLOAD_PATH, &query).await {
-            // An admission policy sees only what is stored.
-            Some(None) => Ok(age::has_policy()),
+        let query = self.query(file, delegation)?;
+        match self.host.ask_guards::<Option<Refused>>(DOWNLOAD_PATH, &query).await {
+            // An admission policy sees only what is stored, and a refused file may have the same bytes.
+            Some(None) => Ok(age::has_policy() || query.digest.is_none()),
             Some(Some(Refused { status: 403, code, reason })) => {
                 let code = Code::received(StatusCode::FORBIDDEN, Some(&code), &reason);
                 Err(Error::new(403, reason).with_code(code))
             }
             Some(Some(_)) | None => Ok(true),
         }
+    }
+
+    fn query(&self, file: File, delegation: String) -> Result<DownloadQuery> {
+        Ok(DownloadQuery {
+            part: self.fetched_part(&file.package)?,
+            delegation,
+            digest: format!("sha256:{}", file.checksum("sha256")).parse().ok(),
+            package: file.package,
+            version: file.version,
+            file: file.name,
+        })
+    }
+}
+
+impl Shared {
+    /// The core records whom it refuses. A client that finds no version in an index never asks for a file.
+    pub(in crate::host) async fn report_refusal(&self, query: &DownloadQuery) {
+        self.ask_guards::<Option<Refused>>(DOWNLOAD_PATH, query).await;
     }
 
     /// None if no core answers, or only an older one.
@@ -115,7 +135,7 @@ impl Remote {
         query: &(impl Serialize + Sync),
     ) -> Option<T> {
         let query = serde_json::to_vec(query).ok()?;
-        let answer = self.host.as_plugin.query_core(path, query.into(), BYTES_MAX).await.ok()??;
+        let answer = self.as_plugin.query_core(path, query.into(), BYTES_MAX).await.ok()??;
         serde_json::from_slice(&answer).ok()
     }
 }

@@ -1,7 +1,9 @@
 //! What an upstream adds to an index, without local names, young versions and refused ones.
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
+use gossamer_guards::calls::DownloadQuery;
 use gossamer_sdk::Digest;
 use time::OffsetDateTime;
 
@@ -11,9 +13,10 @@ use super::stored_index::UpstreamIndex;
 use super::waiting::{FAILED_FOR, Fallback};
 use super::{Remote, age, names};
 use crate::host::memory::Memory;
-use crate::host::settings::LEASE;
 use crate::host::store::Rows;
 use crate::{Error, File, Kind, Lookup, Result};
+
+const WITHDRAWN_CHECKED_EVERY: Duration = Duration::from_secs(60);
 
 /// What the upstream has for a lookup. It is cheap to find out.
 pub(in crate::host) enum Supply {
@@ -36,6 +39,8 @@ pub(in crate::host) struct Offer {
     pub(super) if_empty: Option<Error>,
     /// Set if the version that the client asks about is withheld.
     pub(in crate::host) of_version: Option<Error>,
+    /// Set if the guards refuse all that the client asks about.
+    pub(in crate::host) refused: Option<Box<DownloadQuery>>,
     memory: Option<Memory>,
 }
 
@@ -71,6 +76,7 @@ impl Offer {
         self.expires = self.expires.into_iter().chain(later.expires).min();
         self.if_empty = self.if_empty.take().or(later.if_empty);
         self.of_version = self.of_version.take().or(later.of_version);
+        self.refused = self.refused.take().or(later.refused);
         self.memory = later.memory;
     }
 
@@ -148,10 +154,11 @@ impl Remote {
         if self.may_withhold() {
             self.hide_young(&mut index, lookup, &mut offer);
         }
+        self.yank_vanished(&mut index.files, &lookup.package)?;
         let mut withdrawn = self.stored_withdrawn(index.withdrawn, lookup, &mut offer).await?;
         self.hide_local(&mut withdrawn, lookup, own);
         index.files.append(&mut withdrawn);
-        self.outdate_relisted(&mut index.files)?;
+        self.outdate_changed(&mut index.files)?;
         let files = self.hide_refused(index.files, lookup, &mut offer).await?;
         Ok(Offer { files, ..offer })
     }
@@ -168,7 +175,7 @@ impl Remote {
         }
         let now = OffsetDateTime::now_utc();
         // A clean-up may delete them, which changes no index.
-        offer.expire_at(now + LEASE);
+        offer.expire_at(now + self.refresh().min(WITHDRAWN_CHECKED_EVERY));
         hide_unfetched(&mut files, &self.fetched_files(&lookup.package).await?);
         files.retain(|file| self.withheld_until(file, now).is_none());
         Ok(files)

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::PoisonError;
 use std::time::Duration;
 
+use gossamer_guards::calls::STATE_HEADER;
 use gossamer_sdk::Finding;
 use time::OffsetDateTime;
 use tokio::time::Instant;
@@ -11,6 +12,7 @@ use tokio::time::Instant;
 use super::status::Topic;
 use super::stored_index::{IndexName, UpstreamIndex};
 use super::{Proxy, Remote, reconcile};
+use crate::host::origin;
 use crate::host::store::{Repository, hashed};
 use crate::{Facts, File, Result, rules};
 
@@ -25,7 +27,7 @@ const READ_EVERY: Duration = Duration::from_secs(60);
 
 const ADVICE: &str = "Find out why: upstreams take down malware. `gossamer package purge REPOSITORY NAME` deletes the \
     stored files. If a build needs the version, and does not find it, `gossamer repo set REPOSITORY --relist \
-    NAME@VERSION` lists it again.";
+    NAME@VERSION` lists it again. In NuGet, `gossamer block add` keeps floating versions from it.";
 
 /// The records as they were last read.
 #[derive(Default)]
@@ -134,7 +136,7 @@ impl Remote {
     pub(super) async fn listed_again(&self, withdrawn: Vec<File>, package: &str) -> Result<Vec<File>> {
         let mut files = Vec::new();
         for file in withdrawn.into_iter().filter(|file| package.is_empty() || file.package == package) {
-            if self.settings.relisted.iter().any(|pattern| self.host.is_named(pattern, &file)) {
+            if self.is_relisted(&file) {
                 files.push(file);
             } else {
                 files.extend(self.host.format.yanked(&file, None)?);
@@ -143,13 +145,35 @@ impl Remote {
         Ok(files)
     }
 
+    /// The stored index of a package that the upstream has lost as a whole. Where it can, it keeps ranges from it.
+    pub(super) fn yank_vanished(&self, files: &mut [File], package: &str) -> Result<()> {
+        if package.is_empty() || !self.has_vanished(package) {
+            return Ok(());
+        }
+        for file in files {
+            if !self.is_relisted(file)
+                && let Some(yanked) = self.host.format.yanked(file, None)?
+            {
+                *file = yanked;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_relisted(&self, file: &File) -> bool {
+        self.settings.relisted.iter().any(|pattern| self.host.is_named(pattern, file))
+    }
+
     /// An index of all packages may tell clients that their copy of a package's index is still that of the upstream.
-    pub(super) fn outdate_relisted(&self, entries: &mut [File]) -> Result<()> {
+    /// Ours differs if a version is relisted, and may differ wherever guards hide versions.
+    pub(super) fn outdate_changed(&self, entries: &mut [File]) -> Result<()> {
         let names: Vec<_> =
             self.settings.relisted.iter().map(|pattern| rules::split_version(pattern).0).collect();
-        let is_relisted = |entry: &&mut File| names.iter().any(|name| self.host.is_named(name, entry));
+        let may_hide = origin::header(STATE_HEADER).is_some();
+        let may_differ =
+            |entry: &&mut File| may_hide || names.iter().any(|name| self.host.is_named(name, entry));
         let naming = entries.iter_mut().filter(|entry| entry.version.is_empty());
-        naming.filter(is_relisted).try_for_each(|entry| self.host.format.outdate(entry))
+        naming.filter(may_differ).try_for_each(|entry| self.host.format.outdate(entry))
     }
 
     /// As `NAME@VERSION`, however long ago.
@@ -166,7 +190,7 @@ impl Remote {
         file.name == index.name || groups.iter().any(|group| rules::matches(group, &file.group))
     }
 
-    pub(super) fn has_vanished(&self, package: &str) -> bool {
+    pub(in crate::host) fn has_vanished(&self, package: &str) -> bool {
         let known = self.withdrawn.lock().unwrap_or_else(PoisonError::into_inner);
         known.vanished.iter().any(|other| package.is_empty() || other == package)
     }

@@ -69,7 +69,7 @@ pub(in crate::command) async fn print_effect(
     }
     println!("{}", print::visible(done));
     if versions.is_empty() {
-        println!("This changes nothing for the versions that are stored now.");
+        println!("Of these, no stored version is refused or waived now.");
     } else {
         table(&versions);
     }

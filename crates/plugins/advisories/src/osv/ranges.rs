@@ -59,8 +59,10 @@ impl Ranges {
             };
             if r#type.as_deref() == Some("SEMVER") && !is_semantic(bound) {
                 let bound = bound.escape_debug().to_string();
-                self.defect =
-                    Some(format!("{bound:.40} is no semantic version, so only its leading numbers count"));
+                let has_numbers = bound.trim_start_matches('v').starts_with(char::is_numeric);
+                let effect =
+                    if has_numbers { "only its leading numbers count" } else { "the range stays open" };
+                self.defect = Some(format!("{bound:.40} is no semantic version, so {effect}"));
             }
             events.push(event(bound.to_owned()));
         }

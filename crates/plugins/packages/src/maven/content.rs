@@ -98,3 +98,22 @@ pub(super) fn checksum(text: &str, algorithm: &str) -> Result<String> {
     let digest = text.split_whitespace().find(is_digest).map(str::to_lowercase);
     digest.ok_or_else(|| Error::invalid(format!("the checksum file has no {algorithm} in hex")))
 }
+
+/// A loose test, since builds depend on old files that are not well-formed. Sources and documentation may be placeholders.
+pub(super) fn is_substitute(name: &str, beginning: &[u8]) -> bool {
+    let is = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
+    // A POM may be in UTF-16.
+    let text = || String::from_utf8_lossy(beginning).replace('\0', "");
+    if is(&[".pom"]) {
+        !["<project", ":project", "<model"].iter().any(|element| text().contains(element))
+    } else if is(&[".module"]) {
+        !text().contains("formatVersion")
+    } else {
+        // Every zip archive has control characters, also after a script that starts it.
+        let is_text = beginning.iter().all(|byte| *byte >= b' ' || byte.is_ascii_whitespace());
+        is(&[".jar", ".war", ".aar"])
+            && !is(&["-sources.jar", "-javadoc.jar"])
+            && is_text
+            && !beginning.starts_with(b"#!")
+    }
+}

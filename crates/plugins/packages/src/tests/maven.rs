@@ -415,16 +415,16 @@ async fn a_group_merges_upstreams_but_no_version_gets_past_the_one_that_withhold
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_checksum_does_not_vouch_for_an_empty_file_or_a_web_page() {
+async fn a_checksum_does_not_vouch_for_an_empty_file_or_a_message() {
     let (maven, upstream) = with_upstream().await;
     let place = |name: &str, content: &str| {
         upstream.put(&format!("g/a/1/{name}"), content);
         upstream.put(&format!("g/a/1/{name}.sha1"), checksum("sha1", content));
     };
-    for content in ["", "<html>Back soon</html>"] {
+    for content in ["", "\n", "<html>Back soon</html>", "Service Unavailable", r#"{"error": "down"}"#] {
         for name in ["a-1.pom", "a-1.jar"] {
             place(name, content);
-            maven.get(&format!("team/g/a/1/{name}")).await.is_refused(502, "an empty file or a web page");
+            maven.get(&format!("team/g/a/1/{name}")).await.is_refused(502, "an empty file or a message");
         }
     }
     offer(&upstream, "a", "1", None);

@@ -125,4 +125,8 @@ async fn the_search_includes_the_upstream_but_for_own_and_reserved_names() {
     }
     upstream.handle(|_, _| Reply::status(503));
     assert_eq!(found("all", "q=lib").await, "Own.Lib@1.0.0");
+    assert_eq!(
+        instance.call("GET", "last-sync", "team", json!({})).await.json()["sync_status"]["state"],
+        "up"
+    );
 }

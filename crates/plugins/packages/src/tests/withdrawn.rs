@@ -48,12 +48,15 @@ async fn cargo_gets_it_as_yanked_until_it_returns() {
             upstream.put(&format!("{version}.crate"), archive);
         }
         upstream.put("1/a", lines);
-        let lines = cargo.get("team/1/a").await.text();
+        let lines = cargo.get("team/index/1/a").await.text();
         Vec::from_iter(lines.lines().map(|line| line.parse::<Value>().unwrap()["yanked"] == true))
     };
     assert_eq!(yanks_of(&["1.0.0", "2.0.0", "3.0.0"]).await, [false; 3]);
     cargo.get("team/api/v1/crates/a/2.0.0/download").await.ok();
     assert_eq!(yanks_of(&["1.0.0"]).await, [false, true]);
+    assert_eq!(yanks_of(&["1.0.0", "2.0.0"]).await, [false, false]);
+    upstream.remove("1/a");
+    assert_eq!(cargo.get("team/index/1/a").await.text().matches(r#""yanked":true"#).count(), 2);
     assert_eq!(yanks_of(&["1.0.0", "2.0.0"]).await, [false, false]);
 }
 

@@ -60,7 +60,7 @@ async fn let_two_seconds_pass() {
 }
 
 #[tokio::test]
-async fn login_and_leave_hold_for_one_repository_and_one_origin() {
+async fn a_login_holds_for_one_origin_and_leave_for_where_that_leads() {
     let core = Core::default();
     let upstream = Upstream::start();
     let elsewhere = Upstream::start();
@@ -69,12 +69,14 @@ async fn login_and_leave_hold_for_one_repository_and_one_origin() {
     core.set("other", None);
 
     let guarded = core.client(Guard::default());
-    for repository in ["own", "other"] {
-        let error = guarded.for_repository(repository).get(&url(&upstream)).await.unwrap_err();
+    guarded.for_repository("own").get(&url(&upstream)).await.unwrap();
+    guarded.for_repository("own").for_links_of(&url(&upstream)).get(&url(&elsewhere)).await.unwrap();
+    for (repository, asked) in [("other", &upstream), ("own", &elsewhere)] {
+        let error = guarded.for_repository(repository).get(&url(asked)).await.unwrap_err();
         assert!(error.to_string().contains("loopback"), "{error}");
     }
     assert_eq!(logins(&upstream), ["Bearer t"]);
-    assert!(logins(&elsewhere).is_empty());
+    assert_eq!(logins(&elsewhere), ["none", "none"]);
 
     let allowed = core.client(loopback());
     for repository in ["own", "other"] {

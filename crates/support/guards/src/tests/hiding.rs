@@ -52,6 +52,8 @@ fn only_fixed_spares_neither_malware_nor_a_block_nor_what_has_an_odd_fix() {
     assert_eq!(refused(guard(), &[record("GHSA-1", ["high"; 2], Some("3"))]), "12");
     assert_eq!(refused(guard(), &[record("GHSA-1", ["high"; 2], Some("3.0.0.1"))]), "123");
     assert_eq!(refused(guard(), &[record("MAL-1", ["malware"; 2], None)]), "12345");
+    let aliases = [record("GHSA-1", ["critical"; 2], None), record("RUSTSEC-1", ["high"; 2], Some("3"))];
+    assert_eq!(refused(guard(), &aliases), "12");
     let mut blocking = guard();
     blocking["blocks"] = json!([Block { package: "@evil/a".into(), ..block("npm", "<2") }]);
     assert_eq!(refused(blocking, &[]), "1");

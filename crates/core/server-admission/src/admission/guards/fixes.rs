@@ -36,6 +36,10 @@ impl Guards {
             match status(coverage, &against) {
                 Status::Allowed | Status::Waived | Status::Reported => return Fix::Passing(version),
                 Status::Unjudged => return Fix::Unnamed,
+                // It is no version of its format, and so tells nothing.
+                Status::Refused if against.flaws.iter().any(|flaw| flaw.fixed.as_ref() == Some(&version)) => {
+                    return Fix::Unnamed;
+                }
                 Status::Refused => open.extend(fixes(coverage, &against)),
             }
         }

@@ -114,7 +114,9 @@ impl Sources {
         ecosystem: &str,
         packages: Option<Vec<String>>,
     ) -> Result<Option<Vec<Advisory>>, Problem> {
-        let edition = self.refresh().await?;
+        // A format asks about one package for each index that names advisories.
+        let is_for_index = packages.as_ref().is_some_and(|packages| packages.len() == 1);
+        let edition = if is_for_index { self.current().await? } else { self.refresh().await? };
         if !edition.covers(ecosystem) {
             return Ok(None);
         }
