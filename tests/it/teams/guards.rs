@@ -84,7 +84,8 @@ async fn refused_versions_leave_the_index_at_once_and_a_pinned_one_gets_the_reas
 
     // A group's own guard holds only for what goes through it.
     admin.run("block add npm p* --repo npm/all --reason hijacked");
-    let (status, reason) = get(&admin, "/artifacts/npm/all/pad").await;
+    offer(&upstream, &upstream, "pod", &["1.0.0"]);
+    let (status, reason) = get(&admin, "/artifacts/npm/all/pod").await;
     assert!(status == 403 && reason.contains("hijacked"), "{status} {reason}");
     wait::until("the refused index is in the activity", async || {
         let activity = admin.run("activity --action refuse");

@@ -74,7 +74,7 @@ pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
     let reason = format!("MAL-2026-1 (malware, fixed in {fixed})");
     world.refuses(&with("public", bad, install), if case.shows_reason { &reason } else { "403" });
     world.sh(&with("public", fixed, install));
-    world.eventually("gossamer activity --action refuse | grep -F MAL-2026-1");
+    world.eventually(&format!("{ADMIN}; gossamer activity --action refuse | grep -F MAL-2026-1"));
     // A file that an index names is refused before it is fetched.
     let is_stored = ["apt", "go", "maven", "yum"].contains(&format);
     let listed = world.sh("gossamer advisories affected MAL-2026-1");
