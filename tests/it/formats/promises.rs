@@ -47,6 +47,7 @@ suite! {
 const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::RefusesTheSameFileAgain, &["cargo", "gems", "npm", "nuget"]),
     (Difference::AnswersOtherContentWith400, &["pypi"]),
+    (Difference::Answers409OnlyToDuplicates, &["nuget"]),
     (Difference::ReplacesFiles, &["yum"]),
     (Difference::FreesDeletedNames, &["yum"]),
     (Difference::AcceptsWhatRetentionDeletes, &["yum"]),
@@ -63,6 +64,8 @@ enum Difference {
     RefusesTheSameFileAgain,
     /// It answers as PyPI does, and not with 409.
     AnswersOtherContentWith400,
+    /// Its clients can take any 409 for success, so other conflicts get 422.
+    Answers409OnlyToDuplicates,
     /// An upload replaces a file, and so does a promotion with `force`.
     ReplacesFiles,
     /// The name of a deleted file can be given other content.
@@ -194,6 +197,11 @@ fn conflict(repository: Repository<'_>) -> u16 {
     if repository.differs(Difference::AnswersOtherContentWith400) { 400 } else { 409 }
 }
 
+/// For an upload of a version that the repository lacks, in place of the `usual` status.
+fn other_conflict(repository: Repository<'_>, usual: u16) -> u16 {
+    if repository.differs(Difference::Answers409OnlyToDuplicates) { 422 } else { usual }
+}
+
 async fn one_of_racing_uploads_wins(repository: Repository<'_>) {
     let notes = ["a", "b", "c", "d"];
     let answers = join_all(notes.map(|note| repository.upload(1, note))).await;
@@ -259,7 +267,7 @@ async fn a_snapshot_never_changes(source: Repository<'_>, snapshot: Repository<'
     source.upload(3, "own").await.ok();
     source.keep(1).await.ok();
 
-    snapshot.upload(3, "own").await.is_refused(409, "is a snapshot");
+    snapshot.upload(3, "own").await.is_refused(other_conflict(snapshot, 409), "is a snapshot");
     snapshot.delete(1).await.is_refused(409, "is a snapshot");
     snapshot.call(Method::POST, "/promote", from).await.is_refused(409, "is a snapshot");
     snapshot.keep(1).await.is_refused(400, "is a snapshot");
@@ -288,7 +296,7 @@ async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
     if repository.differs(Difference::AcceptsWhatRetentionDeletes) {
         old.ok();
     } else {
-        old.is_refused(409, "not among the 2 highest");
+        old.is_refused(other_conflict(repository, 409), "not among the 2 highest");
     }
     let trimmed = async || wait::equal(repository.listed().await, vec![9, 10]);
     repository.mesh.until("only the two highest versions are left", trimmed).await;
@@ -299,7 +307,7 @@ async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
     if repository.differs(Difference::FreesDeletedNames) {
         reused.ok();
     } else {
-        reused.is_refused(conflict(repository), "was published and deleted");
+        reused.is_refused(other_conflict(repository, conflict(repository)), "was published and deleted");
     }
 }
 

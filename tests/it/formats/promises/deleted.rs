@@ -5,7 +5,7 @@ use reqwest::Method;
 use serde_json::json;
 
 use super::repository::{Answer, Repository};
-use super::{Difference, conflict};
+use super::{Difference, conflict, other_conflict};
 
 const TAKEN: &str = "was published and deleted";
 
@@ -19,17 +19,18 @@ pub(super) async fn a_name_stays_taken(repository: Repository<'_>, source: Repos
     repository.download(1).await.is_refused(404, "");
 
     if !repository.differs(Difference::FreesDeletedNames) {
-        repository.upload(1, "other").await.is_refused(conflict(repository), TAKEN);
+        let status = other_conflict(repository, conflict(repository));
+        repository.upload(1, "other").await.is_refused(status, TAKEN);
         let same = repository.upload(1, "first").await;
         if repository.differs(Difference::RefusesTheSameFileAgain) {
-            same.is_refused(409, TAKEN);
+            same.is_refused(status, TAKEN);
         } else {
             same.ok();
             assert!(repository.serves(1, "first").await);
         }
         a_whole_package_keeps_its_names(repository, source).await;
         repository.forget(Some(1)).await.ok();
-        repository.upload(2, "other").await.is_refused(conflict(repository), TAKEN);
+        repository.upload(2, "other").await.is_refused(status, TAKEN);
     }
     repository.upload(1, "other").await.ok();
     assert!(repository.serves(1, "other").await);
