@@ -152,7 +152,11 @@ impl Game {
             let is_above = bytes > *expected.end() && exceptions::keeps_replaced_indexes(repo.0);
             let excused = if is_above { self.product.bytes_of_stored_index(repo).await } else { 0 };
             if !(*expected.start()..=expected.end() + excused).contains(&bytes) {
-                return Err(format!("{repo} takes {bytes} bytes, and not {expected:?}"));
+                let listed = self.product.look(Who::Admin, repo, Way::Search).await.map(|(found, _)| found);
+                let index = format!("{excused} more for its index");
+                return Err(format!(
+                    "{repo} takes {bytes} bytes, and not {expected:?} and {index}\n  it has {listed:?}"
+                ));
             }
             *sums.entry(repo.team()).or_default() += bytes;
         }

@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use gossamer_events::owner_key;
 use gossamer_guards::{Evidence, Objection, Status, ecosystems};
+use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName};
 use gossamer_policy::routes::TITLE;
 use gossamer_registry::StoredManifest;
 use http::StatusCode;
+use serde_json::Value;
 use tokio::time::Instant;
 
 use super::coverage::Coverage;
@@ -204,7 +206,13 @@ fn is_content(format: &str, manifest: &Manifest, blob: &Digest) -> bool {
     let describes = |layer: &Descriptor| {
         layer.annotations.get(TITLE).is_some_and(|title| ecosystems::is_metadata(format, title))
     };
-    manifest.layers().iter().any(|layer| layer.digest == *blob && !describes(layer))
+    manifest.layers().iter().any(|layer| layer.digest == *blob && !describes(layer) && !is_pointer(layer))
+}
+
+/// Such as a tag of npm. Its content is only the number of its version, which other packages have too.
+fn is_pointer(layer: &Descriptor) -> bool {
+    let facts = layer.annotations.get(FACTS).and_then(|facts| serde_json::from_str::<Value>(facts).ok());
+    facts.is_some_and(|facts| facts.get("kind").is_some_and(|kind| kind == "pointer"))
 }
 
 /// The objection by which the manifest `other` is not served, in words for one that shares its content.
