@@ -214,6 +214,7 @@ impl Access {
     }
 
     /// Whether a member of the team may pull from a plugin's repository. Administrators do not count.
+    #[doc(hidden)]
     pub async fn is_read_by_team(&self, team: &str, repository: &RepositoryName) -> bool {
         let managed = self.managed();
         let mut names: BTreeSet<_> = managed.teams.members(team).collect();

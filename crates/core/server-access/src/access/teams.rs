@@ -11,6 +11,7 @@ use super::settings::{Right, Rule};
 use super::{Action, Principal, Restrictions};
 
 /// Among a repository's readers, this and a team's name stand for its members.
+#[doc(hidden)]
 pub const TEAM: &str = "team/";
 const AUTHENTICATED: &str = "authenticated";
 
@@ -158,6 +159,7 @@ impl Teams {
 
     /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
     /// them leave their team for that repository. No other rule does that.
+    #[doc(hidden)]
     pub fn share(&mut self, mut readers: Rule, authenticated_has_robots: bool) -> Rule {
         let teams: BTreeSet<_> =
             readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();

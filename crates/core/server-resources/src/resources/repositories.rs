@@ -278,7 +278,7 @@ impl Draft<'_> {
     }
 }
 
-/// Of `team/NAME`, and of `robot/NAME/ROBOT`.
+/// The team that a reader such as `team/NAME` or `robot/NAME/ROBOT` belongs to.
 fn team_of_reader(reader: &str) -> Option<&str> {
     reader.strip_prefix(TEAM).or_else(|| Some(reader.strip_prefix("robot/")?.split_once('/')?.0))
 }

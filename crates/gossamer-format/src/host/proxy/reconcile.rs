@@ -36,8 +36,8 @@ pub(super) fn of_vanished(listed: &[File], last: &[File], stored: &[File]) -> Ve
     last.iter().filter(|file| packages.contains(&file.package)).filter(is_served).cloned().collect()
 }
 
-/// Those of the `known` entries that lead to a stored file, and are no longer listed. One without a URL stands for its
-/// whole version.
+/// Returns the `known` entries that lead to a stored file, and are no longer listed. An entry without a URL stands for
+/// its whole version.
 pub(super) fn withdrawn<'a>(
     listed: &[File],
     known: impl Iterator<Item = &'a File>,

@@ -132,7 +132,7 @@ impl Remote {
         reconcile::withdrawn(listed, known.filter(|file| !self.is_passing(file, index)), &stored)
     }
 
-    /// Those of an index's withdrawn entries that clients see: as yanked, or as before if the settings say so.
+    /// Returns the withdrawn entries that clients see: unchanged if they are relisted, and otherwise as yanked.
     pub(super) async fn listed_again(&self, withdrawn: Vec<File>, package: &str) -> Result<Vec<File>> {
         let mut files = Vec::new();
         for file in withdrawn.into_iter().filter(|file| package.is_empty() || file.package == package) {

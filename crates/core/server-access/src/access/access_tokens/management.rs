@@ -270,6 +270,7 @@ impl Access {
     }
 
     /// The tokens of robots that are in the last quarter of their time, and end within two weeks.
+    #[doc(hidden)]
     pub async fn ending_robot_tokens(&self) -> Result<Vec<AccessToken>, StoreError> {
         let mut ending = Vec::new();
         let mut after = String::new();

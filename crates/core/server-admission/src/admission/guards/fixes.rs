@@ -51,8 +51,8 @@ fn status(coverage: &Coverage, evidence: &Evidence) -> Status {
     coverage.objections(evidence).first().map(|gravest| gravest.status).unwrap_or_default()
 }
 
-/// Those of the flaws for which it is refused, by their numbers. Only a format knows the true order, but beginning with
-/// what looks highest saves attempts.
+/// The versions that fix the flaws for which the package is refused, ordered by their numbers. Only a format knows the
+/// true order, but beginning with what looks highest saves attempts.
 fn fixes(coverage: &Coverage, evidence: &Evidence) -> BTreeSet<(Vec<u64>, String)> {
     let mut alone = Evidence { blocks: Vec::new(), ..evidence.clone() };
     let refused = evidence.flaws.iter().filter(|flaw| {

@@ -17,9 +17,9 @@ use super::Guards;
 use crate::admission::package::Package;
 use crate::problem::Problem;
 
-/// Of one day at one core, so that refusals cannot push publications out of the activity.
+/// The entries that one core records in a day, so that refusals cannot push publications out of the activity.
 const ENTRIES_MAX: usize = 2000;
-/// So that one client cannot hide the others.
+/// One user's share of those entries, so that one client cannot hide the others.
 const ENTRIES_OF_USER_MAX: usize = 200;
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);

@@ -34,7 +34,7 @@ pub(super) async fn examine(
     diagnosis(admin, extensions).await.map(Json)
 }
 
-/// Those of all faults and warnings, for the metrics. What is only about other cores is in theirs.
+/// The causes of all faults and warnings, for the metrics. A finding about another core alone is in that core's metrics.
 pub(in crate::http) async fn causes(admin: Arc<Admin>, extensions: Extensions) -> BTreeSet<String> {
     let cluster = admin.cluster.clone();
     let Ok(diagnosis) = diagnosis(admin, extensions).await else { return BTreeSet::new() };
