@@ -80,7 +80,7 @@ impl<'a> Person<'a> {
     }
 
     #[track_caller]
-    fn is_refused(&self, command: &str, cause: &str) {
+    pub(crate) fn is_refused(&self, command: &str, cause: &str) {
         let output = self.output(command);
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && said.contains(cause), "{command}: {output:?}, not {cause}");
@@ -95,7 +95,7 @@ impl<'a> Person<'a> {
         }
     }
 
-    async fn status(&self, method: Method, path: &str) -> u16 {
+    pub(crate) async fn status(&self, method: Method, path: &str) -> u16 {
         self.request(method, path).send().await.unwrap().status().as_u16()
     }
 

@@ -57,6 +57,10 @@ const ACTIONS: &[(u32, Draw)] = &[
         it.set(|it| Setting::Relist(repo.0, it.item(repo), it.chance(0.8))).filter(|_| repo.0.has_groups())
     }),
     (14, Generator::keep),
+    (14, |it, repo| {
+        it.set(|it| Setting::Immutable(repo.1, it.item(repo), it.chance(0.6)))
+            .filter(|_| repo.0 == Kind::Image)
+    }),
     (10, Generator::block),
     (12, |it, _| Some(Step::Operate(Operation::Wait { hours: it.one(&[2, 2, 72, 120]) }))),
     (10, |it, _| Some(Step::Operate(Operation::Collect { has_grace: it.chance(0.7) }))),
@@ -198,7 +202,7 @@ impl Generator {
 
     fn include(&mut self, Repo(kind, place): Repo) -> Option<Step> {
         self.set(|it| Setting::Include(kind, place, it.chance(0.8)))
-            .filter(|_| kind.has_groups() && place != Place::Group)
+            .filter(|_| kind.can_include() && place != Place::Group)
     }
 
     fn keep(&mut self, repo: Repo) -> Option<Step> {
@@ -339,6 +343,7 @@ pub fn touched(step: Step) -> (Option<Repo>, Option<Item>) {
             | Setting::Rule(_, Some((repo, _))),
         ) => (Some(repo), None),
         Step::Set(_, Setting::Block(_, _, item, _)) => (None, Some(item)),
+        Step::Set(_, Setting::Immutable(place, tag, _)) => (Some(Repo(Kind::Image, place)), Some(tag)),
         Step::Set(_, Setting::Include(kind, ..)) => (Some(Repo(kind, Place::Group)), None),
         Step::Set(_, Setting::Upstream(kind, _)) => (Some(Repo(kind, Place::Shop)), None),
         Step::Operate(Operation::Offer(kind, item, _)) | Step::Set(_, Setting::Relist(kind, item, _)) => {

@@ -8,6 +8,7 @@ mod clean_up;
 mod copies;
 mod deleting;
 pub mod exceptions;
+mod images;
 mod operations;
 pub mod quota;
 pub mod reading;

@@ -92,7 +92,7 @@ pub enum Scope {
 
 impl Kind {
     pub fn places(self) -> Vec<Place> {
-        let lacking = if self.has_groups() { None } else { Some(Place::Group) };
+        let lacking = if self.can_include() { None } else { Some(Place::Group) };
         let is_flat = matches!(self, Self::Npm | Self::Maven);
         let exists = |place: &Place| Some(*place) != lacking && !(is_flat && *place == Place::Nested);
         Place::ALL.iter().copied().filter(exists).collect()
@@ -115,6 +115,11 @@ impl Kind {
         if matches!(self, Self::Image | Self::Static) { 0..4 } else { 0..2 }
     }
 
+    pub fn can_include(self) -> bool {
+        self.has_groups() || self == Self::Image
+    }
+
+    /// Of packages. Those of images have rules of their own.
     pub fn has_groups(self) -> bool {
         matches!(self, Self::Npm | Self::Maven | Self::Pypi)
     }
@@ -124,7 +129,7 @@ impl Kind {
     }
 
     pub fn has_blocks(self) -> bool {
-        self.has_groups() || self == Self::Yum
+        self.can_include() || self == Self::Yum
     }
 }
 

@@ -160,6 +160,9 @@ impl Game {
             }
             *sums.entry(repo.team()).or_default() += bytes;
         }
+        // Where the group of images records which member has a name.
+        let records = format!("{}/gossamer.cache", crate::names::Place::Group);
+        *sums.entry(Team::Web).or_default() += bytes_in(&usage["repositories"], "repository", &records);
         if let Some((team, sum)) =
             sums.iter().find(|(team, sum)| bytes_in(&usage["teams"], "name", &team.to_string()) != **sum)
         {

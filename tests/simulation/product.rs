@@ -103,7 +103,7 @@ impl Product {
             self.administer(&format!("user create {user} --password-file password"));
         }
         for team in Team::ALL {
-            self.administer(&format!("team create {team} --own */{team}-*"));
+            self.administer(&format!("team create {team} --own */{team}-* --own {team}-all/**"));
         }
         let created = self.administer("access-token create builds --robot ci --team web --rights pull");
         self.robot_token = created.json()["token"].as_str().unwrap().to_owned();

@@ -70,6 +70,8 @@ pub enum Setting {
     Block(Scope, Kind, Item, bool),
     /// In the repository that can have the upstream.
     Relist(Kind, Item, bool),
+    /// One tag in a repository of images.
+    Immutable(Place, Item, bool),
 }
 
 /// A rule of `repo keep`. Its times are [`Keep::HOURS`].
@@ -169,6 +171,7 @@ impl Setting {
             | Self::Include(kind, ..)
             | Self::Block(_, kind, ..)
             | Self::Relist(kind, ..) => Some(kind),
+            Self::Immutable(..) => Some(Kind::Image),
             Self::Role(..) | Self::Quota(..) | Self::Rule(_, None) | Self::Keep(Scope::Team(_), _) => None,
         }
     }

@@ -7,6 +7,7 @@ use std::str::FromStr;
 use md5::{Digest as _, Md5};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::{Descriptor, Digest, Manifest, MediaType, Tag};
 
@@ -31,6 +32,14 @@ pub use text::{Facts, InvalidText, Name, Package, Version};
 /// The annotation of a layer that has its file's name (image-spec, "Pre-Defined Annotation Keys").
 #[doc(hidden)]
 pub const TITLE: &str = "org.opencontainers.image.title";
+
+/// The annotation in which a layer states when its file was first published, elsewhere. In RFC 3339.
+#[doc(hidden)]
+pub const PUBLISHED: &str = "dev.gossamer.file.published";
+
+/// The header in which an upload states that. The answer repeats it, since an older plugin would ignore it.
+#[doc(hidden)]
+pub const PUBLISHED_HEADER: &str = "gossamer-published";
 
 /// The annotations in which a layer states its file's package, version and facts.
 #[doc(hidden)]
@@ -137,6 +146,13 @@ impl Naming {
     }
 }
 
+/// The time of a layer's file, which was `stored` at that time.
+#[doc(hidden)]
+pub fn published(layer: &Descriptor, stored: OffsetDateTime) -> OffsetDateTime {
+    let stated = layer.annotations.get(PUBLISHED).and_then(|text| OffsetDateTime::parse(text, &Rfc3339).ok());
+    stated.map_or(stored, |stated| stated.clamp(OffsetDateTime::UNIX_EPOCH.min(stored), stored))
+}
+
 // === impl Source ===
 
 impl Source<'_> {
@@ -165,7 +181,7 @@ impl Source<'_> {
             digest: layer.digest,
             size: layer.size,
             media_type: layer.media_type.clone(),
-            time: self.time,
+            time: published(layer, self.time),
             package: annotation(layer, PACKAGE),
             version: annotation(layer, VERSION),
             facts: (position == 0).then(|| annotation(layer, FACTS)).flatten(),

@@ -3,6 +3,7 @@
 
 mod catalog;
 mod content;
+mod dated;
 mod directory;
 pub(crate) mod event;
 #[doc(hidden)]
@@ -18,6 +19,8 @@ use gossamer_node::SyncBoxFuture;
 use serde_json::Value;
 
 use self::catalog::Catalog;
+#[doc(hidden)]
+pub use self::dated::Dated;
 use self::event::Change;
 pub use self::event::File;
 use self::known::KnownFiles;
@@ -42,7 +45,7 @@ pub mod calls {
         InvalidText, List, Name, Naming, Outcome, Package, PutFile, Query, Unmet, Version,
     };
     #[doc(hidden)]
-    pub use gossamer_oci::files::{FACTS, PACKAGE, VERSION};
+    pub use gossamer_oci::files::{FACTS, PACKAGE, PUBLISHED, PUBLISHED_HEADER, VERSION, published};
 }
 
 /// The annotation of a manifest in which a format keeps more about a file, such as its mode. With it, the layer may have

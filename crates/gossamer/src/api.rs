@@ -35,6 +35,7 @@ pub(crate) struct Api {
     address: String,
     token: Option<String>,
     trust: Option<Trust>,
+    fills_caches: bool,
 }
 
 impl Api {
@@ -66,7 +67,25 @@ impl Api {
             // A machine without certificates of authorities can still use plain HTTP.
             None => builder(&address).build().or_else(|_| builder(&address).tls_certs_only([]).build()),
         };
-        Ok(Self { http: built.context("cannot create an HTTP client")?, address, token, trust })
+        Ok(Self {
+            http: built.context("cannot create an HTTP client")?,
+            address,
+            token,
+            trust,
+            fills_caches: false,
+        })
+    }
+
+    /// The same client, for which a cache of images takes pushes and does not ask its upstream.
+    pub(crate) fn filling_caches(&self) -> Self {
+        let Self { http, address, token, trust, .. } = self;
+        Self {
+            http: http.clone(),
+            address: address.clone(),
+            token: token.clone(),
+            trust: trust.clone(),
+            fills_caches: true,
+        }
     }
 
     /// Makes the clients of other protocols in this process trust this core.
@@ -85,7 +104,10 @@ impl Api {
 
     /// A request for `path`, which begins with a slash, with this client's credentials.
     pub(crate) fn request(&self, method: Method, path: &str) -> RequestBuilder {
-        let request = self.unauthenticated(method, path);
+        let mut request = self.unauthenticated(method, path);
+        if self.fills_caches {
+            request = request.header(gossamer_server::api::FETCHED_HEADER, "true");
+        }
         let Some(token) = &self.token else { return request };
         // A token never has a colon (RFC 6750).
         match token.split_once(':') {

@@ -25,7 +25,7 @@ is_signed if {
 }"#;
 
 /// `sign` and `verify` run cosign without a transparency log. With `$TAGS`, it uses tags and no bundles.
-const COSIGN: &str = r#"
+pub(super) const COSIGN: &str = r#"
 export COSIGN_PASSWORD= HERE=127.0.0.1:5000 TAGS=--new-bundle-format=false
 as_ada() { cosign "$@" --registry-username ada --registry-password a-long-password; }
 sign() { as_ada sign --yes --key release.key --use-signing-config=false --tlog-upload=false "$@"; }
@@ -41,11 +41,11 @@ fn demanding_signatures(plugins: &[&str]) -> Option<World> {
     Some(world.with_core(settings, plugins))
 }
 
-fn image(content: &str) -> Artifact {
+pub(super) fn image(content: &str) -> Artifact {
     Artifact { config_type: "application/vnd.example.config", ..Artifact::file("layer", content) }
 }
 
-async fn tags(mesh: &TestMesh, repository: &str) -> Value {
+pub(super) async fn tags(mesh: &TestMesh, repository: &str) -> Value {
     mesh.api(&format!("/v2/{repository}/tags/list")).await["tags"].clone()
 }
 

@@ -11,7 +11,7 @@ use crate::step::Change;
 impl Model {
     pub(super) fn judge_change(&self, who: Who, repo: Repo, change: Change) -> Judgement {
         let is_about_snapshot = matches!(change, Change::Snapshot { .. } | Change::DeleteSnapshot);
-        skip_if(repo.1 == Place::Group && change != Change::DeleteRepository)?;
+        skip_if(repo.1 == Place::Group && (change != Change::DeleteRepository || repo.0 == Kind::Image))?;
         if repo.1 == Place::Snapshot && !is_about_snapshot {
             refuse_if(
                 self.at(repo).snapshot_of.is_some() && self.would_change(repo, change),
@@ -49,6 +49,7 @@ impl Model {
             Change::DeleteSnapshot => {
                 self.need(who, &[Right::Delete], repo)?;
                 refuse_if(self.at(repo).snapshot_of.is_none(), "it is no snapshot")?;
+                self.check_mutable(repo, |_| true)?;
                 Ok(true)
             }
             Change::Restore { overwrites } => self.judge_restore(who, repo, overwrites),
@@ -102,6 +103,7 @@ impl Model {
             None
         };
         if self.may(who, Right::Create, repo) {
+            self.at_mut(repo).was_used = true;
             self.at_mut(repo).leftovers.extend(blob);
             self.at_mut(repo).remains.extend(blob);
         }
@@ -134,6 +136,7 @@ impl Model {
         let replaced = present.filter(|present| present.build != build);
         if replaced.is_some() {
             refuse_if(repo.0.has_groups(), "a published name never has other content")?;
+            refuse_if(self.is_immutable(repo, item), "the tag is immutable")?;
             self.need(who, &[Right::Update], repo)?;
         }
         let taken = repository.taken.get(&item);

@@ -32,7 +32,7 @@ impl Model {
         let Some((_, rule)) = self.rule_of(repo) else { return };
         let now = self.now;
         if repo.0 == Kind::Image {
-            let images = self.surplus_images(self.at(repo), rule, has_grace);
+            let images = self.surplus_images(repo, rule, has_grace);
             self.at_mut(repo).delete(now, |image| images.contains(&image.build));
         } else {
             let files = self.surplus_files(repo, self.at(repo), rule);
@@ -83,12 +83,13 @@ impl Model {
         surplus
     }
 
-    fn surplus_images(&self, repository: &Repository, rule: Keep, has_grace: bool) -> BTreeSet<Build> {
+    fn surplus_images(&self, repo: Repo, rule: Keep, has_grace: bool) -> BTreeSet<Build> {
         if rule.is_only_fetched {
             return BTreeSet::new();
         }
         let (mut untagged, mut tagged): (Vec<_>, Vec<_>) =
-            repository.live.iter().partition(|it| it.names.is_empty());
+            self.at(repo).live.iter().partition(|it| it.names.is_empty());
+        tagged.retain(|image| !self.has_immutable_tag(repo, image));
         tagged.sort_by_key(|image| Reverse(image.names.values().max()));
         untagged.retain(|image| {
             let is_abandoned = self.hours_since(image.pushed.max(image.lost_tag)) >= Keep::HOURS;

@@ -26,10 +26,13 @@ impl Model {
         let replaced = present.filter(|present| present.build != artifact.build);
         if replaced.is_some() {
             refuse_if(!is_forced || target.0.has_groups(), "the target has other content")?;
+            refuse_if(self.is_immutable(target, item), "the tag is immutable")?;
             self.need(who, &[Right::Update], target)?;
         }
         let is_taken = self.at(target).taken.get(&item).is_some_and(|taken| *taken != artifact.build);
         refuse_if(is_taken, "the name of a deleted version stays taken")?;
+        // The model judges only images that a repository has.
+        skip_if(self.has_image_blocks(target))?;
         let is_blocked = self.is_blocked(source, item) || self.is_blocked(target, item);
         let is_new = present.is_none() || replaced.is_some();
         // Such a promotion copies little or nothing, so a guard or a quota may have nothing to refuse.
@@ -93,7 +96,7 @@ impl Model {
             named(self.at(source)).flat_map(|artifact| artifact.blobs(source.0)).collect();
         skip_if(blobs.is_empty() || self.has_signature_apart(source))?;
         let is_refused = |artifact: &Artifact| self.is_blocked(target, artifact.item());
-        skip_if(named(self.at(source)).any(is_refused))?;
+        skip_if(named(self.at(source)).any(is_refused) || self.has_image_blocks(target))?;
         skip_if(!self.room(target, &blobs, 0)? || self.may_lack_room_for_index(target, blobs.len()))?;
         Ok(true)
     }
@@ -117,6 +120,14 @@ impl Model {
             skip_if(self.rule_of(repo).is_some())?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
+            let would_move = |tag: Item| {
+                then.own(tag).zip(now.own(tag)).is_some_and(|(then, now)| then.build != now.build)
+            };
+            // Such a restore fails for that tag, and brings the rest.
+            skip_if(
+                overwrites
+                    && repo.0.items().into_iter().any(|tag| self.is_immutable(repo, tag) && would_move(tag)),
+            )?;
             let has_earlier =
                 |item| repo.0.has_groups() && exceptions::keeps_earlier_manifest(then, now, item);
             skip_if(overwrites && repo.0.items().into_iter().any(has_earlier))?;

@@ -22,6 +22,7 @@ impl Model {
         let repository = self.at(repo);
         skip_if(how == Deleting::ThroughV2 && self.leaves_name_taken(repo, item))?;
         if repository.own(item).is_some() {
+            refuse_if(self.is_immutable(repo, item), "the tag is immutable")?;
             return Ok(true);
         }
         match how {
@@ -82,6 +83,7 @@ impl Model {
         let was_deleted = repository.deleted.iter().any(|deletion| deletion.artifact.build == build);
         let is_live = repository.image(build).is_some();
         refuse_if(!(is_live || (is_forever && was_deleted)), "there is no such image")?;
+        self.check_mutable(repo, |image| image.build == build)?;
         Ok(is_live)
     }
 
@@ -100,7 +102,9 @@ impl Model {
         if repo.0 == Kind::Image {
             self.need(who, &[Right::Administer], repo)?;
         }
-        refuse_if(self.is_bound_by_group(repo), "a group includes it")?;
+        self.check_mutable(repo, |_| true)?;
+        // A group of images includes a prefix, which stays.
+        refuse_if(repo.0 != Kind::Image && self.is_bound_by_group(repo), "a group includes it")?;
         skip_if(self.may_keep_readers(who, repo))?;
         Ok(!self.at(repo).live.is_empty())
     }

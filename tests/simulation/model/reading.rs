@@ -101,9 +101,15 @@ impl Model {
         if let (Way::File(Item(package, _)) | Way::Index(package), Place::Group) = (way, repo.1)
             && let Supplier::Published(member) = self.supplier(repo, Item(package, Version::V1))
             && [repo, member].iter().all(|repo| self.may(who, Right::Pull, *repo))
+            && (repo.0 != Kind::Image || self.serves_image(member, way))
         {
             self.served_from.insert((repo.0, package), member.1);
         }
+    }
+
+    /// Only an image that was served keeps a name with its member.
+    fn serves_image(&self, member: Repo, way: Way) -> bool {
+        matches!(way, Way::File(tag) if self.at(member).own(tag).is_some() && !self.is_blocked(member, tag))
     }
 
     /// The right answers. Without any, the manual does not say.
@@ -167,6 +173,10 @@ impl Model {
 
     /// A published name comes before any upstream.
     fn supplier(&self, repo: Repo, item: Item) -> Supplier {
+        if repo == Repo(Kind::Image, Place::Group) {
+            let member = self.member_with_images(repo);
+            return member.map_or(Supplier::Undecided, |it| it.map_or(Supplier::Nobody, Supplier::Published));
+        }
         let is_member = |member: &Repo| repo.1 == Place::Group && self.settings.members.contains(member);
         let members: Vec<_> = repo.0.repos().into_iter().filter(|it| *it == repo || is_member(it)).collect();
         let has_published = |member: &&Repo| {
@@ -237,7 +247,13 @@ impl Model {
     fn blob(&self, repo: Repo, item: Item, build: Build) -> Vec<Expected> {
         let blob = Blob::of(repo.0, item, build);
         let repository = self.at(repo);
-        let found = if repository.blobs().contains(&blob) {
+        let found = if repository.blobs().contains(&blob) && repo.0 == Kind::Image {
+            // `reference/guards.md`: a layer is refused only once it is known to belong to refused images alone.
+            [Found::Content(build)]
+                .into_iter()
+                .chain(self.has_image_blocks(repo).then_some(Found::Refused))
+                .collect()
+        } else if repository.blobs().contains(&blob) {
             vec![if self.is_blocked(repo, item) { Found::Refused } else { Found::Content(build) }]
         } else if repository.remains.contains(&blob) {
             vec![Found::Missing, Found::Refused, Found::Content(build)]

@@ -16,6 +16,8 @@ pub struct Repository {
     /// The names that have ever had such a record, and the packages that were published here and not forgotten.
     pub(super) ever_taken: BTreeSet<Item>,
     pub(super) packages: BTreeSet<Package>,
+    /// Whether anything was ever sent to it.
+    pub(super) was_used: bool,
     /// When something was last brought back.
     pub(super) undone: Option<Time>,
     /// npm's tag `latest`.
@@ -93,6 +95,7 @@ impl Repository {
             taken: BTreeMap::new(),
             ever_taken: BTreeSet::new(),
             packages: BTreeSet::new(),
+            was_used: false,
             undone: None,
             latest: BTreeMap::new(),
             snapshot_of: None,
@@ -141,6 +144,7 @@ impl Repository {
     /// Stores the artifact. A file that had one of its names is replaced, and an image loses that tag.
     pub(super) fn put(&mut self, artifact: Artifact, now: Time) {
         let kind = self.kind;
+        self.was_used = true;
         if kind == Kind::Image {
             return self.put_image(artifact, now);
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
-use super::{Judgement, Model, refuse_if, skip_if};
+use super::{Judgement, Model, Verdict, refuse_if, skip_if};
 use crate::names::{Grant, Item, Kind, Place, Repo, Role, Scope, Team, Who};
 use crate::step::{Keep, Setting};
 
@@ -20,6 +20,7 @@ pub(super) struct Settings {
     pub keep: BTreeMap<Scope, Keep>,
     pub blocks: BTreeSet<(Scope, Kind, Item)>,
     pub relisted: BTreeSet<(Kind, Item)>,
+    pub immutable: BTreeSet<(Repo, Item)>,
 }
 
 impl Settings {
@@ -74,19 +75,18 @@ impl Model {
                 )?;
                 self.need(who, &[Right::Configure], Repo(kind, Place::Shop)).map(|()| true)
             }
-            Setting::Include(kind, place, is_set) => {
-                let member = Repo(kind, place);
-                self.need(who, &[Right::Configure], member.beside(Place::Group))?;
-                if settings.members.contains(&member) == is_set {
-                    return Ok(false);
-                }
-                if is_set {
-                    self.need(who, &[Right::Pull], member)?;
-                }
-                // A member that one may not read shows as hidden.
-                skip_if(!self.may(who, Right::Pull, member))?;
-                Ok(true)
+            Setting::Immutable(place, tag, is_set) => {
+                self.judge_immutable(who, Repo(Kind::Image, place), tag, is_set)
             }
+            Setting::Include(Kind::Image, place, is_set) => {
+                self.judge_include_of_images(who, Repo(Kind::Image, place), is_set)
+            }
+            // A name in a group of images is no repository.
+            Setting::Keep(Scope::Repo(Repo(Kind::Image, Place::Group)), _)
+            | Setting::Block(Scope::Team(_) | Scope::Repo(Repo(_, Place::Group)), Kind::Image, ..) => {
+                Err(Verdict::Skip)
+            }
+            Setting::Include(kind, place, is_set) => self.judge_include(who, Repo(kind, place), is_set),
             Setting::Keep(scope, rule) => {
                 let allowed = need_authority(scope, &[Right::Configure, Right::Delete]);
                 skip_if(allowed.is_err() && rule.is_none() && !settings.keep.contains_key(&scope))?;
@@ -104,6 +104,19 @@ impl Model {
         }
     }
 
+    fn judge_include(&self, who: Who, member: Repo, is_set: bool) -> Judgement {
+        self.need(who, &[Right::Configure], member.beside(Place::Group))?;
+        if self.settings.members.contains(&member) == is_set {
+            return Ok(false);
+        }
+        if is_set {
+            self.need(who, &[Right::Pull], member)?;
+        }
+        // A member that one may not read shows as hidden.
+        skip_if(!self.may(who, Right::Pull, member))?;
+        Ok(true)
+    }
+
     pub(super) fn set(&mut self, setting: Setting) {
         let settings = &mut self.settings;
         match setting {
@@ -114,6 +127,9 @@ impl Model {
             Setting::Upstream(kind, is_set) => switch(&mut settings.upstreams, kind, is_set),
             Setting::Relist(kind, item, is_set) => switch(&mut settings.relisted, (kind, item), is_set),
             Setting::Include(kind, place, is_set) => switch(&mut settings.members, Repo(kind, place), is_set),
+            Setting::Immutable(place, tag, is_set) => {
+                switch(&mut settings.immutable, (Repo(Kind::Image, place), tag), is_set)
+            }
             Setting::Block(scope, kind, item, is_set) => {
                 switch(&mut settings.blocks, (scope, kind, item), is_set)
             }
@@ -130,6 +146,9 @@ impl Model {
 
     /// A snapshot stays under the guards of its source.
     pub(super) fn is_blocked(&self, repo: Repo, item: Item) -> bool {
+        if repo.0 == Kind::Image {
+            return self.is_image_blocked(repo, item);
+        }
         let source = self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place));
         let covers = |scope: &Scope| scope.covers(repo) || scope.covers(source);
         self.settings

@@ -122,6 +122,17 @@ fn of_setting(setting: Setting) -> String {
         Setting::Relist(kind, item, is_set) => {
             format!("repo set {kind}/shop --relist {}{}", item_name(kind, item), flag(!is_set, " --remove"))
         }
+        Setting::Immutable(place, tag, is_set) => {
+            format!(
+                "repo set {} --immutable {}{}",
+                Repo(Kind::Image, place),
+                tag.1,
+                flag(!is_set, " --remove")
+            )
+        }
+        Setting::Include(Kind::Image, place, is_set) => {
+            format!("repo set {} --include {place}{}", Place::Group, flag(!is_set, " --remove"))
+        }
         Setting::Include(kind, place, is_set) => {
             let (group, member) = (Repo(kind, Place::Group), Repo(kind, place));
             format!("repo set {group} --include {member}{}", flag(!is_set, " --remove"))
@@ -135,7 +146,12 @@ fn of_setting(setting: Setting) -> String {
         }
         Setting::Block(scope, kind, item, is_set) => {
             let (verb, reason) = if is_set { ("add", " --reason broken") } else { ("remove", "") };
-            let blocked = format!("{kind} {}@{}", package_name(kind, item.0), item.1);
+            let blocked = match scope {
+                Scope::Repo(repo) if kind == Kind::Image => format!("image {repo}:{}", item.1),
+                Scope::Repo(_) | Scope::Team(_) => {
+                    format!("{kind} {}@{}", package_name(kind, item.0), item.1)
+                }
+            };
             match scope {
                 Scope::Team(team) => format!("block {verb} {blocked} --team {team}{reason}"),
                 Scope::Repo(repo) => format!("block {verb} {blocked} --repo {repo}{reason}"),

@@ -11,6 +11,7 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::{Duration, OffsetDateTime};
 
 use crate::catalog::Stamp;
+use crate::immutable::{ImmutableRules, ImmutableTags};
 use crate::quota::teams::TeamShares;
 use crate::{Error, Registry};
 
@@ -49,6 +50,7 @@ pub struct KeepRules {
     /// By a pattern, or by `team:NAME`.
     pub wide: BTreeMap<String, KeepRule>,
     pub teams: Arc<TeamShares>,
+    pub immutable: Arc<ImmutableRules>,
     /// The opposite of `registry.deletes`.
     pub forbids_deletes: bool,
 }
@@ -102,6 +104,14 @@ impl KeepRules {
         };
         let ranked = self.wide.iter().filter_map(|(name, rule)| Some((rank(name)?, name, rule)));
         ranked.max_by_key(|(rank, ..)| *rank).map(|(_, name, rule)| (name.as_str(), rule))
+    }
+
+    /// The tags that no rule removes.
+    pub(crate) fn immutable_in(&self, repository: &RepositoryName) -> ImmutableTags {
+        match self.cache_of(repository.as_str()) {
+            Some(_) => ImmutableTags::default(),
+            None => self.immutable.of(repository, &self.teams),
+        }
     }
 
     /// The rule with this very name.

@@ -111,6 +111,25 @@ impl Registry {
         }
     }
 
+    /// The same holds for a user who saves the clean-up of a format's repository, which is kept in `part`.
+    pub(crate) async fn after_saving_rule(&self, part: &RepositoryName) {
+        let freeing = async {
+            let whole = owner_key(part);
+            let mut after = String::new();
+            loop {
+                let rows = self.repository_rows(format!("{whole}/"), after).await?;
+                let Some(last) = rows.last() else { return Ok::<_, Error>(()) };
+                after = last.name.to_string();
+                for row in rows.iter().filter(|row| owner_key(&row.name) == whole) {
+                    self.set_aside_unreferenced(&row.name).await?;
+                }
+            }
+        };
+        if let Err(error) = Box::pin(freeing).await {
+            warn!(%part, %error, "Blobs that no manifest references count until a collection removes them");
+        }
+    }
+
     pub(crate) async fn set_aside_unreferenced(&self, repository: &RepositoryName) -> Result<(), Error> {
         if self.inner.quotas.of(repository).is_empty() {
             return Ok(());

@@ -27,6 +27,8 @@ mod failpoint;
 pub mod files;
 #[doc(hidden)]
 pub mod identity;
+#[doc(hidden)]
+pub mod immutable;
 mod index;
 mod listings;
 #[doc(hidden)]

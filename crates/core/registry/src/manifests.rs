@@ -15,6 +15,9 @@ use crate::{Condition, Error, Registry, blocking};
 
 mod layers;
 
+/// Where a format keeps the clean-up of a repository.
+const RULE_PART: &str = "/gossamer.retention";
+
 /// A manifest to store.
 #[derive(Clone, Debug)]
 pub struct PutManifest {
@@ -108,6 +111,8 @@ impl Registry {
         let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
         let stamp = Stamp::now(author);
         let keeps_replaced = self.inner.collection.keeps_untagged(&repository);
+        let is_rule = repository.plugin().is_some() && repository.as_str().ends_with(RULE_PART);
+        let rule_part = is_rule.then(|| repository.clone());
         let new = NewManifest {
             repository,
             manifest,
@@ -122,6 +127,9 @@ impl Registry {
             stamp,
         };
         let applied = self.inner.catalog.apply(Change::PutManifest(Box::new(new))).await?;
+        if let Some(part) = rule_part {
+            self.after_saving_rule(&part).await;
+        }
         Ok(Stored { digest, subject, sequence: applied.sequence })
     }
 

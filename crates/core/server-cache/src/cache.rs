@@ -1,5 +1,6 @@
 //! Pull-through caches: the repositories below a prefix are those of another registry, stored as they are pulled.
 
+mod age;
 mod aliases;
 mod attachments;
 mod blobs;
@@ -30,6 +31,7 @@ use gossamer_events::Origin;
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Author, Error, Registry};
 use gossamer_server_api::{Fields, api};
+use gossamer_settings::images::NOTES;
 use gossamer_wire::Finding;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -43,9 +45,6 @@ pub use self::config::{Upstream, open};
 pub use self::miss::Miss;
 #[doc(hidden)]
 pub use self::{pushes::note_push, resource::own_upstream, running::RunningCaches};
-
-/// Below the prefix, the repository with a cache's notes.
-const NOTES: &str = "gossamer.cache";
 
 /// Requests of one kind that a cache has in flight. Beyond this, clients are told to come back.
 const FLIGHTS_MAX: usize = 1000;
@@ -179,8 +178,11 @@ impl Cache {
             closing,
             replaced: CancellationToken::new(),
         });
-        let evicting = Arc::clone(&cache).keep_evicting().boxed();
-        cache.run(cache.replaced.clone().run_until_cancelled_owned(evicting).map(drop));
+        // What an offline cache has may exist nowhere else.
+        if !cache.config.offline {
+            let evicting = Arc::clone(&cache).keep_evicting().boxed();
+            cache.run(cache.replaced.clone().run_until_cancelled_owned(evicting).map(drop));
+        }
         cache
     }
 
@@ -244,13 +246,17 @@ impl Proxied {
             .increment(1);
     }
 
-    /// Joins the work on something, or starts it in the background.
+    /// Joins the work on something, or starts it in the background. All that asks the upstream begins here.
     fn join<K: Eq + Hash, V: Clone, F: Future<Output = ()> + Send + 'static>(
         &self,
         all: &Work<K, V>,
         key: K,
         work: impl FnOnce(Self, Reporter<Result<V, Miss>>) -> F,
     ) -> Result<Flight<Result<V, Miss>>, Miss> {
+        if self.cache.config.offline {
+            let prefix = &self.cache.config.prefix;
+            return Err(Miss::Unknown(format!("the cache {prefix} is offline, and has not stored that")));
+        }
         let flight =
             all.join((self.local.clone(), key), |reporter| self.cache.run(work(self.clone(), reporter)));
         flight.ok_or_else(|| {

@@ -129,10 +129,14 @@ function upstreamOf(session, stored, values) {
   return { ...rest, url };
 }
 
+/** The settings that images keep when they have no upstream. */
+const WITHOUT_CACHE = ["assigned", "hiding_uploads", "hosts", "immutable", "includes", "reserved", "upload_to"];
+
 /** @param {Stored} stored @param {URLSearchParams} values */
 function settingsOf({ plugin, resource, ofFormat }, values) {
   const settings = { ...resource.settings };
-  if (!ofFormat) return plugin || values.has("url") ? settings : {};
+  if (!ofFormat && (plugin || values.has("url"))) return settings;
+  if (!ofFormat) return Object.fromEntries(Object.entries(settings).filter(([key]) => WITHOUT_CACHE.includes(key)));
   if (plain(typed(values, "url")) !== plain(resource.upstream?.url)) {
     settings.cache_of = values.has("keep_cache") ? (settings.cache_of ?? resource.upstream.url) : undefined;
   }

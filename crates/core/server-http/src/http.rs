@@ -19,6 +19,7 @@ mod forgery;
 mod grants;
 mod handler;
 pub mod health;
+mod image_names;
 mod logs;
 pub mod metrics;
 mod package_login;
@@ -35,6 +36,8 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use axum::{Extension, Router};
 
+#[doc(hidden)]
+pub use self::image_names::FurtherPort;
 use crate::activity::Activity;
 use crate::health::Health;
 use crate::search::Search;
@@ -85,7 +88,9 @@ pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: boo
             .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),
     ];
-    routers.map(admitting).map(caching)
+    let [for_clients, for_nodes, for_cores] = routers.map(admitting).map(caching);
+    let naming = |router, is_for_clients| image_names::provide(router, &subsystems.resources, is_for_clients);
+    [naming(for_clients, true), naming(for_nodes, false), naming(for_cores, false)]
 }
 
 /// Metrics and health, which need no credentials.

@@ -9,6 +9,7 @@ mod deployers;
 mod doctor;
 pub mod health;
 pub mod http;
+mod image_groups;
 #[doc(hidden)]
 pub mod search;
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod defaults;
 mod draft;
 mod formats;
 mod guards;
+mod images;
 mod in_force;
 mod keep;
 mod keys;
@@ -208,7 +209,8 @@ impl Resources {
         access: Arc<Access>,
         Surroundings { formats, wrapping_keys, defined }: Surroundings,
     ) -> Result<Self, Error> {
-        let state = State { defined: Arc::new(defined), ..State::default() };
+        let mut state = State { defined: Arc::new(defined), ..State::default() };
+        state.layout = Arc::new(state.image_layout());
         let resources = Self {
             registry,
             access,
@@ -304,6 +306,8 @@ impl Resources {
         // Whoever works by the guards notices a change by their address.
         let guards = state.guard_set();
         state.guards = if guards == *present.guards { Arc::clone(&present.guards) } else { Arc::new(guards) };
+        state.layout = Arc::new(state.image_layout());
+        state.immutable = Arc::new(state.immutable_rules());
         let state = Arc::new(state);
         self.in_force.send_replace(InForce(Arc::clone(&state)));
         Ok(state)

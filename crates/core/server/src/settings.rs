@@ -77,6 +77,10 @@ pub struct Settings {
     /// The address for clients, which speaks HTTP/1.1 and HTTP/2. It has no TLS unless `tls.certificate` is set.
     #[serde(default = "default_listen")]
     pub(crate) listen: Address,
+    /// More addresses for clients, served like `listen`. With `gossamer repo set --host :PORT`, a port leads to one
+    /// prefix of images. Example: `["0.0.0.0:8082"]`.
+    #[serde(default)]
+    pub(crate) also_listen: Vec<Address>,
     /// The URL at which clients reach the registry, if the core is behind a reverse proxy. Example:
     /// `"https://registry.example.org"`.
     pub(crate) public_url: Option<PublicUrl>,
@@ -311,6 +315,7 @@ impl Settings {
             certificate_seconds: default_certificate_seconds(),
             root_overlap_seconds: None,
             listen: default_listen(),
+            also_listen: Vec::new(),
             public_url: None,
             trusted_proxies: Vec::new(),
             metrics_listen: None,

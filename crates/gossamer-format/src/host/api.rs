@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::{delete, get, post};
+use axum::routing::{delete, get, post, put};
 use gossamer_sdk::beskar::{Answer, ApiError, Parameters};
 use gossamer_sdk::files::calls::Expected;
 use gossamer_sdk::lifecycle::{delete_parts, is_snapshot, parts};
@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::json;
 use tracing::info;
 
+use super::proxy::FetchedImport;
 use super::reinspect::Reinspection;
 use super::settings::Settings;
 use super::store::Repository;
@@ -88,10 +89,13 @@ pub(super) fn settings_router(format: &str) -> Router<Arc<Shared>> {
     Router::new().route(&path("settings"), get(settings).put(set)).route(&path("fetched"), delete(purge))
 }
 
-/// The calls that tell how an upstream is.
+/// The calls that tell how an upstream is, and stand in for it.
 pub(super) fn upstream_router(format: &str) -> Router<Arc<Shared>> {
     let path = |call| format!("/artifacts/{format}/api/v1/repository/{call}");
-    Router::new().route(&path("last-sync"), get(last_sync)).route(&path("try-upstream"), post(try_upstream))
+    Router::new()
+        .route(&path("last-sync"), get(last_sync))
+        .route(&path("try-upstream"), post(try_upstream))
+        .route(&path("import-fetched"), put(import_fetched))
 }
 
 /// The calls for the page of a package, and that of cores for guards.
@@ -147,6 +151,16 @@ async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>)
         serde_json::Map::from_iter([("url".to_owned(), json!(url)), ("failure".to_owned(), json!(failure))]);
     answer.extend(remote.withheld_login().await.map(|withheld| ("withheld".to_owned(), json!(withheld))));
     Ok(Answer(answer.into()))
+}
+
+async fn import_fetched(
+    State(host): Host,
+    Parameters(call, _): Parameters<FetchedImport>,
+) -> Result<Answer, Failure> {
+    let repository = host.repository(&call.repository)?;
+    let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
+    let remote = remote.ok_or_else(|| Error::conflict(format!("{repository} has no upstream")))?;
+    Ok(Answer(json!(Box::pin(remote.import(&call)).await?)))
 }
 
 async fn show(

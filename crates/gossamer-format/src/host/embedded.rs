@@ -21,6 +21,8 @@ pub use super::lifecycle::in_api;
 pub use super::notes::noting;
 use super::origin::{self, CallOrigin};
 use super::proxy::FETCHED;
+#[doc(hidden)]
+pub use super::proxy::{FetchedImport, ImportState};
 pub use super::publish::{PUBLISHED, stated_time};
 use super::requests::{RENDERING_MAX, late};
 pub use super::row::Row;
@@ -110,8 +112,8 @@ impl Proxy {
         Ok(Self(Shared::from_environment(context, format, hosting)?))
     }
 
-    /// The calls `last-sync` and `try-upstream`. For plain files also `settings` and `fetched`, and otherwise `versions`
-    /// and `about`.
+    /// The calls `last-sync`, `try-upstream` and `import-fetched`. For plain files also `settings` and `fetched`, and
+    /// otherwise `versions` and `about`.
     pub fn router(&self) -> Router {
         let further = if self.0.storage().is_none() { api::settings_router } else { api::package_router };
         api::upstream_router(self.0.name).merge(further(self.0.name)).with_state(Arc::clone(&self.0))

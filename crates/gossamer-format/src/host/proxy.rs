@@ -13,6 +13,7 @@ mod extraction;
 mod fetch;
 mod files;
 mod guards;
+mod imports;
 mod indexes;
 mod listings;
 mod misses;
@@ -49,6 +50,7 @@ use crate::{Error, Result, rules};
 pub(super) use download::Arriving;
 pub(super) use exchange::{NEEDS_MAX, several_in_relay, too_many_needs};
 pub(super) use files::Found;
+pub use imports::{FetchedImport, ImportState};
 pub(super) use offer::{Offer, Supply};
 pub(super) use relay::Relayed;
 

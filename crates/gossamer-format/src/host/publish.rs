@@ -20,7 +20,7 @@ use super::{Shared, content, functions, headers, notes, row};
 use crate::{Content, Document, Error, Format, Request, Result, Upload};
 
 /// The header with which an import keeps a file's date.
-pub const PUBLISHED: &str = "gossamer-published";
+pub const PUBLISHED: &str = gossamer_sdk::files::calls::PUBLISHED_HEADER;
 /// Of one repository, each with its body on disk. Other clients wait.
 const UPLOADS_AT_ONCE: usize = 64;
 /// A body that its format streams counts as one of at most this size, so that four are inspected at once.

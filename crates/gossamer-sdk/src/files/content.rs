@@ -11,6 +11,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 use tracing::warn;
 
+use super::dated::Dated;
 use super::{File, FileFormat, Files, event, listing};
 use crate::beskar::{Answer, ApiError};
 use crate::layout::{FileName, Repository};
@@ -29,6 +30,7 @@ struct Upload {
     /// In place of `content`, if the core has stored that.
     stored: Option<StoredBody>,
     expected: Option<Digest>,
+    dated: Dated,
 }
 
 impl<F: FileFormat> Files<F> {
@@ -54,7 +56,8 @@ impl<F: FileFormat> Files<F> {
         precondition: Precondition,
         expected: Option<Digest>,
     ) -> Result<File, ApiError> {
-        self.store(repository, name, Upload { content, stored: None, expected }, precondition).await
+        let upload = Upload { content, stored: None, expected, dated: Dated::default() };
+        self.store(repository, name, upload, precondition).await
     }
 
     async fn store(
@@ -64,7 +67,7 @@ impl<F: FileFormat> Files<F> {
         upload: Upload,
         precondition: Precondition,
     ) -> Result<File, ApiError> {
-        let Upload { content, stored, expected } = upload;
+        let Upload { content, stored, expected, dated } = upload;
         let (registry, part) = (&self.context.registry, repository.content());
         let (id, size) = match stored {
             Some(StoredBody { digest, size }) => (digest, size),
@@ -73,7 +76,8 @@ impl<F: FileFormat> Files<F> {
         if let Some(expected) = expected.filter(|expected| *expected != id) {
             return Err(ApiError::InvalidArgument(format!("the content hashes to {id}, not to {expected}")));
         }
-        let (tag, image) = F::image(name.as_str(), (id, size))?;
+        let (tag, mut image) = F::image(name.as_str(), (id, size))?;
+        dated.annotate(&mut image);
         let (tagged, is_commit) = registry.commit_or_push(part, &tag, &image, precondition).await?;
         let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
         // It can be downloaded in any case.
@@ -118,10 +122,13 @@ async fn put_file<F: FileFormat>(
     let expected = expected.map_err(|error| ApiError::InvalidArgument(error.to_string()))?;
     // Checked before the content is read, so that a client with `Expect: 100-continue` need not send it in vain.
     let (repository, name, _, precondition) = files.target(&path, &headers).await?;
-    let upload = Upload { content: body, stored: StoredBody::of(&headers, repository.content())?, expected };
+    let dated = Dated::of(&headers)?;
+    let stored = StoredBody::of(&headers, repository.content())?;
+    let upload = Upload { content: body, stored, expected, dated: dated.clone() };
     let file = files.store(&repository, &name, upload, precondition).await?;
     let etag = [(header::ETAG, format!("\"{}\"", file.id))];
-    Ok((StatusCode::CREATED, etag, Answer(json!({ "repository_file": file.record() }))).into_response())
+    let answer = (StatusCode::CREATED, etag, Answer(json!({ "repository_file": file.record() })));
+    Ok(dated.confirmed(answer.into_response()))
 }
 
 async fn delete_file<F: FileFormat>(

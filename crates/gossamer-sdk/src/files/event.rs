@@ -107,7 +107,7 @@ pub(crate) fn file<F: FileFormat>(
         manifest: digest,
         id: layer.digest,
         name: name.as_str().to_owned(),
-        uploaded,
+        uploaded: super::calls::published(layer, uploaded),
         size: layer.size,
         details: details.cloned().unwrap_or_default(),
     })

@@ -96,7 +96,7 @@ pub(crate) struct GuardScope {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Block {
-    /// Refuse versions of a package, whether they were fetched or published here.
+    /// Refuse versions of a package, or images, whether they were fetched or published here.
     Add {
         #[command(flatten)]
         target: BlockTarget,
@@ -112,9 +112,10 @@ pub(crate) enum Block {
 
 #[derive(Debug, Args)]
 pub(crate) struct BlockTarget {
-    /// The format, such as `npm`.
+    /// The format, such as `npm`, or `image`.
     pub format: String,
     /// `NAME` for all versions, `NAME@1.2.3`, or a range such as `NAME@>=1.0.0 <1.3.0`. A name may have `*`, as in `@evil/*`.
+    /// For images `NAME`, `NAME:TAG` or `NAME@DIGEST`.
     pub package: String,
     #[command(flatten)]
     pub scope: GuardScope,

@@ -22,13 +22,16 @@ pub(crate) struct Import {
     /// Leave out the source's repositories and files that match, such as `nuget-*` or `*.egg`. May be repeated.
     #[arg(long, value_name = "PATTERN", requires = "from")]
     pub exclude: Vec<String>,
+    /// Also bring what the proxies of Nexus or Artifactory have stored, which their upstreams may no longer have.
+    #[arg(long, requires = "from", conflicts_with = "into")]
+    pub with_caches: bool,
     /// File with user:password or a token for the source. Default: the entry in the file that `GOSSAMER_NETRC` names.
     #[arg(long, value_name = "FILE")]
     pub credentials_file: Option<PathBuf>,
     /// Move tags that point at something else here, and replace plain files and RPMs. By default they stay, and the command lists them and fails.
     #[arg(long)]
     pub overwrite: bool,
-    /// Only list the repositories, with the number of their tags or files.
+    /// Copy nothing. List the repositories with the number of their tags or files, and with `--from` what would differ.
     #[arg(long)]
     pub dry_run: bool,
     /// How many tags or files to copy at a time.

@@ -38,7 +38,7 @@ pub(crate) enum Repo {
         /// What to bring back: packages (`NAME[@VERSION]`), files, tags or digests. `*` and `?` are wildcards.
         names: Vec<String>,
     },
-    /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age, options or guard.
+    /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age, immutable tags, hosts, options or guard.
     Set(Box<RepoSet>),
     /// Show what `repo set` changes.
     #[command(name = "show", alias = "settings")]
@@ -127,8 +127,8 @@ pub(crate) struct RepoKeep {
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("lists").multiple(true)))]
 pub(crate) struct RepoSet {
-    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`. For a
-    /// guard also a pattern: `prod/**`, or `**` for the whole registry.
+    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache or a group for images: `hub`. For a
+    /// guard or immutable tags also a pattern: `prod/**`, or `**` for the whole registry.
     pub repository: String,
     /// Where the packages or images come from that the repository does not have. yum, ostree and mirror copy all of it.
     #[arg(long, value_name = "URL", conflicts_with = "remove")]
@@ -175,16 +175,23 @@ pub(crate) struct RepoSet {
     /// Let this local package also show the upstream's other versions. May be repeated.
     #[arg(long, value_name = "NAME", group = "lists")]
     pub merge: Vec<String>,
-    /// Withhold versions of the upstream that are younger than this, such as 3d; 0 withholds none.
+    /// Withhold versions of the upstream that are younger than this, such as 3d; 0 withholds none. In a cache for images,
+    /// a tag that moves stays at the stored image for that long.
     #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
     pub minimum_age: Option<String>,
-    /// Do not withhold this package or version. May be repeated.
+    /// Do not withhold this package or version, or for images this `NAME[:TAG]`. May be repeated.
     #[arg(long, value_name = "NAME[@VERSION]", group = "lists")]
     pub age_exception: Vec<String>,
     /// How long an index of the upstream is used before it is asked for again, such as 5m. For yum, ostree and
     /// mirror, the time between syncs; 0 for none.
     #[arg(long, value_name = "DURATION", conflicts_with = "remove")]
     pub refresh: Option<String>,
+    /// For images: let nobody move or delete the tags that match, such as `v*`. May be repeated.
+    #[arg(long, value_name = "PATTERN", group = "lists")]
+    pub immutable: Vec<String>,
+    /// For images: serve the names below this one without it at this host name or port. Only for administrators. May be repeated.
+    #[arg(long, value_name = "[NAME][:PORT]", group = "lists")]
+    pub host: Vec<String>,
     /// One of the format's own settings, or of a cache for images. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", group = "lists")]
     pub option: Vec<String>,
@@ -234,26 +241,33 @@ pub(crate) struct RepoAccess {
 
 impl RepoSet {
     /// Whether it names a setting that images do not have.
+    pub(crate) fn is_only_for_packages(&self) -> bool {
+        let lists = [&self.merge, &self.checksum_exception, &self.relist, &self.changing];
+        self.keep_cache || lists.iter().any(|list| !list.is_empty())
+    }
+
+    pub(crate) fn is_only_for_images(&self) -> bool {
+        !self.immutable.is_empty() || !self.host.is_empty()
+    }
+
+    /// Whether it means the format's repository, where images have the same name and settings.
     pub(crate) fn is_about_packages(&self) -> bool {
-        let lists = [
-            &self.reserve,
-            &self.merge,
-            &self.age_exception,
-            &self.checksum_exception,
-            &self.relist,
-            &self.changing,
-            &self.include,
-            &self.assign,
-        ];
-        let has_flag = self.keep_cache || self.offline || self.online || self.no_upload_to;
+        let lists = [&self.reserve, &self.age_exception, &self.include, &self.assign];
+        let has_flag = self.is_only_for_packages() || self.offline || self.online || self.no_upload_to;
         let values = [&self.minimum_age, &self.upload_to, &self.hiding_uploads];
         has_flag || values.iter().any(|value| value.is_some()) || lists.iter().any(|list| !list.is_empty())
     }
 
     /// Apart from its guard.
     pub(crate) fn is_empty(&self) -> bool {
+        self.immutable.is_empty() && self.suits_pattern()
+    }
+
+    /// Whether it names no more than a guard and immutable tags.
+    pub(crate) fn suits_pattern(&self) -> bool {
         let has_upstream = self.no_upstream || self.upstream.is_some() || self.refresh.is_some();
-        !has_upstream && !self.is_about_packages() && self.option.is_empty() && self.access.is_empty()
+        let has_list = !self.option.is_empty() || !self.host.is_empty();
+        !has_upstream && !has_list && !self.is_about_packages() && self.access.is_empty()
     }
 }
 

@@ -1,7 +1,7 @@
-//! `gossamer block`: refuses versions of a package by hand.
+//! `gossamer block`: refuses versions of a package, or images, by hand.
 
 use anyhow::ensure;
-use gossamer_guards::{Block, Guard, ecosystems};
+use gossamer_guards::{Block, Guard, IMAGE, ecosystems};
 use gossamer_wildcard::split_version;
 use serde_json::json;
 
@@ -17,7 +17,13 @@ pub(super) async fn run(command: cli::Block, api: &Api, output: Output) -> anyho
         cli::Block::Remove(target) => (target, None),
     };
     let BlockTarget { format, package, scope } = target;
-    let (package, versions) = split_version(package.trim());
+    let (package, versions) = match split_version(package.trim()) {
+        (name, digest) if format == IMAGE => match name.split_once(':') {
+            Some((name, tag)) => (name, digest.or(Some(tag))),
+            None => (name, digest),
+        },
+        of_package => of_package,
+    };
     let is_added = reason.is_some();
     let block = Block {
         format,

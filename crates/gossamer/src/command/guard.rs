@@ -53,7 +53,7 @@ pub(super) async fn name_of(api: &Api, given: &str) -> anyhow::Result<String> {
     if is_short {
         return Ok(format!("artifacts/{given}"));
     }
-    Ok(if is_cache(api, given).await { format!("{given}/**") } else { given.to_owned() })
+    Ok(if is_cache_or_group(api, given).await { format!("{given}/**") } else { given.to_owned() })
 }
 
 pub(super) async fn name_in(api: &Api, GuardScope { repo, team }: &GuardScope) -> anyhow::Result<String> {
@@ -64,11 +64,11 @@ pub(super) async fn name_in(api: &Api, GuardScope { repo, team }: &GuardScope) -
     }
 }
 
-async fn is_cache(api: &Api, name: &str) -> bool {
-    let has_upstream = |answer: Answer<resource::Fields>| answer.typed.contains_key("upstream");
+async fn is_cache_or_group(api: &Api, name: &str) -> bool {
+    let is_prefix = |answer: Answer<resource::Fields>| super::repo::resource::is_prefix(&answer.typed);
     !name.starts_with("artifacts/")
         && !name.contains('*')
-        && Resource::new(api, "repository", name).read().await.is_ok_and(has_upstream)
+        && Resource::new(api, "repository", name).read().await.is_ok_and(is_prefix)
 }
 
 pub(super) async fn read(api: &Api, name: &str) -> anyhow::Result<Guard> {

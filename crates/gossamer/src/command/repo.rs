@@ -2,6 +2,7 @@
 
 pub(super) mod catalog;
 mod copies;
+pub(super) mod images;
 pub(super) mod keep;
 mod members;
 pub(super) mod resource;
@@ -104,10 +105,13 @@ async fn require_verbs(api: &Api, change: &RepoSet) -> anyhow::Result<()> {
             repository.require(verb)?;
         }
     }
+    if repository.plugin().is_none() && change.is_only_for_packages() {
+        let instead = "leave out --merge, --relist, --changing, --checksum-exception and --keep-cache";
+        bail!(repository.refusal("has no settings for packages", instead));
+    }
     ensure!(
-        repository.plugin().is_some() || !change.is_about_packages(),
-        repository
-            .refusal("has no settings for packages", "use --upstream, --refresh, --option or --readers")
+        repository.plugin().is_none() || !change.is_only_for_images(),
+        repository.refusal("has neither --immutable nor --host", "those are for images")
     );
     Ok(())
 }

@@ -21,6 +21,12 @@ pub struct Listed {
     pub yanked: Option<String>,
 }
 
+/// Reads the page of a project as that of an upstream, and routes the name of a distribution.
+#[doc(hidden)]
+pub fn format() -> &'static dyn gossamer_format::Format {
+    &crate::upstream::format::Simple
+}
+
 pub fn files(page: &[u8], url: &Url, project: &str) -> Result<Vec<Listed>, String> {
     let project = project.parse().map_err(|error| format!("{project:?}: {error}"))?;
     let page = foreign::parse(page, url, &project).map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
 //! Upstream indexes, through the proxy of the package formats.
 
 pub(crate) mod foreign;
-mod format;
+pub(crate) mod format;
 mod rules;
 mod setting;
 mod storage;
@@ -112,10 +112,13 @@ impl Upstreams {
 
     /// A file that is not local, or its metadata.
     pub(crate) async fn file(&self, place: &Place, name: &str, request: Parts) -> Result<Response, ApiError> {
-        let project = place.project.as_str();
-        let download = Download::new(name, project, Source::Index(project.to_owned()));
+        let download = download(place.project.as_str(), name);
         Ok(self.proxy.answer(place.repository.as_str(), Wanted::File(download), request, WAIT).await?)
     }
+}
+
+fn download(project: &str, name: &str) -> Download {
+    Download::new(name, project, Source::Index(project.to_owned()))
 }
 
 /// From the name of a file or of its metadata; none if that has an outdated format.

@@ -28,8 +28,8 @@ impl Format for ByPath {
         description
     }
 
-    fn route(&self, _: &Request) -> Result<Target> {
-        Err(Error::unsupported("route"))
+    fn route(&self, request: &Request) -> Result<Target> {
+        Ok(Target::File(download(&request.path)))
     }
 
     fn inspect(&self, _: &Request, _: &mut fs::File) -> Result<Upload> {
@@ -65,10 +65,14 @@ pub(crate) async fn serve(
             format!("the upstream is asked only for paths of up to {PACKAGE_BYTES_MAX} bytes"),
         ));
     }
-    let wanted = Wanted::File(Download::new(name, name, Source::Path { index: None }));
+    let wanted = Wanted::File(download(name));
     let (head, _) = request.into_parts();
     let answer = proxy.answer(&format!("artifacts/static/{repository}"), wanted, head, WAIT).await;
     answer.unwrap_or_else(|error| refusal(&error))
+}
+
+fn download(name: &str) -> Download {
+    Download::new(name, name, Source::Path { index: None })
 }
 
 /// Those of Alpine and RPM repositories, which change without any pattern. What is named by its hash does not.

@@ -11,6 +11,8 @@ use axum::response::Response;
 use axum::routing::put;
 use futures::StreamExt as _;
 use gossamer_sdk::beskar::ApiError;
+use gossamer_sdk::files::Dated;
+use gossamer_sdk::files::calls::PUBLISHED;
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::InvalidRepository;
 use gossamer_sdk::{Conditions, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
@@ -68,6 +70,7 @@ async fn put_package(
     }
     let (repository, file) = package_path(&path)?;
     let tag = file.tag().ok_or_else(|| ApiError::InvalidArgument("no tag for this name".to_owned()))?;
+    let dated = Dated::of(&headers)?;
     let keys = plugin.may_change(&repository).await?;
     let packages = repository.content();
     let present = plugin.present(&repository, &tag, &headers).await?;
@@ -78,15 +81,12 @@ async fn put_package(
         }
         None => plugin.receive(packages, body, keys).await?,
     };
-    let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), facts, present).await?;
+    let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), (facts, &dated), present).await?;
     let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
     let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
     let pushed = Pushed { tag, manifest: tagged.manifest, id, size, file, time: OffsetDateTime::now_utc() };
-    Ok(stored(
-        is_listed,
-        id,
-        json!({ "repository_packages": RepositoryPackage::from(Package { pushed, about }) }),
-    ))
+    let package = RepositoryPackage::from(Package { pushed, about });
+    Ok(dated.confirmed(stored(is_listed, id, json!({ "repository_packages": package }))))
 }
 
 async fn delete_package(
@@ -131,19 +131,27 @@ impl Yum {
         &self,
         (packages, tag): (&RepositoryName, &Tag),
         (file, (id, size)): (&FileName, Blob),
-        facts: String,
+        (facts, dated): (String, &Dated),
         present: Precondition,
     ) -> Result<Option<Tagged>, ApiError> {
         let registry = &self.context.registry;
         let found = registry.manifest(packages, &tag.clone().into()).await?;
-        // The same file keeps its facts, or its lack of them: another manifest would need the right `update`.
-        let facts = match found.as_ref().and_then(|(_, manifest)| manifest.layers().first()) {
-            Some(layer) if layer.digest == id => layer.annotations.get(FACTS).cloned(),
-            _ => Some(facts),
-        };
+        let same = found.as_ref().and_then(|(_, it)| it.layers().first()).filter(|layer| layer.digest == id);
         let mut image = image(file.as_str(), (id, size)).map_err(ApiError::internal)?;
+        // The same file keeps its facts and its date, or their lack: another manifest would need the right `update`.
+        let annotations: Vec<_> = match same {
+            Some(layer) => {
+                let kept =
+                    layer.annotations.iter().filter(|(key, _)| [FACTS, PUBLISHED].contains(&key.as_str()));
+                kept.map(|(key, value)| (key.clone(), value.clone())).collect()
+            }
+            None => {
+                dated.annotate(&mut image);
+                vec![(FACTS.to_owned(), facts)]
+            }
+        };
         for layer in &mut image.layers {
-            layer.annotations.extend(facts.clone().map(|facts| (FACTS.to_owned(), facts)));
+            layer.annotations.extend(annotations.clone());
         }
         Ok(registry.commit_image(packages, tag, &image, present).await?)
     }

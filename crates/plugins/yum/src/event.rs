@@ -117,6 +117,7 @@ pub(crate) fn package(
     if file.tag().as_ref() != Some(tag) {
         return Err(format!("its tag is not the md5 of {file}"));
     }
+    let time = gossamer_sdk::files::calls::published(layer, time);
     Ok(Pushed { tag: tag.clone(), manifest: digest, id: layer.digest, size: layer.size, file, time })
 }
 

@@ -2,10 +2,12 @@
 
 use std::fmt;
 
+use gossamer_oci::Tag;
 use serde::{Deserialize, Serialize};
 
+use crate::guard::begins_digest;
 use crate::versions::FIRST;
-use crate::{Event, Versions, ecosystems};
+use crate::{Event, IMAGE, Versions, ecosystems};
 
 const ADVICE: &str =
     "write 1.2.3, <1.3.0, >=1.0.0 <1.3.0, several of those with || between them, or * for all";
@@ -15,11 +17,11 @@ const VERSIONS_BYTES_MAX: usize = 2048;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Block {
-    /// Such as `npm`.
+    /// Such as `npm`, or `image`.
     pub format: String,
     /// A `*` in it matches any text, as in `@evil/*`.
     pub package: String,
-    /// Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all.
+    /// Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all. For images a tag, a digest or `*`.
     pub versions: String,
     /// Clients show it.
     pub reason: String,
@@ -27,7 +29,14 @@ pub struct Block {
 
 impl Block {
     pub fn parse_versions(&self) -> Result<Versions, String> {
-        Versions::parse(&self.versions, ecosystems::has_semver(&self.format))
+        if self.format != IMAGE || self.versions == "*" {
+            return Versions::parse(&self.versions, ecosystems::has_semver(&self.format));
+        } else if !begins_digest(&self.versions) && self.versions.parse::<Tag>().is_err() {
+            return Err(
+                "name one tag, as in shop/web:1.4, or a digest, as in shop/web@sha256:DIGEST".to_owned()
+            );
+        }
+        Ok(Versions { listed: vec![self.versions.clone()], ..Versions::default() })
     }
 }
 
@@ -65,7 +74,8 @@ fn require_whole(operator: &str, version: &str) -> Result<(), String> {
 
 impl fmt::Display for Block {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.package, self.versions)
+        let is_tag = self.format == IMAGE && !self.versions.contains(':');
+        write!(f, "{}{}{}", self.package, if is_tag { ':' } else { '@' }, self.versions)
     }
 }
 

@@ -40,6 +40,9 @@ pub fn normalised(ecosystem: &str, package: &str) -> String {
 
 /// Like [`normalised`], for a name in a block or a waiver.
 pub fn normalised_in(format: &str, package: &str) -> String {
+    if format == crate::IMAGE {
+        return package.to_owned();
+    }
     normalised(of_format(format).unwrap_or_default(), package)
 }
 
@@ -94,7 +97,7 @@ pub(crate) fn check_name(format: &str, package: &str) -> Result<(), String> {
         "maven" => (count(':') == 1 && count('/') == 0, "org.example:logger"),
         "npm" => (count(':') == 0 && count('/') == count('@'), "left-pad or @acme/ui"),
         "go" => (count(':') == 0 && count('.') > 0, "example.org/module"),
-        crate::IMAGE => (count(':') == 0, "shop/web"),
+        crate::IMAGE => (count(':') == 0 && !package.contains(char::is_uppercase), "shop/web"),
         "apt" | "cargo" | "gems" | "helm" | "nuget" | "pypi" | "yum" => {
             (count(':') + count('/') == 0, "logger")
         }

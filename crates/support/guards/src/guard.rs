@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 use crate::block::may_be_version;
 use crate::{Block, Reach, Scope, Severity, ecosystems};
 
-/// Stands for the format in a waiver for images.
+/// Stands for the format in a block or a waiver for images.
 pub const IMAGE: &str = "image";
 
 const KEYS_MAX: usize = 16;
@@ -152,12 +152,6 @@ impl Guard {
         }
         self.check_feed(registry_has_scanners)?;
         for block in &self.blocks {
-            if block.format == IMAGE {
-                return Err(
-                    "an image cannot be blocked: delete its tag with `gossamer repo delete NAME:TAG`"
-                        .to_owned(),
-                );
-            }
             let checked = self.check_entry(&block.format, &block.package, &block.reason);
             checked
                 .and(block.parse_versions())
@@ -227,7 +221,7 @@ impl Guard {
 }
 
 /// Lists show twelve digits.
-fn begins_digest(text: &str) -> bool {
+pub(crate) fn begins_digest(text: &str) -> bool {
     let digits = text.strip_prefix("sha256:").or(text.strip_prefix("sha512:")).unwrap_or_default();
     (12..=128).contains(&digits.len())
         && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))

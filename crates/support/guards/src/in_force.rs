@@ -6,7 +6,7 @@ use std::sync::Arc;
 use gossamer_oci::Digest;
 
 use crate::scope::REGISTRY;
-use crate::{Block, Guard, Reach, Scope, Severity, Versions, ecosystems, names_repository};
+use crate::{Block, Guard, IMAGE, Reach, Scope, Severity, Versions, ecosystems, names_repository};
 
 /// In place of a package, the key of all blocks that have a pattern.
 const PATTERNS: &str = "*";
@@ -117,7 +117,14 @@ impl ActiveGuard {
         match format {
             _ if !self.is_readable => true,
             Some(format) => self.has_blocks(format) || !self.guard.refuse.is_empty(),
-            None => self.enforces_scans() || (!self.guard.signers.is_empty() && !self.guard.report_unsigned),
+            None => self.has_blocks(IMAGE) || self.can_refuse_any_image(),
         }
+    }
+
+    /// Whether it demands a signature or a scan, and does more than report.
+    pub fn can_refuse_any_image(&self) -> bool {
+        !self.is_readable
+            || self.enforces_scans()
+            || (!self.guard.signers.is_empty() && !self.guard.report_unsigned)
     }
 }

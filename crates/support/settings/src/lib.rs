@@ -2,6 +2,8 @@
 
 #[doc(hidden)]
 pub mod calls;
+#[doc(hidden)]
+pub mod images;
 mod mirrors;
 #[doc(hidden)]
 pub mod pypi;

@@ -1,5 +1,7 @@
 //! `gossamer import --from`: mocks of Nexus and Artifactory, the real Verdaccio and devpi, and directories.
 
+mod comparing;
+
 use gossamer_test_stores::packages::{chart, gem, go_zip, nupkg, pom, zip};
 use gossamer_tests::python;
 use serde_json::{Value, json};
@@ -21,6 +23,8 @@ fn fill(world: &World) {
         hosted("crates", "cargo"), hosted("modules", "go"), hosted("files", "raw"), hosted("rpms", "yum"), hosted("debs", "apt"),
         hosted("images", "docker"), hosted("conan-hosted", "conan"),
         { "name": "npm-proxy", "format": "npm", "type": "proxy", "proxy": { "remoteUrl": "https://ann:hunter2@mirror.example.org/npm" } },
+        { "name": "hub", "format": "docker", "type": "proxy", "proxy": { "remoteUrl": "https://mirror.example.org" }, "dockerProxy": { "indexType": "HUB" } },
+        { "name": "docker", "format": "docker", "type": "group", "group": { "memberNames": ["images", "hub"] }, "docker": { "httpPort": 8082 } },
     ]);
     world.write("old/repositories.json", all.to_string());
     for (stem, version) in
@@ -58,25 +62,27 @@ fn fill(world: &World) {
     world.write("old/images/v2/app/tags/list", r#"{"tags": ["1"]}"#);
     image_layout(&world.path("layout"), 1);
     npm::mirror(world, "free");
+    world.write("www/v2/index.html", "{}");
     world.sh(&format!(
         "mkdir -p old/NPM-Own/@s/p/- old/crates/crates/text/1.0.0 old/debs; echo admin:secret >login
         for version in 1.0.0 2.0.0; do package package @s/p $version; tar czf old/NPM-Own/@s/p/-/p-$version.tgz package; done
         tar czf old/crates/crates/text/1.0.0/download text-1.0.0; dpkg-deb -b deb old/debs
-        cd old/images/v2/app; mkdir blobs; ln -s blobs manifests
+        cd old/images/v2/app; mkdir blobs manifests
         for blob in ~/layout/blobs/sha256/*; do cp $blob blobs/sha256:$(basename $blob); done
         cp blobs/$(jq -r .manifests[0].digest ~/layout/index.json) manifests/1
+        mkdir -p ~/old/hub/v2; cp -r . ~/old/hub/v2/base
         find ~/old -type f -exec touch -d {OLD}Z {{}} +"
     ));
 }
 
 /// A core with the mounts that a dry run writes, and the running mock.
 fn world(kind: &str) -> Option<World> {
-    let mut world = npm::with_clients(World::new(&["nginx", "dpkg-deb"])?.with_python()?)?;
+    let mut world = npm::with_clients(World::new(&["nginx", "dpkg-deb", "podman"])?.with_python()?)?;
     fill(&world);
     world.processes.push(world.listen("managers", 8081, &format!("python3 {MANAGERS} 8081 old")));
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --dry-run"), "--credentials-file");
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --credentials-file login --dry-run --mounts-file mounts.toml"), "cannot reach");
-    let mounts = world.read("mounts.toml");
+    let mounts = format!("also_listen = ['127.0.0.1:8082']\n{}", world.read("mounts.toml"));
     Some(world.with_packages(&mounts, &["apt", "cargo", "go", "maven", "npm", "pypi", "static", "yum"]))
 }
 
@@ -107,6 +113,15 @@ fn assert_all_is_here(world: &World) {
         world.get("/artifacts/apt/debs/dists/bookworm/main/binary-amd64/Packages").contains("Package: hello")
     );
     assert_eq!(world.get("/v2/images/app/manifests/1"), world.read("old/images/v2/app/manifests/1").trim());
+    for listed in ["images/app", "static/files", "yum/rpms hello"] {
+        let entries = world.sh(&format!("gossamer ls {listed} --output json"));
+        assert!(entries.contains(OLD) || entries.contains("1612325106"), "{entries}");
+    }
+    assert!(
+        world
+            .get("/artifacts/yum/api/v1/repository/package:list?repository=artifacts/yum/rpms")
+            .contains("2021-02-03")
+    );
 }
 
 /// Installs by the URLs that the old server has written into lock files.
@@ -134,11 +149,14 @@ fn the_guide_moves_a_team_from_nexus() {
     let Some(world) = world("nexus") else { return };
     let said =
         world.sh(&blocks("guides/moving-from-nexus", "sh").replace("https://nexus.example.org", SOURCE));
-    assert!(said.contains("users, rights") && said.contains("Copied 13 files or tags; 0 were"), "{said}");
-    assert!(
-        said.contains("Copied 1 files or tags; 12 were"),
-        "only the Debian package is sent again: {said}"
+    assert!(said.contains("users, rights") && said.contains("Copied 14 files or tags; 0 were"), "{said}");
+    assert!(said.contains("Copied 0 files or tags; 14 were"), "{said}");
+    // The upstream no longer has the base image.
+    world.write(
+        "build/Dockerfile",
+        "FROM 127.0.0.1:8082/base:1\nCOPY --from=127.0.0.1:8082/app:1 /file-0 /copied\n",
     );
+    world.sh("gossamer repo set hub --refresh 0; podman build --tls-verify=false --creds bob:a-long-password build");
     assert!(!said.contains("hunter2"), "{said}");
     assert_all_is_here(&world);
     assert_old_urls_work(
@@ -248,6 +266,16 @@ fn verdaccio_and_its_storage_are_imported_with_dates_tags_and_deprecations() {
             world.sh(&format!("{essence} storage/@s/p/package.json"))
         );
     }
+    npm::mirror(&world, "ours");
+    world.sh("mv www/npm/ours later; package p ours 0.1.0; npm publish ./p; mv later www/npm/ours");
+    world.eventually("curl -fsS 127.0.0.1:4873/ours | grep 2.0.0");
+    let said = world
+        .sh("gossamer import http://127.0.0.1:4873 --from npm --into npm/team --credentials-file login 2>&1");
+    assert!(said.contains("an uplink also has ours"), "{said}");
+    assert_eq!(
+        world.sh("ask ../team/ours | jq -c '[(.versions | keys), .\"dist-tags\".latest]'"),
+        r#"[["0.1.0"],"0.1.0"]"#
+    );
     world.write("www/bare/-/all", r#"{"_updated": 99999, "free": {}}"#);
     world.refuses(
         "gossamer import https://mirror.example.org/bare --from npm --into npm/team",

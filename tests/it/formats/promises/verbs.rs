@@ -194,6 +194,9 @@ impl Kind<'_> {
         if self.offers("include", "repo set ~/all --include ~/own") {
             assert_eq!(self.source("all"), "group");
         }
+        if self.offers("immutable", "repo set ~/prod --immutable 1.*") {
+            assert_eq!(self.attempt("package delete ~/prod 1.2.0").status.code(), Some(4));
+        }
         if self.offers("minimum age", "repo set ~/copy --minimum-age 1h") {
             assert_eq!(self.json("repo show ~/copy")["settings"]["minimum_age_seconds"], 3600);
         }
@@ -252,7 +255,12 @@ impl Kind<'_> {
             self.mesh.put("/artifacts/maven/own/org/example/demo/1.3.0/demo-1.3.0.txt", "3").await;
         }
         let package = self.format.map_or("demo", |format| format.package);
-        if self.offers("block", &format!("block add {} {package} --repo ~/own --reason bad", self.name)) {
+        if self.name == "image" {
+            assert!(self.offers("block", "block add image ~/own:1.3.0 --repo ~/own --reason bad"));
+            assert_eq!(self.mesh.get("/v2/shop/own/manifests/1.3.0").await.status(), 403);
+        } else if self
+            .offers("block", &format!("block add {} {package} --repo ~/own --reason bad", self.name))
+        {
             assert_eq!(
                 self.attempt(&format!("get ~/own {}", self.item(3))).status.code(),
                 Some(4),

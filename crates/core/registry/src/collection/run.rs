@@ -305,7 +305,7 @@ impl<'r> Run<'r> {
         let now = self.now;
         let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &planned, now)).await?;
         while let Some(expiry) = left {
-            let rules = Rules { policy: self.policy_for(repository), own: rules.own.clone() };
+            let rules = Rules { policy: self.policy_for(repository), ..rules.clone() };
             let expire =
                 Expire { repository: repository.clone(), expiry, rules, stamp: Stamp::of_collector(now) };
             let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));

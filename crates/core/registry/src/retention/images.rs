@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use super::attachments::Attachments;
 use super::inventory::Inventory;
 use super::pattern::Pattern;
+use crate::immutable::ImmutableTags;
 
 /// The rule that a repository or its cache has in the catalog.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +25,13 @@ pub(crate) struct OwnRule {
     pub(crate) untagged_seconds: Option<u64>,
 }
 
+/// The tags that stay whatever the rule says.
+pub(super) struct Spared<'a> {
+    /// By the `keep` of the configuration.
+    pub(super) by_file: Vec<Pattern<'a>>,
+    pub(super) immutable: &'a ImmutableTags,
+}
+
 type Tagged = (Tag, Digest, OffsetDateTime);
 
 impl OwnRule {
@@ -34,18 +42,19 @@ impl OwnRule {
         &self,
         inventory: &Inventory,
         attachments: &Attachments<'_>,
-        kept_by_file: &[Pattern<'_>],
+        spared: &Spared<'_>,
     ) -> BTreeSet<Digest> {
         let Some(deletable) = self.deletable.as_ref().filter(|_| !self.is_cache) else {
             return BTreeSet::new();
         };
-        let is_refused = |tag: &Tag| !deletable.contains(tag) && !self.protects(inventory, kept_by_file, tag);
+        let is_refused = |tag: &Tag| !deletable.contains(tag) && !self.protects(inventory, spared, tag);
         attachments.iter().filter(|(tag, _)| is_refused(tag)).filter_map(|(_, image)| *image).collect()
     }
 
-    fn protects(&self, inventory: &Inventory, kept_by_file: &[Pattern<'_>], tag: &Tag) -> bool {
+    fn protects(&self, inventory: &Inventory, spared: &Spared<'_>, tag: &Tag) -> bool {
         self.keep.protects_image(inventory.repository.as_str(), tag.as_str())
-            || kept_by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
+            || spared.immutable.has(tag)
+            || spared.by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
     }
 
     /// The manifests that are old enough to go if they have no tag.
@@ -67,11 +76,11 @@ impl OwnRule {
         &self,
         inventory: &'i Inventory,
         attachments: &Attachments<'_>,
-        kept_by_file: &[Pattern<'_>],
+        spared: &Spared<'_>,
         now: OffsetDateTime,
     ) -> Vec<&'i Tagged> {
-        let is_protected = |tag: &Tag| self.protects(inventory, kept_by_file, tag);
-        let held = self.held(inventory, attachments, kept_by_file);
+        let is_protected = |tag: &Tag| self.protects(inventory, spared, tag);
+        let held = self.held(inventory, attachments, spared);
         let is_pinned = |tag: &Tag| {
             (tag.as_str() == "latest" && !self.is_cache)
                 || self.deletable.as_ref().is_some_and(|deletable| !deletable.contains(tag))

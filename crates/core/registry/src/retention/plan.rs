@@ -20,10 +20,11 @@ use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments};
 use super::cascade::Cascade;
-use super::images::OwnRule;
+use super::images::{OwnRule, Spared};
 use super::inventory::Inventory;
 use super::pattern::{Pattern, each_whole, whole};
 use super::records::{self, PLUGINS};
+use crate::immutable::ImmutableTags;
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
 const LEASE_MAX: Duration = Duration::DAY;
@@ -71,6 +72,7 @@ pub struct Rule {
 pub(crate) struct Rules {
     pub(crate) policy: Arc<CollectionPolicy>,
     pub(crate) own: Option<OwnRule>,
+    pub(crate) immutable: ImmutableTags,
 }
 
 /// Something that can be removed.
@@ -170,29 +172,36 @@ impl CollectionPolicy {
 
     /// What can be removed from the repository: tags, then manifests, then blobs.
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
-        self.plan_with(None, inventory, now)
+        self.plan_with(None, &ImmutableTags::default(), inventory, now)
     }
 
-    fn plan_with(&self, own: Option<&OwnRule>, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
+    fn plan_with(
+        &self,
+        own: Option<&OwnRule>,
+        immutable: &ImmutableTags,
+        inventory: &Inventory,
+        now: OffsetDateTime,
+    ) -> Vec<Removal> {
         let rule = self.rule(&inventory.repository);
         let grace = GracePeriod { start: now.saturating_sub(self.grace()), end: now };
         let attachments = attachments::of(inventory);
         let recent = inventory.recent(&attachments, grace);
         let rule_for_tags = rule.filter(|rule| rule.names_plugins() || !inventory.is_of_plugin());
-        let kept_by_file = self.kept_tags(&inventory.repository);
+        let spared = Spared { by_file: self.kept_tags(&inventory.repository), immutable };
         let mut goes = match (own, rule_for_tags) {
             (Some(own), _) => {
-                let mut expired = own.expired(inventory, &attachments, &kept_by_file, now);
+                let mut expired = own.expired(inventory, &attachments, &spared, now);
                 expired.retain(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest));
                 expired.into_iter().map(|(tag, ..)| tag).collect()
             }
             (None, Some(rule)) => rule.expired(inventory, &attachments, &recent, grace),
             (None, None) => BTreeSet::new(),
         };
+        goes.retain(|tag| !immutable.has(tag));
         let abandoned =
             match (own.filter(|own| own.untagged_seconds.is_some()), rule.and_then(|it| it.untagged_days)) {
                 (Some(own), _) => {
-                    &own.abandoned(inventory, now) - &own.held(inventory, &attachments, &kept_by_file)
+                    &own.abandoned(inventory, now) - &own.held(inventory, &attachments, &spared)
                 }
                 (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
                 (None, None) => BTreeSet::new(),
@@ -231,7 +240,7 @@ impl Rules {
     }
 
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
-        self.policy.plan_with(self.own.as_ref(), inventory, now)
+        self.policy.plan_with(self.own.as_ref(), &self.immutable, inventory, now)
     }
 
     /// The same rules, for finding what only the grace period keeps.

@@ -135,6 +135,18 @@ impl Principal {
         }
     }
 
+    /// For a read that was allowed in a group: a token for the group also reaches the member, if its owner may read that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reaching(&self, member: &RepositoryName) -> Self {
+        match (self, self.restrictions()) {
+            (Self::Scoped(scoped), Some(restrictions)) => {
+                Self::with_token(scoped.holder.clone(), Token::Access(restrictions.and_in(member)))
+            }
+            _ => self.holder(),
+        }
+    }
+
     /// The principal without the restrictions of any token.
     #[doc(hidden)]
     pub fn owner(&self) -> Self {

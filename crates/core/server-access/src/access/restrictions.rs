@@ -62,6 +62,13 @@ impl Restrictions {
         &self.id
     }
 
+    /// The same rights in one more repository.
+    pub(super) fn and_in(&self, repository: &RepositoryName) -> Self {
+        let mut wider = self.clone();
+        wider.repositories.push(repository.to_string());
+        wider
+    }
+
     /// In any repository.
     pub(super) fn grants(&self, action: Action) -> bool {
         self.rights.iter().any(|given| given.grants(action))

@@ -1,6 +1,7 @@
 //! Applies the guards of repositories, teams and the registry. Admission asks here, before it asks a policy.
 
 mod ahead;
+mod blocked_images;
 mod checks;
 mod coverage;
 mod fixes;
@@ -28,6 +29,7 @@ use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Action, Principal};
 use gossamer_server_base::{info, warn};
 use gossamer_server_routing::directory::Directory;
+use gossamer_settings::images::Layout;
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::{Value, json};
@@ -73,6 +75,7 @@ pub struct Guards {
     directory: Directory,
     formats: Arc<dyn Formats>,
     in_force: Box<dyn Fn() -> Arc<GuardSet> + Send + Sync>,
+    layout: Box<dyn Fn() -> Arc<Layout> + Send + Sync>,
     pub(crate) inspector: Inspector,
     pub sources: Sources,
     coverages: Coverages,
@@ -105,6 +108,7 @@ impl Guards {
             directory: directory.clone(),
             formats: Arc::clone(formats),
             in_force: Box::new(in_force),
+            layout: Box::new(Arc::default),
             inspector: Inspector::new(registry),
             sources: Sources::new(registry.clone()),
             coverages: Coverages::default(),
@@ -114,6 +118,16 @@ impl Guards {
             refusals: refusals::Refusals::default(),
             unjudged: ArcSwapOption::empty(),
         }
+    }
+
+    /// Tells it of the groups and caches of images.
+    #[must_use]
+    pub fn with_layout(self, layout: impl Fn() -> Arc<Layout> + Send + Sync + 'static) -> Self {
+        Self { layout: Box::new(layout), ..self }
+    }
+
+    pub fn layout(&self) -> Arc<Layout> {
+        (self.layout)()
     }
 
     pub fn in_force(&self) -> Arc<GuardSet> {
@@ -222,7 +236,7 @@ impl Guards {
             return Ok(None);
         }
         let evidence = if repository.plugin().is_none() {
-            Box::pin(self.of_image(coverage, source.of_manifests(repository), manifest)).await
+            Box::pin(self.of_image(coverage, source.of_manifests(repository), manifest, question.tags)).await
         } else {
             match self.inspector.package(question, source).await {
                 Ok(Some(package)) => {

@@ -88,3 +88,7 @@ answers! {
         unnamed: u64,
     }
 }
+
+/// With it, an administrator's requests to a cache of images stand in for its upstream, which is not asked.
+#[doc(hidden)]
+pub const FETCHED_HEADER: &str = "gossamer-fetched";

@@ -32,8 +32,8 @@ requests! {
         upstream: Option<UpstreamSettings>,
         #[serde(skip_serializing_if = "Option::is_none")]
         keep: Option<KeepRule>,
-        /// Those that differ from their defaults: of a format, such as `reserved`, or of a cache of images, such as
-        /// `default_namespace`.
+        /// Those that differ from their defaults: of a format, such as `reserved`, of images, such as `immutable`, or of a
+        /// cache of images, such as `default_namespace`.
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         settings: BTreeMap<String, Value>,
         /// As for a user.

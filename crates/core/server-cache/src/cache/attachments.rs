@@ -49,6 +49,9 @@ impl Proxied {
     #[inline(never)]
     pub fn attachments(&self, subject: Digest, needed: Box<Needed>) -> BoxFuture<'_, Result<(), Miss>> {
         Box::pin(async move {
+            if self.cache.config.offline {
+                return Ok(());
+            }
             let mut flight = self.join(&self.cache.attachments, subject, |this, reporter| async move {
                 let result = timeout(FETCH_MAX, this.fetch_with_indexes(subject, &*needed)).await;
                 let result = result.unwrap_or_else(|_| Err(this.silent()));

@@ -53,6 +53,9 @@ impl Proxied {
     }
 
     pub(super) fn complete_later(&self, occasion: Occasion) {
+        if self.cache.config.offline {
+            return;
+        }
         let started = self.join(&self.cache.completions, occasion, |this, reporter| async move {
             let mut pauses = PAUSES.into_iter();
             while let Err(miss) = this.complete(occasion).await {

@@ -51,6 +51,16 @@ pub struct Config {
     /// Also serves names without the prefix, which dockerd's `registry-mirrors` needs. Only one cache can have this.
     #[serde(default)]
     pub(super) at_root: bool,
+    /// Serves only what is stored, evicts nothing, and never asks the upstream.
+    #[serde(default)]
+    pub(super) offline: bool,
+    /// When a tag moves, it stays at the stored image until the cache has known the new one for this long.
+    #[serde(default)]
+    pub(super) minimum_age_seconds: u32,
+    /// The images that follow their tags at once, without the prefix: `NAME` or `NAME:TAG`, each with `*`. Example:
+    /// `["library/alpine:3.*"]`.
+    #[serde(default)]
+    pub(super) age_exceptions: Vec<String>,
 }
 
 /// Why a cache cannot be set up.
@@ -145,6 +155,9 @@ impl Config {
             .any(|host| host.contains(['@', '*', ',']) || host.parse::<Authority>().is_err())
         {
             return Err("mirror_of has registries as in the names of images, such as registry.example.org");
+        }
+        if self.age_exceptions.iter().any(|name| name.contains('@') || name.is_empty()) {
+            return Err("an exception from the minimum age is NAME or NAME:TAG, such as library/alpine:3");
         }
         Ok((self.url()?, pulls))
     }

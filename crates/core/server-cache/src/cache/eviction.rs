@@ -75,6 +75,7 @@ impl Cache {
         }
         if let Some(oldest) = oldest {
             self.evict_lists(oldest).await?;
+            self.evict_sightings(oldest).await?;
         }
         let label = [("cache", self.config.prefix.to_string())];
         metrics::gauge!("gossamer_cache_stored_bytes", &label).set(plan.bytes as f64);

@@ -37,6 +37,12 @@ impl Proxied {
     /// The tags that can be pulled, in order. A client's later pages are of the list that its first one was of.
     pub fn tags(&self, is_later_page: bool) -> BoxFuture<'_, Result<BTreeSet<Tag>, Miss>> {
         Box::pin(async move {
+            if self.cache.config.offline {
+                let stored = self.with_stored(BTreeSet::new(), true).await?;
+                let none =
+                    || Miss::Unknown(format!("the cache is offline, and has not stored {}", self.local));
+                return Some(stored).filter(|tags| !tags.is_empty()).ok_or_else(none);
+            }
             let keeps_all = self.cache.config.keep_deleted_tags;
             let fetched = self
                 .cache
@@ -62,7 +68,7 @@ impl Proxied {
             };
             let is_deleted = matches!(miss, Miss::Unknown(_));
             match self.last_tags().await.filter(|_| !is_deleted) {
-                Some(last) => Ok(self.with_stored(last, true).await?),
+                Some(last) => Ok(self.in_outage(last).await?),
                 None if is_deleted || (miss.is_final() && self.is_all_pushed().await?) => {
                     Some(self.with_stored(BTreeSet::new(), keeps_all).await?)
                         .filter(|own| !own.is_empty())
@@ -76,6 +82,9 @@ impl Proxied {
     /// None if the stored ones are the answer.
     pub fn referrers(&self, subject: Digest) -> BoxFuture<'_, Result<Option<Vec<Descriptor>>, Miss>> {
         Box::pin(async move {
+            if self.cache.config.offline {
+                return Ok(None);
+            }
             if self.stored(&subject.into()).await?.is_some()
                 && self.cache.last_pull(&self.local, &subject).await?.is_none()
             {
@@ -163,11 +172,26 @@ impl Proxied {
         Ok(tags.into_iter().collect())
     }
 
-    /// Adds the stored tags: all, or those that were pushed.
+    /// The last list, with what the cache has learnt of its stored tags since.
+    async fn in_outage(&self, mut last: BTreeSet<Tag>) -> Result<BTreeSet<Tag>, Error> {
+        let registry = &self.cache.registry;
+        let listed = registry.tag_time(&self.cache.pulls, &hashed(TAGS_PREFIX, self.local.as_str())?).await?;
+        for (tag, _) in self.cache.tagged(&self.local, None).await? {
+            if self.is_deleted(&tag).await? {
+                last.remove(&tag);
+            } else if !last.contains(&tag) && registry.tag_time(&self.local, &tag).await? >= listed {
+                last.insert(tag);
+            }
+        }
+        self.with_stored(last, self.cache.config.keep_deleted_tags).await
+    }
+
+    /// Adds the stored tags: all that are served, or those that were pushed.
     async fn with_stored(&self, mut tags: BTreeSet<Tag>, takes_all: bool) -> Result<BTreeSet<Tag>, Error> {
         for (tag, digest) in self.cache.tagged(&self.local, None).await? {
             if !tags.contains(&tag)
                 && (takes_all || self.cache.last_pull(&self.local, &digest).await?.is_none())
+                && !self.is_deleted(&tag).await?
             {
                 tags.insert(tag);
             }
@@ -221,7 +245,7 @@ impl Cache {
         Ok(())
     }
 
-    async fn tagged(
+    pub(super) async fn tagged(
         &self,
         repository: &RepositoryName,
         after: Option<String>,

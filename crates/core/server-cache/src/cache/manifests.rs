@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use gossamer_egress::{Reporter, read_manifest};
-use gossamer_oci::{Algorithm, Digest, Manifest, Reference};
+use gossamer_oci::{Algorithm, Digest, Manifest, Reference, Tag};
 use gossamer_registry::{Condition, Error, PutManifest, StoredManifest};
 use gossamer_server_base::headers::DOCKER_CONTENT_DIGEST;
 use gossamer_server_base::warn;
@@ -17,7 +17,7 @@ use super::Proxied;
 use super::attachments::subject_of;
 use super::completion::Occasion;
 use super::miss::{CHECKS, MANIFESTS, Miss, REST, REVALIDATION_MAX};
-use super::pulls::Mark;
+use super::pulls::{Mark, hashed};
 
 /// How long a client waits for what is not stored, and how long the request goes on without it.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -27,6 +27,9 @@ const FETCH_MAX: Duration = Duration::from_secs(180);
 const MOVE_MAX: Duration = Duration::from_secs(9);
 
 const STALE: &str = "stale";
+
+/// Begins the further tag of a note, whose time is when the upstream was found to have deleted a tag of that image.
+const DELETED_PREFIX: &str = "deleted.";
 
 type Outcome = Result<Digest, Miss>;
 
@@ -57,17 +60,70 @@ impl Proxied {
         })
     }
 
+    /// Whether the upstream has a repository of this name. `asked` is a manifest that it may have.
+    pub fn is_at_upstream<'a>(&'a self, asked: Option<&'a Reference>) -> BoxFuture<'a, Result<bool, Miss>> {
+        Box::pin(async move {
+            if let Some(reference) = asked {
+                match self.resolve(reference).await {
+                    Err(miss) if miss.is_final() => {}
+                    found => return found.map(|_| true),
+                }
+            }
+            match self.tags(false).await {
+                Ok(tags) => Ok(!tags.is_empty()),
+                Err(Miss::Refused(reason)) if self.is_locked_out().await => Err(Miss::Unavailable(reason)),
+                Err(miss) if miss.is_final() => Ok(false),
+                Err(miss) => Err(miss),
+            }
+        })
+    }
+
+    /// Stores a manifest that another proxy has fetched. What the upstream itself has said of a tag stays.
+    #[doc(hidden)]
+    pub async fn import(&self, reference: &Reference, manifest: &StoredManifest) -> Result<(), Miss> {
+        let is_known = self.stored(reference).await?.is_some();
+        let reference = if is_known { manifest.digest.into() } else { reference.clone() };
+        self.store(&reference, manifest).await.map(drop)
+    }
+
     async fn in_spite_of(&self, miss: Miss, reference: &Reference) -> Outcome {
         if matches!(miss, Miss::Unknown(_)) {
             let kept = self.stored(reference).await?.filter(|_| self.cache.config.keep_deleted_tags);
             return kept.map(|stored| stored.digest).ok_or(miss);
         }
         // Clients that look for signatures give up the pull at any other error.
-        match reference.tag().and_then(subject_of) {
-            Some(subject) if self.cache.marked(&self.local, &subject, Mark::Attachments).await?.is_some() => {
-                Err(Miss::Unknown(format!("the upstream had no {reference} when it last answered")))
-            }
-            Some(_) | None => Err(miss),
+        let Some(tag) = reference.tag() else { return Err(miss) };
+        let was_missing = match subject_of(tag) {
+            Some(subject) => self.cache.marked(&self.local, &subject, Mark::Attachments).await?.is_some(),
+            None => false,
+        };
+        if was_missing || self.is_deleted(tag).await? {
+            return Err(Miss::Unknown(format!("the upstream had no {reference} when it last answered")));
+        }
+        Err(miss)
+    }
+
+    /// Whether the upstream's last word on a stored tag was that it has none. The tag stays, for `keep_deleted_tags`.
+    pub(super) async fn is_deleted(&self, tag: &Tag) -> Result<bool, Error> {
+        let registry = &self.cache.registry;
+        if self.cache.config.keep_deleted_tags {
+            return Ok(false);
+        }
+        let Some(deleted) = registry.tag_time(&self.cache.pulls, &self.note_of_deletion(tag)?).await? else {
+            return Ok(false);
+        };
+        Ok(registry.tag_time(&self.local, tag).await?.is_some_and(|confirmed| confirmed < deleted))
+    }
+
+    fn note_of_deletion(&self, tag: &Tag) -> Result<Tag, Error> {
+        hashed(DELETED_PREFIX, &format!("{}:{tag}", self.local))
+    }
+
+    async fn note_deletion(&self, reference: &Reference, stored: &Digest) {
+        let Some(tag) = reference.tag() else { return };
+        let noting = async { self.cache.put_note(&self.local, stored, self.note_of_deletion(tag)?).await };
+        if let Err(error) = noting.await {
+            warn!(repository = %self.local, %tag, %error, "Cannot note a deleted tag, which an outage would bring back");
         }
     }
 
@@ -80,6 +136,7 @@ impl Proxied {
             let (stored, patience) = match self.state(reference).await? {
                 State::Current(digest) => return Ok((digest, "hit")),
                 State::Missing => (None, WAIT_MAX),
+                State::Stale(stored) if self.cache.config.offline => return Ok((stored.digest, STALE)),
                 State::Stale(stored) if self.has_just_failed() => (Some(stored), Duration::ZERO),
                 State::Stale(stored) => (Some(stored), REVALIDATION_MAX),
             };
@@ -113,7 +170,7 @@ impl Proxied {
             // What was pushed before there was a cache is not replaced.
             && self.cache.last_pull(&self.local, &stored.digest).await?.is_some()
         {
-            return Ok(State::Stale(stored));
+            return Ok(if self.is_deleted(tag).await? { State::Missing } else { State::Stale(stored) });
         }
         self.pulled_again(&stored.digest).await?;
         Ok(State::Current(stored.digest))
@@ -132,12 +189,24 @@ impl Proxied {
         let current = current.unwrap_or_else(|_| Err(self.silent()));
         let result = match (current, &stored) {
             (Ok(new), Some(old))
+                if new.digest != old.digest && self.is_too_young(&reference, &new.digest).await =>
+            {
+                self.store(&reference, old).await
+            }
+            (Ok(new), Some(old))
                 if new.digest != old.digest && reference.tag().and_then(subject_of).is_none() =>
             {
                 self.record(kind, None).await;
                 return self.move_tag(&reference, (old, &new), reporter, began).await;
             }
-            (Ok(manifest), _) => self.store(&reference, &manifest).await,
+            (Ok(manifest), _) => {
+                self.note_sight(&reference, &manifest.digest).await;
+                self.store(&reference, &manifest).await
+            }
+            (Err(miss @ Miss::Unknown(_)), Some(old)) => {
+                self.note_deletion(&reference, &old.digest).await;
+                Err(miss)
+            }
             // The name is right, since the upstream has served it.
             (Err(Miss::Refused(reason)), Some(_)) => Err(Miss::Unavailable(reason)),
             (Err(miss), _) => Err(miss),
@@ -178,6 +247,11 @@ impl Proxied {
                     {
                         return Ok(known);
                     }
+                    if let Some((digest, stored)) = digest.zip(stored)
+                        && self.is_too_young(reference, &digest).await
+                    {
+                        return Ok(Arc::clone(stored));
+                    }
                 }
                 Err(_) if is_unsupported => {}
                 Err(miss @ Miss::Unknown(_)) if stored.is_some() => {
@@ -187,7 +261,10 @@ impl Proxied {
             }
         }
         *kind = MANIFESTS;
-        self.fetch(reference).await.map(Arc::new)
+        match self.fetch(reference).await {
+            Err(miss @ Miss::Unknown(_)) if stored.is_some() => self.ensure_registry().await.and(Err(miss)),
+            fetched => fetched.map(Arc::new),
+        }
     }
 
     async fn fetch(&self, reference: &Reference) -> Result<StoredManifest, Miss> {

@@ -101,7 +101,7 @@ impl Proxied {
     }
 
     /// Tells wrong credentials from a wrong name.
-    async fn is_locked_out(&self) -> bool {
+    pub(super) async fn is_locked_out(&self) -> bool {
         let has_login = self.cache.has_login
             || self.upstream.client().login(self.host()).await.is_ok_and(|login| login.is_some());
         has_login && self.ping().await.is_ok_and(|status| matches!(status.as_u16(), 401 | 403))

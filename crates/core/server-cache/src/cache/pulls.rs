@@ -83,7 +83,12 @@ impl Cache {
         self.registry.tag_time(&self.pulls, &tag(repository, digest)?).await
     }
 
-    async fn put_note(&self, repository: &RepositoryName, digest: &Digest, tag: Tag) -> Result<(), Error> {
+    pub(super) async fn put_note(
+        &self,
+        repository: &RepositoryName,
+        digest: &Digest,
+        tag: Tag,
+    ) -> Result<(), Error> {
         let annotations = json!({ SUBJECT: format!("{repository}@{digest}") });
         let note = json!({ "schemaVersion": 2, "mediaType": media_type::IMAGE_INDEX, "manifests": [], "annotations": annotations });
         self.put_own(tag, media_type::IMAGE_INDEX, &note).await.map(drop)

@@ -2,6 +2,7 @@
 
 use gossamer_egress::{Network, OwnUpstream};
 use gossamer_server_api::api;
+use gossamer_settings::images::ImageSettings;
 use serde_json::{Map, Value, json};
 
 use super::Config;
@@ -33,7 +34,9 @@ impl Config {
         let mut config = parse(&table).map_err(|error| error.to_string())?;
         let keys = config.settings().map(|(key, ..)| key);
         // One by one, because serde does not name the key of a wrong value.
-        for (key, value) in &resource.settings {
+        for (key, value) in
+            resource.settings.iter().filter(|(key, _)| !ImageSettings::KEYS.contains(&key.as_str()))
+        {
             if !keys.contains(&key.as_str()) {
                 return Err(format!("a cache of images has no setting {key:.80}, only {}", keys.join(", ")));
             } else if value.is_null() {
@@ -63,14 +66,17 @@ impl Config {
     }
 
     /// The keys that `upstream` does not cover, each with its value and its default.
-    fn settings(&self) -> [(&'static str, Value, Value); 7] {
+    fn settings(&self) -> [(&'static str, Value, Value); 10] {
         [
+            ("age_exceptions", json!(self.age_exceptions), json!([])),
             ("at_root", json!(self.at_root), json!(false)),
             ("bytes_max", json!(self.bytes_max), Value::Null),
             ("default_namespace", json!(self.default_namespace), Value::Null),
             ("keep_days", json!(self.keep_days), json!(keep_days())),
             ("keep_deleted_tags", json!(self.keep_deleted_tags), json!(false)),
+            ("minimum_age_seconds", json!(self.minimum_age_seconds), json!(0)),
             ("mirror_of", json!(self.mirror_of), json!([])),
+            ("offline", json!(self.offline), json!(false)),
             ("tag_seconds", json!(self.tag_seconds), json!(tag_seconds())),
         ]
     }

@@ -8,6 +8,7 @@ use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_server_api::api;
 use gossamer_server_base::warn;
+use gossamer_settings::images::ImageSettings;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -49,8 +50,9 @@ impl RunningCaches {
         let mut before = std::mem::take(&mut self.of_catalog);
         let mut unusable = BTreeMap::new();
         for mut resource in wanted {
-            // Access control acts on these.
+            // Other parts of the core act on these.
             resource.readers.clear();
+            resource.settings.retain(|key, _| !ImageSettings::KEYS.contains(&key.as_str()));
             match self.cache_for(&resource, before.get(&resource.name)) {
                 Ok(cache) => {
                     before.remove(&resource.name);
@@ -87,7 +89,7 @@ impl RunningCaches {
         let upstream = upstream.with_own(resource.upstream.as_ref().map(own_upstream).unwrap_or_default())?;
         let closing = match before {
             // A new password must not break the downloads that are under way.
-            Some((_, old)) if old.config.url == config.url => {
+            Some((_, old)) if old.config.url == config.url && !config.offline => {
                 old.replaced.cancel();
                 old.closing.clone()
             }

@@ -11,7 +11,18 @@ use gossamer_server_resources::resources::Resources;
 
 use super::{failed, sees_users};
 
-const OF_IMAGES: [&str; 7] = ["list", "delete", "promote", "snapshot", "keep", "upstream", "guard"];
+const OF_IMAGES: [&str; 10] = [
+    "list",
+    "delete",
+    "promote",
+    "snapshot",
+    "keep",
+    "upstream",
+    "include",
+    "minimum_age",
+    "offline",
+    "guard",
+];
 
 /// What is below `artifacts/` without a plugin has no settings, because a plugin of that name may come to own it.
 const WITHOUT_PLUGIN: [&str; 1] = ["list"];

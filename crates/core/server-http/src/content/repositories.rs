@@ -11,6 +11,7 @@ use gossamer_server_api::{Fields, api};
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
+use gossamer_settings::images::Layout;
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -31,7 +32,7 @@ const RIGHTS: [(&str, Action); 4] = [
 pub(crate) async fn list(
     gateway: &Gateway,
     principal: &Principal,
-    caches: Option<&Caches>,
+    (caches, layout): (Option<&Caches>, Option<&Layout>),
     Paging { filter, sort, offset, after }: Paging,
 ) -> Result<api::ContentRepositories, Problem> {
     may_browse(gateway, principal).await?;
@@ -41,8 +42,9 @@ pub(crate) async fn list(
         grouped.entry(repository_of(gateway, &row.name).to_owned()).or_default().push(row);
     }
     if after.is_some() {
-        // A cache of images has nothing under its own name.
-        for (name, _) in caches.iter().flat_map(|caches| caches.prefixes()) {
+        // A cache or a group of images has nothing under its own name.
+        let groups = layout.iter().flat_map(|layout| layout.groups()).filter_map(|group| group.parse().ok());
+        for name in caches.iter().flat_map(|caches| caches.prefixes()).map(|(name, _)| name).chain(groups) {
             grouped.entry(name.to_string()).or_insert(vec![RepositoryRow { name, bytes: 0, pushed: None }]);
         }
     }
@@ -74,7 +76,9 @@ pub(crate) async fn list(
         };
         for summary in &mut repositories {
             summary.team = teams.owner(&summary.repository).map(|share| share.team.to_string());
-            summary.source = source::of(gateway, caches, summary).await.map(str::to_owned);
+            let is_group = layout.is_some_and(|layout| layout.group(&summary.repository).is_some());
+            let source = if is_group { Some("group") } else { source::of(gateway, caches, summary).await };
+            summary.source = source.map(str::to_owned);
         }
     }
     Ok(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build())

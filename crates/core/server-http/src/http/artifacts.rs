@@ -14,6 +14,7 @@ use http::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
 use super::authenticate::authenticated;
+use super::image_names::{self, Prefix};
 use super::package_login;
 
 /// The gateway, and what stores the bodies that its routes receive.
@@ -92,7 +93,9 @@ pub(super) async fn mounted(
     mut request: Request,
     next: Next,
 ) -> Response {
-    if entrance.gateway.resolve_repository_mount(&mut request) {
+    if request.extensions().get::<Prefix>().is_some() {
+        return next.run(request).await;
+    } else if entrance.gateway.resolve_repository_mount(&mut request) {
         return entrance.gateway.respond(entrance.equip(request)).await;
     }
     mounted_hosts(State(Arc::clone(&entrance.gateway)), entrance.equip(request), next).await
@@ -127,10 +130,20 @@ pub async fn mounted_hosts(State(gateway): State<Arc<Gateway>>, request: Request
 
 /// Lets a plugin answer a read of the registry if its policy decides to.
 pub async fn offers(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
+    if is_renamed(&request) {
+        return next.run(request).await;
+    }
     match gateway.offer_read(request).await {
         Offer::Taken(response) => response,
         Offer::Declined(request) => next.run(request).await,
     }
+}
+
+/// Whether the path has another name than that of the repository which answers.
+pub(super) fn is_renamed(request: &Request) -> bool {
+    let name = request.uri().path().trim_start_matches("/v2/");
+    request.extensions().get::<Prefix>().is_some()
+        || image_names::layout(request.extensions()).is_some_and(|layout| layout.group_of(name).is_some())
 }
 
 fn root(method: &Method) -> Response {

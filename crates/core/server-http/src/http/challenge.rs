@@ -13,6 +13,11 @@ use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Uri};
 use percent_encoding::percent_decode_str;
 
+use super::image_names::Prefix;
+
+/// In the query of a realm.
+pub(super) const PREFIX_PARAMETER: &str = "prefix";
+
 /// The longest repository name in a challenge. Longer names are refused elsewhere.
 const NAME_BYTES_MAX: usize = 255;
 
@@ -68,7 +73,7 @@ impl Needed {
             let name = self.scope.strip_prefix("repository:")?.strip_suffix(":pull")?.parse().ok()?;
             request.extensions().get::<Caches>()?.alias(&name, Some(&namespace))
         };
-        if let Some(alias) = alias() {
+        if let Some(alias) = alias().filter(|_| request.extensions().get::<Prefix>().is_none()) {
             self.scope += &format!(" repository:{}:pull", alias.repository);
         }
         self
@@ -90,6 +95,14 @@ impl Needed {
             Some(configured) => Cow::Borrowed(configured.realm()),
             None if is_docker => Cow::Owned(requested_realm(request)?),
             None => return None,
+        };
+        // The token server may be at another host, and has to know what the names lack at this one.
+        let realm = match request.extensions().get() {
+            Some(Prefix(prefix)) => {
+                let separator = if realm.contains('?') { '&' } else { '?' };
+                Cow::Owned(format!("{realm}{separator}{PREFIX_PARAMETER}={prefix}"))
+            }
+            None => realm,
         };
         Some(Challenge { realm, service: tokens.service(), scope: &self.scope, offers_basic: !is_docker })
     }

@@ -4,6 +4,8 @@
 //! `oauth.md` (RFC 6749). For `GET`, [`authenticate`] has already determined the principal; a form
 //! contains its own password or refresh token.
 
+mod names;
+
 use std::sync::Arc;
 
 use axum::Router;
@@ -11,11 +13,10 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use gossamer_access::scope::{self, Scope, Verb};
+use gossamer_access::scope;
 use gossamer_access::token::Use;
 use gossamer_server_access::access::{Access, Action, Issued, Login, RefusalKind};
 use gossamer_server_base::error;
-use gossamer_server_cache::cache::Caches;
 use http::header::{self, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use metrics::counter;
@@ -23,6 +24,7 @@ use serde_json::{Value, json};
 use time::format_description::well_known::Rfc3339;
 use url::form_urlencoded;
 
+use self::names::Names;
 use super::handler::boxed;
 use super::problem::CHALLENGE;
 use super::{authenticate, logs};
@@ -66,8 +68,8 @@ enum Refusal {
 async fn by_query(State(access): State<Arc<Access>>, request: Request) -> Response {
     let asked = Asked::parse(request.uri().query().unwrap_or_default().as_bytes());
     let login = authenticate::login(&access, request.extensions());
-    let (offline, caches) = (asked.offline, request.extensions().get());
-    match give(&access, &login, asked, offline, caches).await {
+    let offline = asked.offline;
+    match give(&access, &login, asked, offline, Names::of(&request)).await {
         Ok(answer) => json_response(StatusCode::OK, &answer),
         Err(refusal) => refusal.into_response(),
     }
@@ -88,7 +90,7 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
         return Err(Refusal::Malformed("invalid_request"));
     }
     let client = logs::client(request.extensions());
-    let caches = request.extensions().get::<Caches>().cloned();
+    let names = Names::of(&request);
     let body: Body = request.into_body();
     let body = to_bytes(body, FORM_BYTES_MAX).await.map_err(|_| Refusal::Malformed("invalid_request"))?;
     let mut asked = Asked::parse(&body);
@@ -104,7 +106,7 @@ async fn form(access: &Access, request: Request) -> Result<Value, Refusal> {
     };
     asked.password.clear();
     let login = login.inspect_err(|refused| refused.log(client)).map_err(|refused| refused.kind)?;
-    give(access, &login, asked, offline, caches.as_ref()).await
+    give(access, &login, asked, offline, names).await
 }
 
 /// Issues a token for those of the requested scopes that are allowed.
@@ -113,20 +115,14 @@ async fn give(
     login: &Login,
     asked: Asked,
     offline: bool,
-    caches: Option<&Caches>,
+    names: Names,
 ) -> Result<Value, Refusal> {
     let tokens = access.token_server().ok_or(Refusal::Absent)?;
     if asked.service.as_deref().is_some_and(|service| service != tokens.service()) {
         return Err(Refusal::Malformed("invalid_request"));
     }
     let scopes = scope::parse(asked.scopes.iter().map(String::as_str));
-    let mut scopes = scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?;
-    // dockerd asks for the name that it pulls, whatever a challenge says.
-    let aliases = scopes.iter().filter(|scope| scope.actions == [Verb::Pull]).filter_map(|scope| {
-        let name = caches?.alias(&scope.name.parse().ok()?, None)?.repository.to_string();
-        Some(Scope { name, ..scope.clone() })
-    });
-    scopes.extend(aliases.filter(|alias| !scopes.contains(alias)).collect::<Vec<_>>());
+    let scopes = names.needed_for(scopes.map_err(|_| Refusal::Malformed("invalid_scope"))?);
     let principal = &login.principal;
     let granted = access.grant(principal, scopes).await;
     let may_enter = access.is_partly_public() || access.may_everywhere(principal, Action::Pull).await;

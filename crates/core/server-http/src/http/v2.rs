@@ -30,9 +30,12 @@ mod downloads;
 mod dry_run;
 mod error;
 pub(super) mod files;
+mod filling;
+mod groups;
 mod guards;
 mod listings;
 mod manifests;
+mod names;
 mod query;
 mod referrers;
 pub(super) mod repositories;
@@ -43,6 +46,7 @@ mod uploads;
 
 use body::RequestBody;
 pub(super) use error::Failure;
+pub(super) use groups::ChosenMember;
 use query::Query;
 use route::Route;
 pub use settings::Settings;
@@ -144,27 +148,35 @@ async fn serve(State(state): State<Shared>, request: Request) -> Response {
 
 async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Response, Failure> {
     let path = route::decode(parts.uri.path())?;
-    let mut route = Route::parse(&path).map_err(|failure| of_read(&parts.method, failure))?;
+    let route = Route::parse(&path).map_err(|failure| of_read(&parts.method, failure))?;
     let query = Query::parse(parts.uri.query().unwrap_or_default())?;
     let principal = parts.extensions.get().ok_or(Failure::Unauthorized(None))?;
     let call = Call { state, parts, principal, delegated: parts.extensions.get(), query };
-    if let Some(caches) = parts.extensions.get()
-        && let Some(response) = Box::pin(cached::answer(&call, caches, &mut route)).await?
+    if names::is_renamed(&call, &route) {
+        return Box::pin(names::answer(&call, route, body)).await;
+    }
+    answer_stored(&call, route, body).await
+}
+
+/// The route has the name under which the repository is stored, unless it is that of a cache's mirror.
+async fn answer_stored(call: &Call<'_>, mut route: Route, body: RequestBody) -> Result<Response, Failure> {
+    if let Some(caches) = call.parts.extensions.get()
+        && let Some(response) = Box::pin(cached::answer(call, caches, &mut route)).await?
     {
         return Ok(response);
     }
-    if call.is_dry_run() && !parts.method.is_safe() {
-        return dry_run::write(&call, route, body).await;
+    if call.is_dry_run() && !call.method().is_safe() {
+        return dry_run::write(call, route, body).await;
     }
     match route {
-        Route::Base => base(&call).await,
-        Route::Catalog => listings::catalog(&call).await,
-        Route::Tags(repository) => listings::tags(&call, &repository).await,
-        Route::Uploads(repository) => uploads::start(&call, &repository, body).await,
-        Route::Upload(repository, id) => uploads::answer(&call, repository, id, body).await,
-        Route::Blob(repository, digest) => blobs::answer(&call, &repository, &digest).await,
-        Route::Manifest(repository, reference) => manifests::answer(&call, repository, reference, body).await,
-        Route::Referrers(repository, digest) => referrers::list(&call, &repository, &digest).await,
+        Route::Base => base(call).await,
+        Route::Catalog => listings::catalog(call).await,
+        Route::Tags(repository) => listings::tags(call, &repository).await,
+        Route::Uploads(repository) => uploads::start(call, &repository, body).await,
+        Route::Upload(repository, id) => uploads::answer(call, repository, id, body).await,
+        Route::Blob(repository, digest) => blobs::answer(call, &repository, &digest).await,
+        Route::Manifest(repository, reference) => manifests::answer(call, repository, reference, body).await,
+        Route::Referrers(repository, digest) => referrers::list(call, &repository, &digest).await,
     }
 }
 

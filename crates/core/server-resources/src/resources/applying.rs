@@ -15,7 +15,7 @@ use super::stamp::Stamp;
 use super::state::State;
 use super::undone::{self, ChangesSince};
 use super::writing::Writing;
-use super::{Client, Document, Error, Kind, Resources};
+use super::{Client, Document, Error, Kind, Resources, images};
 
 /// The entries of the history that are read at once. One can have a team with thousands of members.
 const PAGE: usize = 200;
@@ -31,6 +31,9 @@ const LINES_MAX: usize = 20;
 
 /// The first release that exports `only_fixed` and `hide_refused`.
 const EXPORTS_GUARD_SWITCHES: [u64; 2] = [0, 4];
+
+/// The first release that exports groups, hosts and immutable tags of images.
+const EXPORTS_IMAGE_SETTINGS: [u64; 2] = [0, 4];
 
 /// The first release that exports plugins.
 const EXPORTS_PLUGINS: [u64; 2] = [0, 4];
@@ -79,6 +82,9 @@ impl Resources {
         let stamp: Option<Stamp> = call.resources.stamp.as_deref().map(str::parse).transpose()?;
         let mut wanted = Document::all(call.resources);
         check_documents(&wanted)?;
+        if !stamp.as_ref().is_some_and(|stamp| stamp.is_since(EXPORTS_IMAGE_SETTINGS)) {
+            images::keep_later_settings(&mut wanted, &self.latest().await?.0);
+        }
         if call.prune && self.access.may_everywhere(client.principal(), Action::Administer).await {
             let mut unnamed = self.set_in_formats().await?;
             // A rule of the configuration may take the place of theirs, and the plan must say so.

@@ -300,6 +300,9 @@ impl<'a> Draft<'a> {
         if self.after.caches() != self.before.caches() {
             checks::among_caches(&self.after.caches(), &self.after.defined.caches)?;
         }
+        if self.has_edits_of(Kind::Repository) {
+            self.check_image_layout()?;
+        }
         for kind in Kind::ALL {
             let count = self.after.of_kind(kind).count();
             if count > kind.count_max() && count > self.before.of_kind(kind).count() {

@@ -66,13 +66,14 @@ impl Draft<'_> {
         self.refuse_guard_named_like_cache(name)
     }
 
-    /// It would cover none of the cache's images.
+    /// It would cover none of the images of the cache, or of the group.
     pub(super) fn refuse_guard_named_like_cache(&self, name: &str) -> Result<(), Error> {
         let state = self.view().state;
         let is_cache = || state.caches().iter().chain(&state.defined.caches).any(|cache| cache.name == name);
-        if state.guard(name).is_some() && is_cache() {
+        let is_group = || state.repository(name).is_some_and(|it| it.of_images().is_group());
+        if state.guard(name).is_some() && (is_cache() || is_group()) {
             return Err(Error::invalid(format!(
-                "the guard of a cache must be named {name}/**: remove the one named {name}"
+                "the guard of a cache or a group must be named {name}/**: remove the one named {name}"
             )));
         }
         Ok(())
@@ -121,8 +122,9 @@ impl Draft<'_> {
 
 fn formats(guard: &Guard) -> BTreeSet<&str> {
     let own = if let Reach::Format(format) = guard.scope().reach() { Some(format) } else { None };
-    let waived = guard.waivers.iter().map(|it| it.format.as_str()).filter(|format| *format != IMAGE);
-    guard.blocks.iter().map(|it| it.format.as_str()).chain(waived).chain(own).collect()
+    let waived = guard.waivers.iter().map(|it| it.format.as_str());
+    let named = guard.blocks.iter().map(|it| it.format.as_str()).chain(waived);
+    named.filter(|format| *format != IMAGE).chain(own).collect()
 }
 
 /// Leaves out the blocks and waivers that both have, or each change would record thousands.

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use gossamer_registry::clean_up::KeepRules;
+use gossamer_registry::immutable::ImmutableRules;
 use gossamer_server_api::api;
+use gossamer_settings::images::Layout;
 
 use super::repositories::is_of_format;
 use super::state::{Kind, Record, State};
@@ -22,6 +24,17 @@ impl InForce {
         Arc::clone(&self.0.guards)
     }
 
+    /// The groups, caches and hosts of images.
+    #[doc(hidden)]
+    pub fn layout(&self) -> Arc<Layout> {
+        Arc::clone(&self.0.layout)
+    }
+
+    #[doc(hidden)]
+    pub fn immutable(&self) -> Arc<ImmutableRules> {
+        Arc::clone(&self.0.immutable)
+    }
+
     /// The catalog's caches of images.
     pub fn caches(&self) -> Vec<api::RepositoryResource> {
         self.0.caches()
@@ -33,12 +46,13 @@ impl InForce {
         let mut rules = KeepRules {
             caches: caches.map(|cache| cache.name).collect(),
             forbids_deletes: self.0.defined.forbids_deletes,
+            immutable: self.immutable(),
             ..KeepRules::default()
         };
         for (name, repository) in self.0.repositories() {
             repository.keep.iter().for_each(|keep| rules.set(name, keep.clone()));
         }
-        if !rules.wide.is_empty() {
+        if !rules.wide.is_empty() || !rules.immutable.0.is_empty() {
             rules.teams = Arc::new(self.0.shares());
         }
         rules

@@ -84,7 +84,7 @@ impl Resources {
 }
 
 impl Draft<'_> {
-    /// The settings of a pattern or a team are only a rule.
+    /// The settings of a pattern or a team are only a rule and immutable tags.
     pub(super) fn put_wide_rule(
         &mut self,
         caller: &Caller<'_>,
@@ -95,12 +95,15 @@ impl Draft<'_> {
         self.require_wide_keeper(caller, name)?;
         self.check_revision(Kind::Repository, name, revision)?;
         let invalid = |reason| Error::invalid(reason).about(Kind::Repository, name);
-        if !wanted.readers.is_empty() || wanted.upstream.is_some() || !wanted.settings.is_empty() {
-            return Err(invalid("a pattern or a team has no setting but keep".to_owned()));
+        let has_others = wanted.settings.keys().any(|key| key != "immutable");
+        if !wanted.readers.is_empty() || wanted.upstream.is_some() || has_others {
+            return Err(invalid("a pattern or a team has no setting but keep and immutable".to_owned()));
         }
+        super::images::check(wanted).map_err(|error| error.about(Kind::Repository, name))?;
         wanted.keep.iter().try_for_each(|rule| rule.check(false)).map_err(invalid)?;
-        self.set(Kind::Repository, name, Repository::of_rule(wanted.keep.clone()).into_record());
-        self.grown.extend((!caller.is_administrator && wanted.keep.is_some()).then(|| name.to_owned()));
+        let record = Repository::of_rules(wanted).into_record();
+        self.grown.extend((!caller.is_administrator && record.is_some()).then(|| name.to_owned()));
+        self.set(Kind::Repository, name, record);
         Ok(())
     }
 
@@ -109,7 +112,9 @@ impl Draft<'_> {
         let state = self.view().state;
         match Kind::Repository.team(name, &state.shares()) {
             Some(team) => caller.require_owner(&team)?,
-            None => caller.require_administrator("set a clean-up for more than one team's repositories")?,
+            None => caller.require_administrator(
+                "set a clean-up or immutable tags for more than one team's repositories",
+            )?,
         }
         match Scope::of(name) {
             Scope::Team(team) if state.team(team).is_none() => Err(Error::unknown(Kind::Team, team)),

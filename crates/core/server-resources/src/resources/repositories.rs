@@ -10,6 +10,7 @@ use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_access::access::teams::TEAM;
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
+use gossamer_settings::images::ImageSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ use super::draft::{Caller, Draft};
 use super::state::{Kind, Record};
 use super::upstreams::{Upstream, is_only_url};
 use super::users::PRINCIPAL_BYTES_MAX;
-use super::{Document, Error, checks};
+use super::{Document, Error, checks, images};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
@@ -35,7 +36,7 @@ pub(super) struct Repository {
     readers: Vec<String>,
     pub(super) upstream: Option<Upstream>,
     pub(super) keep: Option<api::KeepRule>,
-    settings: BTreeMap<String, Value>,
+    pub(super) settings: BTreeMap<String, Value>,
 }
 
 /// What a caller may do in one repository.
@@ -66,8 +67,17 @@ pub fn repository_of_record(name: &str, record: &str) -> serde_json::Result<api:
 // === impl Repository ===
 
 impl Repository {
-    pub(super) fn of_rule(keep: Option<api::KeepRule>) -> Self {
-        Self { keep: keep.filter(|keep| *keep != api::KeepRule::default()), ..Self::default() }
+    /// With only what images, patterns and teams have in common.
+    pub(super) fn of_rules(wanted: &api::RepositoryResource) -> Self {
+        let keep = wanted.keep.clone().filter(|keep| *keep != api::KeepRule::default());
+        let mut settings = wanted.settings.clone();
+        ImageSettings::tidy(&mut settings);
+        Self { keep, settings, ..Self::default() }
+    }
+
+    /// They were checked when they were stored.
+    pub(super) fn of_images(&self) -> ImageSettings {
+        ImageSettings::read(&self.settings).unwrap_or_default()
     }
 
     pub(super) fn unset(name: &str) -> Document {
@@ -81,7 +91,7 @@ impl Repository {
 
     /// The rule that lets its readers pull.
     pub(super) fn for_access(&self, name: &str) -> Option<Rule> {
-        let has_parts = is_of_format(name) || self.upstream.is_some();
+        let has_parts = is_of_format(name) || self.upstream.is_some() || self.of_images().is_group();
         let pattern = if has_parts { format!("{name}/**") } else { name.to_owned() };
         let mut rule = Rule::default();
         rule.principals.clone_from(&self.readers);
@@ -130,9 +140,11 @@ impl Draft<'_> {
         if is_of_format(name) {
             repository.upstream = repository.upstream.filter(Upstream::is_needed);
         } else {
-            check_for_images(wanted)?;
-            repository.keep = wanted.keep.clone().filter(|keep| *keep != api::KeepRule::default());
-            repository.settings.clone_from(&wanted.settings);
+            let Repository { keep, settings, .. } = Repository::of_rules(wanted);
+            repository = Repository { keep, settings, ..repository };
+            let mut tidied = wanted.clone();
+            tidied.settings.clone_from(&repository.settings);
+            check_for_images(&tidied)?;
         }
         self.require_rights(caller, name, &present, &repository)?;
         if repository.readers != present.readers {
@@ -256,6 +268,7 @@ impl Draft<'_> {
         if !is_of_format(name) && (present.upstream.is_some() || wanted.upstream.is_some()) {
             caller.require_administrator("change a cache of images")?;
         }
+        self.require_image_rights(caller, name, [&present.of_images(), &wanted.of_images()])?;
         if let Some(Upstream { origin, allow, .. }) = &wanted.upstream {
             let same = present.upstream.as_ref().filter(|present| present.origin == *origin);
             if !allow.iter().all(|network| same.is_some_and(|same| same.allow.contains(network))) {
@@ -284,10 +297,16 @@ fn team_of_reader(reader: &str) -> Option<&str> {
 }
 
 fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {
+    let is_group = images::check(wanted)?.is_group();
     if wanted.upstream.is_some() {
         checks::cache(wanted)?;
-    } else if let Some(key) = wanted.settings.keys().next() {
-        return Err(Error::invalid(format!("images without an upstream have no setting {key:.80}")));
+    } else if let Some(key) = wanted.settings.keys().find(|key| !ImageSettings::KEYS.contains(&key.as_str()))
+    {
+        let advice = if is_group { ": give it to the cache that the group includes" } else { "" };
+        return Err(Error::invalid(format!("images without an upstream have no setting {key:.80}{advice}")));
+    }
+    if is_group && wanted.keep.as_ref().is_some_and(|keep| *keep != api::KeepRule::default()) {
+        return Err(Error::invalid("a group stores no images: give its members a clean-up"));
     }
     wanted.keep.as_ref().map_or(Ok(()), |rule| rule.check(wanted.upstream.is_some()).map_err(Error::Invalid))
 }

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_guards::{Guard, GuardSet, Scope};
+use gossamer_registry::immutable::ImmutableRules;
 use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares};
 use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::teams::Teams;
 use gossamer_server_api::api;
+use gossamer_settings::images::Layout;
 
 use super::defaults;
 use super::plugins::Plugin;
@@ -61,6 +63,8 @@ pub(super) struct State {
     pub(super) keys: Keyring,
     pub(super) defined: Arc<Defined>,
     pub(super) guards: Arc<GuardSet>,
+    pub(super) layout: Arc<Layout>,
+    pub(super) immutable: Arc<ImmutableRules>,
 }
 
 /// What the core's configuration defines for as long as it runs, without secrets.

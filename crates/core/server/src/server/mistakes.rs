@@ -86,6 +86,18 @@ impl Setup {
                 self.metrics_listen.is_some_and(|metrics| collide(metrics, http) || collide(metrics, mesh)),
                 "metrics_listen needs a port of its own",
             ),
+            (
+                self.also_listen.iter().enumerate().any(|(position, address)| {
+                    let mut others = self
+                        .also_listen
+                        .iter()
+                        .take(position)
+                        .chain(&self.metrics_listen)
+                        .chain([&http, &mesh]);
+                    others.any(|other| collide(*address, *other))
+                }),
+                "each address of also_listen needs a port of its own",
+            ),
             (settings.certificate_seconds == 0, "certificate_seconds must be more than 0"),
             (settings.connections.open_max == 0, "connections.open_max = 0 accepts no connection"),
             (

@@ -28,6 +28,7 @@ pub struct Setup {
     pub(super) settings: Settings,
     /// The three addresses to listen on, resolved.
     pub(super) listen: Addresses,
+    pub(super) also_listen: Vec<SocketAddr>,
     pub(super) metrics_listen: Option<SocketAddr>,
     pub(super) root: Option<SuppliedRoot>,
     pub(super) administrators: Option<Administrators>,
@@ -86,6 +87,7 @@ impl Setup {
         Self {
             settings,
             listen,
+            also_listen: Vec::new(),
             metrics_listen: None,
             root: None,
             administrators: None,
@@ -115,14 +117,15 @@ impl Setup {
         let workloads = settings.join.workloads().open()?;
         let upstreams = cache::open(&settings.caches)?;
         let metrics_listen = settings.metrics_listen.as_ref().map(resolve).transpose()?;
-        Ok(Self { settings, listen, metrics_listen, root, administrators, workloads, upstreams })
+        let also_listen = settings.also_listen.iter().map(resolve).collect::<Result<_, _>>()?;
+        Ok(Self { settings, listen, also_listen, metrics_listen, root, administrators, workloads, upstreams })
     }
 
     /// Reads every other file that a start would, and compiles the policies. Writes nothing, listens nowhere and
     /// contacts no service. Returns warnings.
     pub async fn check(&self) -> Result<Vec<String>, StartError> {
         let settings = &self.settings;
-        settings.access.check(self.listen.http)?;
+        self.check_access()?;
         settings.tls.open()?;
         settings.lifetimes()?;
         settings.cluster.tuning.check().map_err(gossamer_cluster::StartError::from)?;
@@ -134,6 +137,14 @@ impl Setup {
         let access = Reloadable::read(settings, &policies)?.rules.mistakes;
         let retention = &settings.registry.collection;
         Ok([access, retention.warnings(), retention.notes(), self.warnings(), self.doubts()].concat())
+    }
+
+    /// Each address for clients must be one at which these settings are safe.
+    pub(super) fn check_access(&self) -> Result<(), StartError> {
+        for address in self.also_listen.iter().chain([&self.listen.http]) {
+            self.settings.access.check(*address)?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn adopt_catalog(self) -> Result<String, StartError> {

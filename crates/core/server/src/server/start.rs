@@ -48,7 +48,7 @@ impl Setup {
     ) -> Result<Server, StartError> {
         let settings = &self.settings;
         let listen = self.listen;
-        settings.access.check(listen.http)?;
+        self.check_access()?;
         let in_force = InForce::at_start(settings);
         let certificate = ServedCertificate::open(&settings.tls)?;
         for warning in self.warnings() {
@@ -72,7 +72,11 @@ impl Setup {
         let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
             .await
             .transpose()?;
-        serve(LocalState::open(self, registry, in_force).await?, listen, certificate, metrics).await
+        let mut further = Vec::new();
+        for address in &self.also_listen {
+            further.push(bind(settings, *address).await?.behind(settings.proxies()));
+        }
+        serve(LocalState::open(self, registry, in_force).await?, listen, certificate, metrics, further).await
     }
 }
 
@@ -82,6 +86,7 @@ async fn serve(
     listen: Addresses,
     certificate: Option<ServedCertificate>,
     metrics: Option<Listener>,
+    further: Vec<Listener>,
 ) -> Result<Server, StartError> {
     let background = Background::new();
     let public_kind = watch_certificate(certificate.clone(), &background);
@@ -115,6 +120,13 @@ async fn serve(
     // Plugins need the registry to finish the requests of clients, so their listener closes after those.
     let clients = TaskTracker::new();
     let answered = CancellationToken::new();
+    // A reload must be safe at the address that most clients reach.
+    let exposed = further.iter().map(Listener::address).find(|address| !address.ip().is_loopback());
+    for listener in further {
+        info!(address = %listener.address(), "Also serving clients");
+        let router = for_clients.clone().layer(axum::Extension(http::FurtherPort(listener.address().port())));
+        clients.spawn(listener.serve(public_kind.clone(), router, clients.clone(), accepting.clone()));
+    }
     clients.spawn(public.serve(public_kind, for_clients, clients.clone(), accepting.clone()));
     clients.close();
     connections.spawn(mesh.serve(mesh_kind, for_nodes, connections.clone(), answered.clone()));
@@ -141,7 +153,7 @@ async fn serve(
         connections,
         background,
         pace: Pace::of(&local.settings),
-        reloader: Reloader::new(local, subsystems.admission, listen.http),
+        reloader: Reloader::new(local, subsystems.admission, exposed.unwrap_or(listen.http)),
         _admin: admin,
         _health: health,
     })
@@ -164,7 +176,9 @@ fn start_subsystems(local: &mut LocalState, state: &AppState, background: &Backg
     let caches = local.caches.get_or_init(|| LiveCaches::new(running, &local.resources)).clone();
     background.run(caches.clone().follow());
     let resources = Arc::clone(&local.resources);
-    let guards = Arc::new(state.gateway.guards(move || resources.in_force().guards()));
+    let guards = state.gateway.guards(move || resources.in_force().guards());
+    let resources = Arc::clone(&local.resources);
+    let guards = Arc::new(guards.with_layout(move || resources.in_force().layout()));
     background.run(Arc::clone(&guards).follow());
     let admission =
         Admission::new(local.admission.take(), guards, &state.gateway.policies, &state.gateway.decisions);

@@ -71,12 +71,17 @@ impl Exchange {
 
     /// A new exchange that knows only what a download has told of its file's time.
     pub(super) fn after(file: &File, received: Option<&Received>) -> Self {
-        let mut exchange = Self::default();
         // Some servers state the time only for HEAD.
-        if let Some(received) = received.filter(|received| received.last_modified.is_some()) {
-            exchange.heads.insert(escape::path(&file.name).to_string(), Answer::head(received.last_modified));
+        match received.and_then(|received| received.last_modified) {
+            Some(time) => Self::default().with_head(file, Some(time)),
+            None => Self::default(),
         }
-        exchange
+    }
+
+    /// Knows that the file exists.
+    pub(super) fn with_head(mut self, file: &File, last_modified: Option<OffsetDateTime>) -> Self {
+        self.heads.insert(escape::path(&file.name).to_string(), Answer::head(last_modified));
+        self
     }
 
     pub(super) fn closed(self) -> Self {

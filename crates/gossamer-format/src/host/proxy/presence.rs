@@ -139,7 +139,7 @@ impl Remote {
         Ok(versions.filter(|version| !version.is_empty()).collect())
     }
 
-    fn index_of(&self, download: &Download) -> Option<IndexName> {
+    pub(super) fn index_of(&self, download: &Download) -> Option<IndexName> {
         let (Source::Index(name) | Source::Path { index: Some(name) }) = &download.source else {
             return None;
         };

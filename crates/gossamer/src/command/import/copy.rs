@@ -30,6 +30,8 @@ pub(super) struct Copier<'a> {
     place: (String, String),
     pub(super) target: &'a Api,
     pub(super) overwrite: bool,
+    /// When the tag was pushed, if the source's list says that.
+    pub(super) pushed: Option<OffsetDateTime>,
     /// The repository into which a manifest was last copied.
     pub(super) changed: Cell<Option<String>>,
 }
@@ -82,7 +84,7 @@ impl<'a> Copier<'a> {
         target: &'a Api,
         overwrite: bool,
     ) -> Self {
-        Self { source, place, target, overwrite, changed: Cell::default() }
+        Self { source, place, target, overwrite, pushed: None, changed: Cell::default() }
     }
 
     /// The source's path for something of a repository.
@@ -124,10 +126,27 @@ impl<'a> Copier<'a> {
                 Outcome::Kept | Outcome::Copied => {}
             }
         }
-        let fetched = self.fetch(repository, tag).await?;
+        let mut fetched = self.fetch(repository, tag).await?;
+        fetched.pushed = self.pushed.or(fetched.pushed);
         let there = fetched.digest;
         walk.copy(fetched, Some((tag, here)), 0).await?;
         walk.related(tag).await.map(|()| (Outcome::Copied, there))
+    }
+
+    /// Copies one manifest that a proxy has stored into a cache, with the blobs that the proxy can supply. Its
+    /// platforms are left alone: the proxy lists those that it has.
+    pub(super) async fn cached(&self, repository: &str, reference: &str) -> anyhow::Result<Outcome> {
+        let Fetched { digest, content, manifest, .. } = self.fetch(repository, reference).await?;
+        for blob in manifest.config().into_iter().chain(manifest.layers()) {
+            found(self.blob(repository, repository, blob).await)?;
+        }
+        let is_here =
+            async |reference: &str| anyhow::Ok(self.digest_here(repository, reference).await?.is_some());
+        if is_here(reference).await? && is_here(&digest.to_string()).await? {
+            return Ok(Outcome::Present);
+        }
+        self.put(repository, (reference, None), manifest.media_type().as_str(), content).await?;
+        Ok(Outcome::Copied)
     }
 
     /// What happens to a tag that both have.

@@ -4,17 +4,24 @@
 //! size of the source.
 
 mod artifactory;
+mod caches;
 mod cargo;
+mod comparison;
 mod inventory;
+mod listing;
 mod nexus;
 mod npm;
 mod outcome;
+mod paths;
 mod plan;
 mod python;
 mod settings;
 mod source;
 mod trees;
 mod upload;
+mod verdaccio;
+
+use std::collections::BTreeMap;
 
 use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, stream};
@@ -28,7 +35,10 @@ use inventory::Inventory;
 use outcome::Tally;
 use plan::{Format, Repository, Role};
 use source::Source;
-use upload::Uploader;
+use upload::{Pass, Uploader};
+
+/// By the names of their repositories at the source.
+type Inventories = BTreeMap<String, Inventory>;
 
 /// One run of the command.
 struct Importer<'a> {
@@ -42,35 +52,27 @@ pub(super) async fn run(kind: SourceKind, options: &Import, api: &Api, output: O
     let mut importer = Importer { kind, source: Source::open(options)?, options, api };
     let mut plan = importer.repositories().await?;
     let mut tally = Tally::default();
-    let is_excluded = |it: &mut Repository| {
-        options.into.is_none() && inventory::is_excluded(&options.exclude, &it.source_name)
-    };
-    tally
-        .warnings
-        .extend(plan.extract_if(.., is_excluded).map(|it| format!("{} is excluded", it.source_name)));
-    let mut inventories = Vec::new();
+    let is_excluded = |name: &str| options.into.is_none() && inventory::is_excluded(&options.exclude, name);
+    let excluded = plan::exclude(&mut plan, is_excluded);
+    tally.warnings.extend(excluded.iter().map(|it| format!("{} is excluded", it.source_name)));
+    let mut inventories = Inventories::new();
     for repository in &mut plan {
         let prepared = importer.prepare(repository).await;
-        let mut inventory = tally.check(repository, prepared).flatten();
-        for error in inventory.iter_mut().flat_map(|it| it.failures.drain(..)) {
-            tally.fail(repository, &error);
-        }
-        inventories.push(inventory);
+        let Some(mut inventory) = tally.check(repository, prepared).flatten() else { continue };
+        inventory.failures.drain(..).for_each(|error| tally.fail(repository, &error));
+        tally.warnings.append(&mut inventory.warnings);
+        inventories.insert(repository.source_name.clone(), inventory);
     }
     if output == Output::Text {
         outcome::print_plan(&plan);
     }
-    if !options.dry_run {
-        // Members come before their groups.
-        for (repository, inventory) in plan.iter().zip(inventories) {
-            let brought = match inventory {
-                Some(inventory) => importer.copy_until_still(repository, inventory, &mut tally).await,
-                None if tally.has_failed(repository) => continue,
-                None => settings::bring(api, repository, &plan, &mut tally).await,
-            };
-            tally.check(repository, brought);
-        }
+    // Members come before their groups.
+    for repository in plan.iter().filter(|_| !options.dry_run) {
+        let inventory = inventories.get_mut(&repository.source_name);
+        let brought = importer.bring(repository, inventory, &plan, &mut tally).await;
+        tally.check(repository, brought);
     }
+    Box::pin(comparison::run(&importer, &plan, inventories, &mut tally)).await;
     tally.end(&plan, options, output)
 }
 
@@ -111,10 +113,11 @@ impl Importer<'_> {
         Ok(vec![repository])
     }
 
-    /// Lists a hosted repository, and refuses what cannot be brought.
+    /// Lists what is to be copied of a repository, and refuses what cannot be brought.
     async fn prepare(&self, repository: &mut Repository) -> anyhow::Result<Option<Inventory>> {
-        let inventory =
-            if matches!(repository.role, Role::Hosted) { Some(self.list(repository).await?) } else { None };
+        let is_hosted = matches!(repository.role, Role::Hosted);
+        let has_cache = repository.is_proxy() && self.options.with_caches && repository.check().is_ok();
+        let inventory = if is_hosted || has_cache { Some(self.list(repository).await?) } else { None };
         repository.files = inventory.as_ref().map(Inventory::count);
         if repository.format.is_none() && repository.files == Some(0) {
             repository.notes.push("it is empty, and its format is unknown here".to_owned());
@@ -125,7 +128,12 @@ impl Importer<'_> {
         if let (SourceKind::Maven, Some(inventory)) = (self.kind, &inventory) {
             trees::check_maven_root(&self.source, inventory).await?;
         }
-        if repository.files > Some(0) {
+        if has_cache && repository.format == Some(Format::Apt) {
+            repository
+                .notes
+                .push("its signed indexes: apt finds the stored packages only by the upstream's".to_owned());
+        }
+        if is_hosted && repository.files > Some(0) {
             settings::check_target(self.api, repository).await?;
         }
         if self.options.dry_run {
@@ -134,72 +142,92 @@ impl Importer<'_> {
         Ok(inventory)
     }
 
-    async fn list(&self, repository: &Repository) -> anyhow::Result<Inventory> {
-        let Self { source, options, .. } = self;
-        let mut inventory = Inventory::new(repository, &options.exclude)?;
-        let names = &options.repositories;
-        match self.kind {
-            _ if repository.format == Some(Format::Images) => {
-                trees::list_images(source, repository, &mut inventory).await?
-            }
-            SourceKind::Nexus => nexus::list(source, repository, &mut inventory).await?,
-            SourceKind::Artifactory => artifactory::list(source, repository, &mut inventory).await?,
-            SourceKind::Npm if !source.is_directory() => npm::list(source, names, &mut inventory).await?,
-            SourceKind::Pypi if !source.is_directory() => python::list(source, names, &mut inventory).await?,
-            SourceKind::Npm | SourceKind::Pypi | SourceKind::Maven => {
-                trees::list(source, names, &mut inventory).await?
-            }
+    async fn bring(
+        &self,
+        repository: &Repository,
+        inventory: Option<&mut Inventory>,
+        plan: &[Repository],
+        tally: &mut Tally,
+    ) -> anyhow::Result<()> {
+        if inventory.is_none() && tally.has_failed(repository) {
+            return Ok(());
         }
-        let is_wrong = options.into.is_some() && inventory.count() == 0 && inventory.failures.is_empty();
-        ensure!(!is_wrong, "it lists no package: check the URL and the login, or name the packages after it");
-        inventory.finish()?;
-        Ok(inventory)
+        settings::bring(self.api, repository, plan, tally).await?;
+        match inventory {
+            // Builds go on filling it, so one list must do.
+            Some(inventory) if repository.is_proxy() => {
+                settings::keep_deleted_tags(self.api, repository, tally).await?;
+                self.copy(repository, inventory, Pass::Copy, tally).await?;
+                self.check(repository, inventory, tally).await
+            }
+            Some(inventory) => self.copy_until_still(repository, inventory, tally).await,
+            None => Ok(()),
+        }
     }
 
     /// Only a second list that is the same shows that all is here.
     async fn copy_until_still(
         &self,
         repository: &Repository,
-        mut inventory: Inventory,
+        inventory: &mut Inventory,
         tally: &mut Tally,
     ) -> anyhow::Result<()> {
         let before = tally.handled();
         for _ in 0..PASSES_MAX {
             inventory.failures.drain(..).for_each(|error| tally.fail(repository, &error));
-            self.copy(repository, &inventory, tally).await?;
+            self.copy(repository, inventory, Pass::Copy, tally).await?;
             if tally.has_failed(repository) {
                 return Ok(());
             }
             let again = self.list(repository).await?;
-            if again.is_like(&inventory) {
+            if again.is_like(inventory) {
                 tally.count_once(before + inventory.count());
-                return Ok(());
+                return self.check(repository, inventory, tally).await;
             }
-            inventory = again;
+            *inventory = again;
         }
         anyhow::bail!("it differs after each pass: stop the uploads to it, and run the command again")
+    }
+
+    /// Looks for each file that the source lists. What has failed is known to be missing.
+    async fn check(
+        &self,
+        repository: &Repository,
+        inventory: &Inventory,
+        tally: &mut Tally,
+    ) -> anyhow::Result<()> {
+        if tally.has_failed(repository) {
+            return Ok(());
+        }
+        self.copy(repository, inventory, Pass::Check, tally).await
     }
 
     async fn copy(
         &self,
         repository: &Repository,
         inventory: &Inventory,
+        pass: Pass,
         tally: &mut Tally,
     ) -> anyhow::Result<()> {
         if inventory.count() == 0 {
             return Ok(());
         }
-        eprintln!("{}: {} files or tags", repository.target(), inventory.count());
-        let uploader = Uploader::new(&self.source, repository, self.api, self.options.overwrite);
+        if pass == Pass::Copy {
+            eprintln!("{}: {} files or tags", repository.target(), inventory.count());
+        }
+        let uploader = Uploader::new(self, repository, pass);
         let show = stages::show();
-        let mut progress = Progress { stage: "import", done: 0, total: inventory.count() };
+        let stage = if pass == Pass::Copy { "import" } else { "recheck" };
+        let mut progress = Progress { stage, done: 0, total: inventory.count() };
         let copies = stream::iter(inventory.read()?).map(async |asset| {
             let asset = asset?;
             anyhow::Ok((uploader.copy(&asset).await, asset.path))
         });
         let mut copies = copies.buffer_unordered(self.options.jobs.into());
         while let Some((outcome, path)) = copies.next().await.transpose()? {
-            tally.add(repository, &path, outcome)?;
+            if pass == Pass::Copy || outcome.is_err() {
+                tally.add(repository, &path, outcome)?;
+            }
             progress.done += 1;
             show(progress);
         }

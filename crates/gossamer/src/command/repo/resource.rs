@@ -7,13 +7,14 @@ use gossamer_server::api::TriedUpstream;
 use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
 
+use super::images;
 use super::settings::{changed, changed_list, find_resource};
 use super::writing::{self, Intent, Written};
 use crate::api::Api;
 use crate::cli::RepoSet;
 use crate::command::resource::Fields;
 use crate::exit::Failure;
-use crate::{duration, print};
+use crate::print;
 
 /// The keys of an upstream that a new login replaces.
 const LOGIN: [&str; 2] = ["username", "bearer"];
@@ -28,7 +29,7 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
         let mut settings = if name.starts_with("artifacts/") {
             changed(&json!(fields), change)?
         } else {
-            changed_for_cache(fields, change)?
+            images::changed(fields, change)?
         };
         // The core keeps the URL that a mirror has here, unless `upstream` replaces or removes it.
         settings.remove("upstream");
@@ -123,17 +124,6 @@ fn changed_upstream(
     Ok(Some(upstream))
 }
 
-fn changed_for_cache(stored: &Fields, change: &RepoSet) -> anyhow::Result<Fields> {
-    let stored = stored.get("settings").filter(|_| !change.no_upstream);
-    let mut settings = stored.and_then(Value::as_object).cloned().unwrap_or_default();
-    if let Some(given) = &change.refresh {
-        let seconds = if given == "0" { 0 } else { duration::seconds(given)? };
-        settings.insert("tag_seconds".to_owned(), seconds.into());
-    }
-    let typed = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| text.into());
-    super::settings::changed_options(settings, change, typed)
-}
-
 /// A failure is a warning, because an upstream may be set while it is down. None if it cannot be tried.
 pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
     let request = api.request(Method::POST, "/api/v1/try-upstream").json(&json!({ "repository": name }));
@@ -169,11 +159,17 @@ pub(super) async fn cache_above(api: &Api, name: &str) -> anyhow::Result<Option<
     Ok(None)
 }
 
-/// The settings of a cache of images are the only ones that reach other names. These rows say so, at both ends.
+/// Whether these settings of images are those of a cache or a group.
+pub(in crate::command) fn is_prefix(resource: &Fields) -> bool {
+    resource.contains_key("upstream")
+        || resource.get("settings").is_some_and(|it| it.get("includes").is_some())
+}
+
+/// The settings of a cache or a group of images are the only ones that reach other names. These rows say so, at both ends.
 pub(super) fn reach(resource: &Fields, cache_above: Option<&Value>) -> Fields {
     let mut rows = Fields::new();
     let name = resource.get("name").and_then(Value::as_str).unwrap_or_default();
-    if resource.contains_key("upstream") && !name.starts_with("artifacts/") {
+    if is_prefix(resource) && !name.starts_with("artifacts/") {
         rows.insert("covers".to_owned(), format!("{name}/**").into());
     }
     for (key, row) in [("name", "cache"), ("readers", "cache_readers"), ("keep", "cache_keep")] {

@@ -5,7 +5,7 @@ use gossamer_guards::Guard;
 use serde_json::{Map, Value, json};
 
 use super::writing::Written;
-use super::{members, resource};
+use super::{images, members, resource};
 use crate::api::Api;
 use crate::cli::{Output, RepoSet};
 use crate::command::answer::items;
@@ -20,15 +20,22 @@ type Settings = Map<String, Value>;
 
 pub(super) async fn show(api: &Api, given: &str, output: Output) -> anyhow::Result<()> {
     if given.contains('*') {
-        return guard::print(&guard::read(api, &guard::name_of(api, given).await?).await?, output);
+        let name = guard::name_of(api, given).await?;
+        let resource = find_resource(api, &name).await?.filter(|it| it.contains_key("settings"));
+        if resource.is_none() {
+            return guard::print(&guard::read(api, &name).await?, output);
+        }
+        // An owner sees a pattern's immutable tags, but not its guard.
+        let guard = guard::read(api, &name).await.ok().filter(|it| it.revision.as_deref() != Some("0"));
+        return print_answer(json!({}), resource, guard.as_slice(), output);
     } else if names::is_image(api, given).await? {
         let resource: Settings =
             Resource::new(api, "repository", given.trim_matches('/')).read().await?.typed;
         if !resource::is_stored(&resource) && !resource.contains_key("upstream") {
             names::warn_if_absent(api, given.trim_matches('/')).await;
         }
-        // The guards of a cache are those of any image in it.
-        let below = if resource.contains_key("upstream") { "/0" } else { "" };
+        // The guards of a cache or a group are those of any image in it.
+        let below = if resource::is_prefix(&resource) { "/0" } else { "" };
         let guards = guard::covering(api, &format!("{}{below}", given.trim_matches('/'))).await?;
         let cache = resource::cache_above(api, given.trim_matches('/')).await?;
         let answer = cache.map_or(json!({}), |cache| json!({ "cache": cache }));
@@ -55,13 +62,17 @@ pub(super) async fn set(api: &Api, change: &RepoSet, output: Output) -> anyhow::
 /// The guard comes first, so that a new upstream is never without it.
 async fn save(api: &Api, change: &RepoSet, output: Output) -> anyhow::Result<()> {
     let is_pattern = change.repository.contains('*');
-    ensure!(!is_pattern || change.is_empty(), "a pattern can have only a guard, such as --refuse");
+    ensure!(
+        !is_pattern || change.suits_pattern(),
+        "a pattern can have only a guard, such as --refuse, and --immutable"
+    );
+    images::refuse_own_address(&api.address().parse()?, change)?;
     if change.guard.is_empty() {
         return set_others(api, change, &[], output).await;
     }
     let mut name = guard::name_of(api, &change.repository).await?;
-    let becomes_cache = change.upstream.is_some() && !name.starts_with("artifacts/") && !name.contains('*');
-    if becomes_cache {
+    let gets_source = change.upstream.is_some() || !change.include.is_empty();
+    if gets_source && !name.starts_with("artifacts/") && !name.contains('*') {
         name += "/**";
     }
     let guard = guard::set(api, &name, &change.guard, change.remove).await?;
@@ -95,7 +106,7 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
         !change.is_empty(),
         "name a setting to change, such as --upstream URL; `gossamer repo show` shows them"
     );
-    let is_image = !change.is_about_packages() && names::is_image(api, &change.repository).await?;
+    let is_image = is_for_images(api, change).await?;
     let of_format = (!is_image).then(|| Managed::parse(api, &change.repository)).transpose()?;
     let name = of_format.as_ref().map_or(change.repository.trim_matches('/'), |it| &it.name);
     let Written { resource, warnings } = resource::set(api, name, change).await?;
@@ -111,7 +122,8 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
     {
         fields.insert("warnings".to_owned(), warnings.into());
     }
-    let is_offline = answer.pointer("/settings/offline") == Some(&json!(true));
+    let is_offline =
+        [&answer, &json!(resource)].iter().any(|it| it.pointer("/settings/offline") == Some(&json!(true)));
     if (change.upstream.is_some() || change.access.is_about_upstream())
         && !is_offline
         && let Some(tried) = resource::try_upstream(api, name).await
@@ -122,7 +134,20 @@ async fn set_others(api: &Api, change: &RepoSet, guards: &[Guard], output: Outpu
     if is_image && change.upstream.is_some() {
         eprintln!("{name} is a cache for images: pull {name}/IMAGE.");
     }
+    images::advise_on_hosts(name, change);
     print_answer(answer, resource, guards, output)
+}
+
+async fn is_for_images(api: &Api, change: &RepoSet) -> anyhow::Result<bool> {
+    let given = change.repository.as_str();
+    if given.contains('*') {
+        let is_of_format = guard::name_of(api, given).await?.starts_with("artifacts/");
+        ensure!(!is_of_format, "{given} names repositories of a format, and only images have --immutable");
+        return Ok(true);
+    } else if change.is_about_packages() {
+        return Ok(names::resolve(api, given).await?.plugin().is_none());
+    }
+    names::is_image(api, given).await
 }
 
 /// None at an older core, and for a user who may only read what the format keeps.

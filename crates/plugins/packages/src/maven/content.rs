@@ -5,7 +5,7 @@ use std::fs;
 use gossamer_format::{Content, Error, Facts, File, Kind, Result, Upload, archive, json, xml};
 use serde_json::json;
 
-use super::layout::{Artifact, CHECKSUMS};
+use super::layout::{Artifact, CHECKSUMS, sbt_plugin};
 use super::{metadata, version};
 
 pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload> {
@@ -17,13 +17,15 @@ pub(super) fn inspect(artifact: &Artifact, body: &mut fs::File) -> Result<Upload
             let pom = xml::parse(&xml::decode(body)?, "project")?;
             let inherited = |own, parent| pom.text(if pom.text(own).is_empty() { parent } else { own });
             let group = inherited("groupId", "parent/groupId");
-            check_name(&file, [group, pom.text("artifactId"), inherited("version", "parent/version")])?;
+            let is_of_sbt = sbt_plugin(directory.artifact_id) == Some(pom.text("artifactId"));
+            let artifact_id = if is_of_sbt { directory.artifact_id } else { pom.text("artifactId") };
+            check_name(&file, [group, artifact_id, inherited("version", "parent/version")])?;
             let main = match pom.text("packaging") {
                 "" | "bundle" | "maven-plugin" => "jar",
                 known @ ("jar" | "war" | "ear" | "aar") => known,
                 _ => "pom",
             };
-            let main = directory.file_name(&file.version, &format!(".{main}"));
+            let main = format!("{}{main}", artifact.path.strip_suffix("pom").unwrap_or(artifact.path));
             let dependencies = Facts::shortened(pom.children("dependencies").iter().map(coordinates));
             file.facts = Facts::new(
                 &json!({ "main_file": main, "dependencies": dependencies, "listed_when_whole": true }),

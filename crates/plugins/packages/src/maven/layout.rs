@@ -69,7 +69,8 @@ impl<'a> Artifact<'a> {
         let mut parts = path.rsplitn(3, '/');
         let (name, base) = (parts.next().filter(|name| is_segment(name))?, parts.next()?);
         let directory = Directory::new(parts.next().filter(|path| path.contains('/'))?, Some(base))?;
-        let rest = name.strip_prefix(directory.artifact_id)?.strip_prefix('-')?;
+        let after = |stem: &str| name.strip_prefix(stem)?.strip_prefix('-');
+        let rest = after(directory.artifact_id).or_else(|| after(sbt_plugin(directory.artifact_id)?))?;
         let build = base.strip_suffix(SNAPSHOT).and_then(|stem| rest.strip_prefix(stem));
         let fits =
             |suffix: &&str| rest.strip_suffix(suffix).is_some_and(|version| version::base(version) == base);
@@ -91,6 +92,15 @@ impl<'a> Artifact<'a> {
         file.group = version::retention_group(self.directory.version.unwrap_or(self.version));
         file
     }
+}
+
+/// The name of a plugin of sbt, from `NAME_SCALA_SBT`. Before sbt 1.9 its files and its POM had only that.
+pub(super) fn sbt_plugin(artifact_id: &str) -> Option<&str> {
+    let is_version =
+        |text: &str| text.starts_with(|first: char| first.is_ascii_digit()) && text.contains('.');
+    let (rest, sbt) = artifact_id.rsplit_once('_')?;
+    let (name, scala) = rest.rsplit_once('_')?;
+    (is_version(scala) && is_version(sbt) && !name.is_empty()).then_some(name)
 }
 
 /// The path that a checksum file is about, and its algorithm.

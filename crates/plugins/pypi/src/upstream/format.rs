@@ -26,7 +26,7 @@ const ZIP_END: &[u8] = b"PK\x05\x06";
 const ZIP_END_BYTES_MAX: u64 = 22 + 0xffff;
 
 /// A file's facts are its entry on the page. Its metadata is a file of its own, without facts.
-pub(super) struct Simple;
+pub(crate) struct Simple;
 
 impl Format for Simple {
     fn describe(&self) -> Description {
@@ -35,8 +35,10 @@ impl Format for Simple {
         description
     }
 
-    fn route(&self, _: &Request) -> Result<Target> {
-        Err(Error::unsupported("route"))
+    /// Only for an import, which has the name of a distribution.
+    fn route(&self, request: &Request) -> Result<Target> {
+        let (project, _) = crate::import::identify(&request.path).map_err(Error::invalid)?;
+        Ok(Target::File(super::download(&project, &request.path)))
     }
 
     fn inspect(&self, _: &Request, _: &mut fs::File) -> Result<Upload> {

@@ -48,9 +48,12 @@ impl Registry {
                 let is_meant = |rule: Option<(&str, _)>| rule.is_some_and(|(holder, _)| holder == name);
                 if repository.plugin().is_some() {
                     let whole = owner_key(&repository);
-                    cleaned
-                        .of_formats
-                        .extend(is_meant(run.keep_rules.inherited(whole)).then(|| whole.to_owned()));
+                    if is_meant(run.keep_rules.inherited(whole)) {
+                        cleaned.of_formats.insert(whole.to_owned());
+                        if !is_dry_run {
+                            self.set_aside_unreferenced(&repository).await?;
+                        }
+                    }
                 } else if repository.as_str() == name || is_meant(run.keep_rules.of(&repository)) {
                     run.clean_up(&repository, is_dry_run, &mut cleaned).await?;
                 }
@@ -92,7 +95,8 @@ impl Run<'_> {
                 .filter(|_| removes_untagged)
                 .map(|period| period.seconds()),
         });
-        let mut rules = Rules { policy: self.policy_for(repository), own };
+        let immutable = self.keep_rules.immutable_in(repository);
+        let mut rules = Rules { policy: self.policy_for(repository), own, immutable };
         if let Some(own) = rules.own.clone()
             && let Some(source) = self.registry.inner.rule_source.get()
         {
@@ -132,10 +136,12 @@ impl Run<'_> {
     /// A collection can take long. Where the rule has changed since it began, it removes no tags.
     pub(super) async fn latest_rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
         let mut rules = self.rules_for(repository).await?;
-        if rules.apply_to(repository)
-            && self.registry.keep_rules().await?.of(repository) != self.keep_rules.of(repository)
-        {
-            rules.own = Some(OwnRule::default());
+        if rules.apply_to(repository) {
+            let latest = self.registry.keep_rules().await?;
+            rules.immutable = latest.immutable_in(repository);
+            if latest.of(repository) != self.keep_rules.of(repository) {
+                rules.own = Some(OwnRule::default());
+            }
         }
         Ok(rules)
     }

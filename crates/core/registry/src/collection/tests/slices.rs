@@ -24,7 +24,7 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
     pass().await;
 
     let (catalog, stamp) = (&fixture.registry.inner.catalog, stamp());
-    let rules = crate::retention::Rules { policy, own: None };
+    let rules = crate::retention::Rules { policy, own: None, immutable: Default::default() };
     let remove_slice = async |expiry| {
         let expire = Expire { repository: name("a"), expiry, rules: rules.clone(), stamp: stamp.clone() };
         let applied =

@@ -213,7 +213,9 @@ fn an_own_rule_replaces_the_numbers_of_the_file_and_takes_whole_images_with_thei
     let policy = policy(json!([{ "repositories": ".*", "keep": ["stable"], "keep_newest": 0 }]));
     let removed = |keep, deletable| -> Vec<String> {
         let own = OwnRule { keep: serde_json::from_value(keep).unwrap(), deletable, ..OwnRule::default() };
-        let plan = policy.plan_with(Some(&own), &inventory, THEN + Duration::WEEK).into_iter();
+        let plan = policy
+            .plan_with(Some(&own), &ImmutableTags::default(), &inventory, THEN + Duration::WEEK)
+            .into_iter();
         plan.filter_map(|it| if let Item::Tag(tag) = it.item { Some(tag.to_string()) } else { None })
             .collect()
     };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_guards::calls::VerdictQuery;
 use gossamer_guards::source::{PLUGIN, Source};
-use gossamer_guards::{Guard, Reach, Scope, Severity, ecosystems};
+use gossamer_guards::{Guard, IMAGE, Reach, Scope, Severity, ecosystems};
 use gossamer_oci::PluginName;
 use gossamer_registry::identity::released;
 use http::StatusCode;
@@ -28,7 +28,7 @@ impl Guards {
         }
         let present = self.in_force().get(&guard.name).cloned();
         let mut new = BTreeMap::<_, Vec<_>>::new();
-        for block in &guard.blocks {
+        for block in guard.blocks.iter().filter(|block| block.format != IMAGE) {
             let versions = block.parse_versions().map_err(invalid)?;
             let mut known = present.iter().flat_map(|present| present.blocks(&block.format, &block.package));
             // A block of all versions needs no order, and so can be set while its format is down.
@@ -60,6 +60,14 @@ impl Guards {
             Err(problem) => vec![problem.detail().to_owned()],
         };
         let scope = guard.scope();
+        let layout = self.layout();
+        for block in guard.blocks.iter().filter(|block| block.format == IMAGE) {
+            warnings.extend(layout.group_of(&block.package).map(|group| {
+                format!(
+                    "the block {block} holds only through the group {group}: block the member's name instead"
+                )
+            }));
+        }
         if guard.name == "**" && guard.scanners.is_empty() {
             let in_force = self.in_force();
             let others = in_force.all().filter(|active| active.guard.name != guard.name);

@@ -150,7 +150,8 @@ impl Guards {
     }
 
     fn cover(&self, set: &Arc<GuardSet>, stored: &RepositoryName, names: [Vec<String>; 2]) -> Coverage {
-        let mut guards = self.of_names(set, &names.concat());
+        let all_names = names.concat();
+        let mut guards = self.of_names(set, &all_names);
         let [direct, sources] =
             names.map(|repositories| Covered { guards: self.of_names(set, &repositories), repositories });
         let also_published = guards.iter().any(|active| active.guard.also_published);
@@ -161,9 +162,15 @@ impl Guards {
             ecosystems.extend(ecosystems::of_format(format).map(str::to_owned));
             ecosystems.extend(guards.iter().flat_map(|active| active.guard.ecosystems.clone()));
         }
-        let can_refuse_in_any_part = guards
-            .iter()
-            .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
+        // A block of one image in the registry's guard must not slow the pulls of all others.
+        let blocks_image = |active: &ActiveGuard| {
+            format.is_none() && all_names.iter().any(|name| !active.blocks(IMAGE, name).is_empty())
+        };
+        let is_image_blocked = guards.iter().any(|active| blocks_image(active));
+        let can_refuse_in_any_part = is_image_blocked
+            || guards
+                .iter()
+                .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
         let judges_own = also_published || released::is_public(stored);
         if !judges_own && !format.is_some_and(may_mix_origins) {
             ecosystems.clear();
@@ -172,7 +179,8 @@ impl Guards {
         let signers = self.images.verifier(for_images().flat_map(|active| &active.guard.signers).collect());
         let scanners = self.images.verifier(for_images().flat_map(|active| &active.guard.scanners).collect());
         // Once any applies, the waivers of the others count too.
-        if !guards.iter().any(|active| concerns(active, format, !ecosystems.is_empty())) {
+        if !is_image_blocked && !guards.iter().any(|active| concerns(active, format, !ecosystems.is_empty()))
+        {
             guards.clear();
         }
         Coverage {
@@ -196,7 +204,13 @@ impl Guards {
         through: Option<&RepositoryName>,
     ) -> Result<Vec<String>, Problem> {
         let mut names = vec![holder.to_owned()];
+        let layout = self.layout();
+        names.extend(layout.other_spelling(holder));
         let Some(group) = through else { return Ok(names) };
+        let of_images = layout.candidates(group.as_str()).into_iter().flat_map(|found| found.all);
+        for candidate in of_images.filter(|candidate| candidate.repository.as_str() == holder) {
+            names.extend(candidate.through.iter().map(ToString::to_string));
+        }
         for inner in self.formats.members_of(group).await? {
             if self.formats.members_of(&inner).await?.iter().any(|member| member.as_str() == holder) {
                 names.push(inner.to_string());

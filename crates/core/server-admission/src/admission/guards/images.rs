@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_guards::{Evidence, IMAGE, Scan};
-use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, media_type};
+use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag, media_type};
 use gossamer_registry::StoredManifest;
 
 use super::coverage::Coverage;
@@ -61,12 +61,13 @@ impl Guards {
             && self.inspector.is_attachment(repository, stored).await.unwrap_or(false)
     }
 
-    /// None for an attachment, which clients get in order to verify it.
+    /// None for an attachment, which clients get in order to verify it. `asked` are the tags of the request.
     pub(super) async fn of_image(
         &self,
         coverage: &Coverage,
         repository: &RepositoryName,
         stored: &StoredManifest,
+        asked: &[Tag],
     ) -> Result<Option<Evidence>, Problem> {
         if self.inspector.is_attachment(repository, stored).await?
             || self.lists_attachments(repository, stored).await?
@@ -87,6 +88,7 @@ impl Guards {
             format: IMAGE.to_owned(),
             names: coverage.repositories(),
             version: stored.digest.to_string(),
+            blocks: self.blocks_of_image(coverage, repository, stored.digest, asked).await?,
             signers,
             scans,
             ..Evidence::default()

@@ -361,7 +361,7 @@ impl Walk<'_> {
             let Some(stored) = find(registry, self.stored, digest.into()).await? else { continue };
             let platforms = stored.manifest.children().iter().filter(|child| seen.insert(child.digest));
             open.extend(platforms.map(|child| (child.digest, tags.clone())));
-            let Some(evidence) = self.guards.of_image(self.coverage, self.stored, &stored).await? else {
+            let Some(evidence) = self.guards.of_image(self.coverage, self.stored, &stored, &[]).await? else {
                 continue;
             };
             if let Some(scans) = &evidence.scans {

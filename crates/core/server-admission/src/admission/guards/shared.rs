@@ -171,7 +171,7 @@ impl Guards {
             if is_decided || other.manifest.config().is_none() {
                 continue;
             }
-            let evidence = self.of_image(coverage, place, &other).await?;
+            let evidence = self.of_image(coverage, place, &other, &[]).await?;
             objection = evidence.and_then(|evidence| refusal(coverage, &evidence, digest));
             highest = rank;
             if rank == Rank::Image && objection.is_none() {

@@ -15,6 +15,7 @@ use super::Admin;
 use super::input::{QueryOf, bad, field, query};
 use crate::content::entries::View;
 use crate::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
+use crate::http::image_names;
 use crate::http::problem::Problem;
 
 pub(super) async fn formats(
@@ -61,12 +62,13 @@ pub(super) async fn name(
 pub(super) async fn repositories(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
-    caches: Option<Extension<Caches>>,
+    extensions: http::Extensions,
     wanted: QueryOf<api::ContentRepositoriesQuery>,
 ) -> Result<Json<api::ContentRepositories>, Problem> {
     let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset, after } = query(wanted)?.into();
     let paging = parse_paging(filter, sort, offset, after)?;
-    content::repositories::list(&admin.gateway, &principal, caches.as_deref(), paging).await.map(Json)
+    let prefixes = (extensions.get::<Caches>(), image_names::layout(&extensions));
+    content::repositories::list(&admin.gateway, &principal, prefixes, paging).await.map(Json)
 }
 
 pub(super) async fn repository(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_guards::{ActiveGuard, Scope, names_repository};
+use gossamer_guards::{ActiveGuard, Block, IMAGE, Scope, names_repository};
 use gossamer_oci::RepositoryName;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_cache::cache::Caches;
@@ -30,7 +30,31 @@ impl Detours<'_> {
         for (prefix, is_mirror) in self.caches.as_ref().map(Caches::prefixes).unwrap_or_default() {
             warnings.extend(self.of_cache(&prefix, is_mirror).await);
         }
+        let layout = self.guards.layout();
+        for group in layout.groups() {
+            warnings.extend(self.of_image_group(group, layout.stored_below(group)).await);
+        }
         Ok(warnings)
+    }
+
+    async fn of_image_group(&self, group: &str, members: Vec<String>) -> Option<String> {
+        let any_image = |prefix: &str| format!("{prefix}/0");
+        let in_force = self.guards.in_force();
+        let covers = |active: &ActiveGuard, prefix: &str| self.has(active.guard.scope(), &any_image(prefix));
+        let further: Vec<_> =
+            in_force.all().filter(|it| it.can_refuse_any_image() && covers(it, group)).collect();
+        let demands = |it: &ActiveGuard| (it.guard.refuse.clone(), it.guard.signers.clone());
+        let is_open = |member: &&String| {
+            let own: Vec<_> = in_force.all().filter(|it| covers(it, member)).map(|it| demands(it)).collect();
+            further.iter().any(|it| !own.contains(&demands(it)))
+        };
+        let has_open = members.iter().any(|member| is_open(&member));
+        let is_meant =
+            self.about.is_none_or(|scope| scope.name() == group || self.has(scope, &any_image(group)));
+        let is_shown = has_open && is_meant && self.may_pull(&any_image(group).parse().ok()?).await;
+        is_shown.then(|| {
+            format!("what guards refuse through the group {group} is still served under the names of its members: give the members the same guard")
+        })
     }
 
     async fn of_group(&self, OpenGroup { name, members, open }: OpenGroup) -> Option<String> {
@@ -58,7 +82,12 @@ impl Detours<'_> {
         let any_image: RepositoryName = format!("{prefix}/0").parse().ok()?;
         let reaches =
             |scope: Scope<'_>| scope.reaches_below(prefix.as_str()) || self.has(scope, any_image.as_str());
-        let can_refuse = |active: &Arc<ActiveGuard>| active.can_refuse(None) && reaches(active.guard.scope());
+        let is_of_cache =
+            |block: &Block| block.format == IMAGE && Scope::of(&block.package).reaches_below(prefix.as_str());
+        let can_refuse = |active: &Arc<ActiveGuard>| {
+            (active.can_refuse_any_image() || active.guard.blocks.iter().any(is_of_cache))
+                && reaches(active.guard.scope())
+        };
         let is_guarded = self.guards.in_force().all().any(can_refuse);
         if !is_guarded || !self.about.map_or(is_mirror, reaches) || !self.may_pull(&any_image).await {
             return None;

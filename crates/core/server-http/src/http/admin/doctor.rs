@@ -70,6 +70,7 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
     findings.extend(of_cores.into_iter().chain(of_resources));
     warnings.extend(resources::warnings(&admin, resources));
     warnings.extend(resources::idle_plugins(&admin, resources).await);
+    warnings.extend(resources::contested_images(&admin, resources).await);
     warnings.extend(plugins::absent_versions(&admin));
     warnings.extend(plugins::dead_routes(&admin));
     warnings.extend(subscriptions::warnings(&admin).await);

@@ -14,9 +14,9 @@ use serde_json::Value;
 use tower::ServiceExt as _;
 
 use super::Admin;
-use crate::http::DryRun;
 use crate::http::denied::Denials;
-use crate::http::v2;
+use crate::http::image_names::Prefix;
+use crate::http::{DryRun, artifacts, v2};
 use crate::search::Search;
 
 /// More than any error has.
@@ -49,7 +49,7 @@ pub(super) async fn run(admin: &Arc<Admin>, mut request: Request<Body>) -> (Hand
     let gateway = &admin.gateway;
     let path = request.uri().path();
     let is_ours = matches!(path, "/livez" | "/readyz" | "/metrics" | "/token");
-    if !is_ours && gateway.is_on_mounted_host(&request) {
+    if !is_ours && request.extensions().get::<Prefix>().is_none() && gateway.is_on_mounted_host(&request) {
         return (Handler::Gateway, gateway.dry_respond(request).await);
     }
     if is_ours || (path == "/" && !gateway.directory.snapshot().is_mounted("/")) {
@@ -88,8 +88,11 @@ async fn admin_api(admin: &Arc<Admin>, mut request: Request<Body>) -> Record {
 async fn registry(admin: &Admin, request: Request<Body>) -> (Handler, Record) {
     let gateway = &admin.gateway;
     let mut record = begin(&request);
+    let is_renamed = artifacts::is_renamed(&request);
     let (mut head, body) = request.into_parts();
-    let declined = match gateway.dry_offer(&head).await {
+    let offered =
+        if is_renamed { Err("a host or a group leads to the image") } else { gateway.dry_offer(&head).await };
+    let declined = match offered {
         Ok(record) => return (Handler::Gateway, record),
         Err(declined) => declined,
     };
@@ -101,6 +104,9 @@ async fn registry(admin: &Admin, request: Request<Body>) -> (Handler, Record) {
     }
     let denials = Denials::default();
     head.extensions.insert(denials.clone());
+    let chosen = v2::ChosenMember::default();
+    head.extensions.insert(chosen.clone());
+    let prefix = head.extensions.get::<Prefix>().cloned();
     let response = send(v2::router(admin.v2()), Request::from_parts(head, body)).await;
     if let Some(refusal) = response.extensions().get::<Arc<admission::Refusal>>() {
         refusal.note(&mut record);
@@ -109,6 +115,10 @@ async fn registry(admin: &Admin, request: Request<Body>) -> (Handler, Record) {
         record.trail = denials.trail(gateway).await;
         record.decision = record.trail.as_ref().map(Decided::of).unwrap_or_default();
     }
+    let of_host = prefix.map(|Prefix(prefix)| format!("this host leads to {prefix}"));
+    let of_group = chosen.0.get().map(|member| format!("the group passes it to its member {member}"));
+    let sentences: Vec<_> = of_host.into_iter().chain(of_group).chain(record.detail.take()).collect();
+    record.detail = Some(sentences.join("; ")).filter(|detail| !detail.is_empty());
     (Handler::Registry, record)
 }
 

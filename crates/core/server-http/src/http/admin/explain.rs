@@ -12,18 +12,20 @@ use gossamer_policy::{
 };
 use gossamer_server_access::access::{Access, Principal, User, UserKind};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::admission::Admission;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::input::input;
 use gossamer_server_gateway::listeners::path_token::PathToken;
 use gossamer_server_routing::decisions::{Chosen, DecisionId, Record};
 use gossamer_server_routing::directory::media_types;
-use http::{HeaderMap, StatusCode, Uri};
+use http::{Extensions, HeaderMap, StatusCode, Uri};
 
 use super::dry_run::{self, Handler};
 use super::input::{QueryOf, bad as invalid, field, query};
 use super::other_cores::{self, Answers};
 use super::{Admin, record, why_not};
+use crate::http::image_names::Images;
 use crate::http::problem::Problem;
 
 /// The paths on which a media type selects the plugin begin with this.
@@ -50,12 +52,12 @@ pub(super) async fn recent(
 pub(super) async fn explain(
     State(admin): State<Arc<Admin>>,
     Extension(asker): Extension<Principal>,
-    admission: Option<Extension<Admission>>,
+    extensions: Extensions,
     question: QueryOf<api::ExplainQuery>,
 ) -> Result<Json<api::Explanation>, Problem> {
     let question = query(question)?;
     let why_not: Option<PluginName> = field("why_not", &question.why_not)?;
-    let admission = admission.map(|Extension(admission)| admission);
+    let admission = extensions.get::<Admission>().cloned();
     let mut request = request(&question)?;
     PathToken::conceal(&mut request);
     admin.gateway.move_token(&mut request);
@@ -64,6 +66,12 @@ pub(super) async fn explain(
     request.extensions_mut().insert(principal.clone());
     if let Some(admission) = &admission {
         request.extensions_mut().insert(admission.clone());
+    }
+    if let Some(caches) = extensions.get::<Caches>() {
+        request.extensions_mut().insert(caches.clone());
+    }
+    if let Some(images) = extensions.get::<Images>() {
+        images.clone().provide_to(&mut request, true);
     }
     let (handler, record) = if is_known {
         dry_run::run(&admin, request).await

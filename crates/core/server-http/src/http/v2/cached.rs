@@ -12,8 +12,9 @@ use http::{Method, StatusCode, Version};
 use super::error::Failure;
 use super::guards::{pulls, pushes};
 use super::headers::{DOCKER_CONTENT_DIGEST, value};
+use super::names::Typed;
 use super::route::Route;
-use super::{Call, blobs, downloads, listings, referrers};
+use super::{Call, blobs, downloads, filling, listings, referrers};
 use crate::http::content;
 use crate::http::ranges::{Wanted, wanted};
 
@@ -29,6 +30,9 @@ pub(super) async fn answer(
         return Ok(None);
     };
     if ![Method::GET, Method::HEAD].contains(call.method()) {
+        return Ok(None);
+    }
+    if Box::pin(filling::cache(call, name)).await.is_some() {
         return Ok(None);
     }
     if let Some(alias) = alias(call, caches, name).await? {
@@ -67,6 +71,9 @@ async fn alias(
     caches: &Caches,
     name: &RepositoryName,
 ) -> Result<Option<RepositoryName>, Failure> {
+    if call.parts.extensions.get::<Typed>().is_some() {
+        return Ok(None);
+    }
     let namespace = call.query.get("ns");
     let Some(alias) = caches.alias(name, namespace) else { return Ok(None) };
     if alias.is_exclusive {
@@ -150,7 +157,7 @@ async fn tags(call: &Call<'_>, proxied: &Proxied, repository: &RepositoryName) -
     Ok(listings::of_tags(call, repository, Listing { items, more: rest.next().is_some() }))
 }
 
-fn failure(miss: Miss, unknown: ErrorCode) -> Failure {
+pub(super) fn failure(miss: Miss, unknown: ErrorCode) -> Failure {
     let (status, code, reason, retry_after) = match miss {
         Miss::Registry(error) => return Failure::shared(&error),
         // Registries refuse what does not exist, to hide what does.

@@ -72,7 +72,10 @@ pub(in crate::http) enum Failure {
     /// A snapshot or a cache.
     #[error("{0}")]
     ReadOnly(String),
-    /// What a promotion or a snapshot names does not exist.
+    /// A refusal that no right of the client's own would lift, or that must not say which would.
+    #[error("{0}")]
+    Forbidden(String),
+    /// What a promotion or a snapshot names does not exist, or no member of a group has a name.
     #[error("{0}")]
     Unknown(String),
     /// What a repository holds keeps a promotion or a snapshot from going on.
@@ -162,7 +165,9 @@ impl Failure {
             Self::Unauthorized(_) => {
                 response(StatusCode::UNAUTHORIZED, ErrorCode::Unauthorized).with(WWW_AUTHENTICATE, CHALLENGE)
             }
-            Self::Denied { is_for_user: false, .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+            Self::Denied { is_for_user: false, .. } | Self::Forbidden(_) => {
+                response(StatusCode::FORBIDDEN, ErrorCode::Denied)
+            }
             Self::Denied { missing, is_for_user: true } => {
                 response(StatusCode::FORBIDDEN, ErrorCode::Denied).with(REFUSAL, escape(missing))
             }
@@ -225,6 +230,7 @@ impl Failure {
             | Self::TooManyTags
             | Self::ManifestTooLarge { .. }
             | Self::ReadOnly(_)
+            | Self::Forbidden(_)
             | Self::Unknown(_)
             | Self::Conflict(_)
             | Self::Invalid(_)

@@ -6,6 +6,8 @@
 
 pub(super) mod copies;
 pub(super) mod deletes;
+mod hiding;
+mod immutable;
 pub(super) mod parts;
 pub(super) mod pulls;
 pub(super) mod pushes;

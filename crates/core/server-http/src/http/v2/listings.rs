@@ -1,16 +1,21 @@
 //! `/v2/<name>/tags/list` and `/v2/_catalog`: sorted names in pages.
 
+use std::collections::BTreeSet;
+
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::{Listing, Page};
 use gossamer_server_access::access::Action;
+use gossamer_settings::images::{NOTES, below};
 use http::header::LINK;
 use serde::Serialize;
 
 use super::Call;
 use super::error::Failure;
 use super::headers::next_page;
+use super::names::Typed;
+use crate::http::image_names::{self, Prefix};
 
 #[derive(Serialize)]
 struct Tags<'a> {
@@ -35,7 +40,8 @@ pub(super) fn of_tags(
     Listing { items, more }: Listing<Tag>,
 ) -> Response {
     let next = items.last().filter(|_| more).cloned();
-    let response = Json(Tags { name: repository, tags: items }).into_response();
+    let name = call.parts.extensions.get().map_or(repository, |Typed(name)| name);
+    let response = Json(Tags { name, tags: items }).into_response();
     linked(response, call, next.as_ref().map(Tag::as_str))
 }
 
@@ -44,7 +50,11 @@ pub(super) fn of_tags(
 pub(super) async fn catalog(call: &Call<'_>) -> Result<Response, Failure> {
     call.only_read()?;
     call.require_everywhere(Action::List).await?;
-    let Listing { items, more } = visible(call, call.query.page()?).await?;
+    let page = call.query.page()?;
+    let Listing { items, more } = match call.parts.extensions.get() {
+        Some(Prefix(prefix)) => Box::pin(visible_below(call, prefix, page)).await?,
+        None => visible(call, page).await?,
+    };
     let next = items.last().filter(|_| more).cloned();
     let response = Json(Catalog { repositories: items }).into_response();
     Ok(linked(response, call, next.as_ref().map(RepositoryName::as_str)))
@@ -76,6 +86,48 @@ async fn visible(call: &Call<'_>, page: Page) -> Result<Listing<RepositoryName>,
     let more = items.len() > limit;
     items.truncate(limit);
     Ok(Listing { items, more })
+}
+
+/// The names at a host that leads to a prefix. Those of a group are what its members store.
+async fn visible_below(
+    call: &Call<'_>,
+    prefix: &str,
+    page: Page,
+) -> Result<Listing<RepositoryName>, Failure> {
+    let limit = page.limit.unwrap_or(usize::MAX).min(call.registry().limits().page_max);
+    let members = image_names::layout(&call.parts.extensions).map(|layout| layout.stored_below(prefix));
+    let mut names = BTreeSet::new();
+    for member in members.iter().flatten() {
+        let mut after = format!("{member}/{}", page.after.as_deref().unwrap_or_default());
+        let mut count = 0;
+        while count <= limit {
+            let rows = call.registry().repository_rows(format!("{member}/"), after).await?;
+            let Some(last) = rows.last() else { break };
+            after = last.name.to_string();
+            for stored in rows.iter().map(|row| &row.name) {
+                let name = below(stored.as_str(), member).unwrap_or_default();
+                if count <= limit && is_listed(call, &format!("{prefix}/{name}"), stored).await {
+                    names.insert(name.to_owned());
+                    count += 1;
+                }
+            }
+        }
+    }
+    let more = limit > 0 && names.len() > limit;
+    Ok(Listing { items: names.iter().take(limit).filter_map(|name| name.parse().ok()).collect(), more })
+}
+
+async fn is_listed(call: &Call<'_>, name: &str, stored: &RepositoryName) -> bool {
+    let candidates = image_names::layout(&call.parts.extensions).and_then(|layout| layout.candidates(name));
+    let is_served = candidates.is_none_or(|found| {
+        found.all.iter().any(|it| it.repository == *stored && !(it.is_cache && found.is_reserved))
+    });
+    let Ok(name) = name.parse() else { return false };
+    let reader = Call { principal: &call.principal.reaching(stored), query: call.query.clone(), ..*call };
+    is_served
+        && !stored.as_str().ends_with(&format!("/{NOTES}"))
+        && call.holder_may(Action::Pull, &name).await
+        && reader.holder_may(Action::Pull, stored).await
 }
 
 fn linked(mut response: Response, call: &Call<'_>, last: Option<&str>) -> Response {

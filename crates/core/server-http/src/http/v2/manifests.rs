@@ -16,7 +16,7 @@ use super::error::Failure;
 use super::guards::pushes::{is_report, kept, not_stored, require_content, require_push_or_scanner};
 use super::guards::{deletes, parts, pulls};
 use super::headers::{DOCKER_CONTENT_DIGEST, OCI_SUBJECT, OCI_TAG, value};
-use super::{Call, conditions, downloads, scans};
+use super::{Call, conditions, downloads, filling, scans};
 use crate::deployers::{Deployer, Deployment};
 use crate::http::author;
 
@@ -46,7 +46,12 @@ pub(super) async fn answer(
             }
             Ok(response)
         }
-        Method::PUT => put(call, checked(call, repository, reference, body).await?).await,
+        Method::PUT => match Box::pin(filling::cache(call, &repository)).await {
+            Some(cache) => {
+                Box::pin(filling::put_manifest(call, (&repository, &cache), &reference, body)).await
+            }
+            None => put(call, checked(call, repository, reference, body).await?).await,
+        },
         Method::DELETE => {
             deletes::manifest(call, &repository, &reference).await?;
             let sequence = match reference {
@@ -190,7 +195,7 @@ fn stated_time(headers: &HeaderMap) -> Result<Option<OffsetDateTime>, Failure> {
     })
 }
 
-fn content_type(headers: &HeaderMap) -> Result<Option<MediaType>, Failure> {
+pub(super) fn content_type(headers: &HeaderMap) -> Result<Option<MediaType>, Failure> {
     let Some(value) = headers.get(CONTENT_TYPE) else { return Ok(None) };
     let text = value.to_str().map_err(|_| Failure::ContentType)?;
     text.parse().map(Some).map_err(|_| Failure::ContentType)

@@ -75,6 +75,31 @@ impl Route {
         }
     }
 
+    pub(super) fn repository(&self) -> Option<&RepositoryName> {
+        match self {
+            Self::Base | Self::Catalog => None,
+            Self::Uploads(name)
+            | Self::Upload(name, _)
+            | Self::Blob(name, _)
+            | Self::Manifest(name, _)
+            | Self::Tags(name)
+            | Self::Referrers(name, _) => Some(name),
+        }
+    }
+
+    /// The same endpoint of another repository.
+    pub(super) fn at(self, name: RepositoryName) -> Self {
+        match self {
+            Self::Base | Self::Catalog => self,
+            Self::Uploads(_) => Self::Uploads(name),
+            Self::Upload(_, id) => Self::Upload(name, id),
+            Self::Blob(_, digest) => Self::Blob(name, digest),
+            Self::Manifest(_, reference) => Self::Manifest(name, reference),
+            Self::Tags(_) => Self::Tags(name),
+            Self::Referrers(_, digest) => Self::Referrers(name, digest),
+        }
+    }
+
     fn upload(repository: RepositoryName, id: &str) -> Result<Self, Failure> {
         match id {
             "" => Ok(Self::Uploads(repository)),

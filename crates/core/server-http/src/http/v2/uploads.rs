@@ -14,7 +14,7 @@ use super::error::Failure;
 use super::guards::{copies, pushes};
 use super::headers::{DOCKER_CONTENT_DIGEST, DOCKER_UPLOAD_UUID, GOSSAMER_HASH, OCI_CHUNK_MIN_LENGTH, value};
 use super::manifests::content_length;
-use super::{Call, chunk};
+use super::{Call, chunk, names};
 
 /// Answers `POST …/uploads/`: mounts a blob, takes a complete blob, or starts an upload.
 pub(super) async fn start(
@@ -25,7 +25,11 @@ pub(super) async fn start(
     if *call.method() != Method::POST {
         return Err(Failure::MethodNotAllowed { allow: "POST" });
     }
-    pushes::require_push_or_scanner(call, repository).await?;
+    if Box::pin(super::filling::cache(call, repository)).await.is_some() {
+        call.require(Action::Push, repository).await?;
+    } else {
+        pushes::require_push_or_scanner(call, repository).await?;
+    }
     if let Some(digest) = call.query.get("mount") {
         let digest = digest.parse()?;
         if mount(call, repository, &digest).await? {
@@ -111,7 +115,7 @@ pub(super) fn received(bytes: u64) -> String {
 /// client uploads it.
 async fn mount(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) -> Result<bool, Failure> {
     let candidates = match call.query.get("from") {
-        Some(from) => vec![from.parse()?],
+        Some(from) => vec![names::meant(call, from)?],
         None => call.registry().mount_candidates(digest).await?,
     };
     for from in &candidates {

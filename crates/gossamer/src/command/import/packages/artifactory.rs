@@ -6,7 +6,7 @@ use reqwest::Method;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
-use super::inventory::{Asset, Inventory};
+use super::inventory::{Asset, Visit};
 use super::plan::{Format, Repository, Role};
 use super::source::{Document, Source, time_of};
 use crate::command::answer::{items, text};
@@ -14,9 +14,18 @@ use crate::command::answer::{items, text};
 const PAGE: usize = 1000;
 
 /// Settings that are not brought, with their defaults and with what to do about each.
-const LEFT: [(&str, &str, &str); 5] = [
+const LEFT: [(&str, &str, &str); 10] = [
     ("username", "", "the upstream's login: use `gossamer repo set --upstream-user`"),
-    ("offline", "false", "that it is offline: use `gossamer repo set --offline`"),
+    ("blackedOut", "false", "that it is switched off: it is served here"),
+    ("clientTlsCertificate", "", "its certificate for the upstream"),
+    ("maxUniqueTags", "0", "its clean-up: use `gossamer repo keep`"),
+    ("unusedArtifactsCleanupPeriodHours", "0", "its clean-up: use `gossamer repo keep`"),
+    (
+        "retrievalCachePeriodSecs",
+        "7200",
+        "how long its indexes count as current: use `gossamer repo set --refresh`",
+    ),
+    ("xrayIndex", "false", "its scans: use `gossamer repo set --refuse`"),
     ("includesPattern", "**/*", "its patterns to include: use patterns in `gossamer repo set --include`"),
     ("excludesPattern", "", "its patterns to exclude: use `gossamer repo set --reserve`"),
     ("maxUniqueSnapshots", "0", "its clean-up: use `gossamer repo keep`"),
@@ -31,8 +40,9 @@ pub(super) async fn repositories(source: &mut Source) -> anyhow::Result<Vec<Repo
     let mut all = Vec::new();
     for entry in source.json::<Vec<Value>>("api/repositories").await? {
         let settings =
-            source.try_json(&format!("api/repositories/{}", escape::component(&text(&entry, "key")))).await?;
-        all.push(repository(source, &entry, &settings.unwrap_or_default()));
+            source.settings(&format!("api/repositories/{}", escape::component(&text(&entry, "key")))).await?;
+        let is_withheld = settings.is_none();
+        all.push(Repository { is_withheld, ..repository(source, &entry, &settings.unwrap_or_default()) });
     }
     Ok(all)
 }
@@ -81,18 +91,16 @@ fn repository(source: &Source, entry: &Value, settings: &Value) -> Repository {
     repository.prefixes.dedup();
     let left = LEFT.iter().filter(|(key, default, _)| setting(key).is_some_and(|value| value != *default));
     repository.notes.extend(left.map(|(.., note)| (*note).to_owned()));
+    repository.is_offline = setting("offline").is_some_and(|offline| offline == "true");
     repository.has_several_indexes = setting("yumRootDepth").is_some_and(|depth| depth != "0");
     repository
 }
 
 /// A server may cut a page short, and its `range.total` counts only that page. So only an empty one is the end.
-pub(super) async fn list(
-    source: &Source,
-    repository: &Repository,
-    inventory: &mut Inventory,
-) -> anyhow::Result<()> {
+pub(super) async fn list(source: &Source, repository: &Repository, visit: Visit<'_>) -> anyhow::Result<()> {
     let url = source.url("api/search/aql")?;
-    let criteria = json!({ "repo": repository.source_name, "type": "file" });
+    let key = format!("{}{}", repository.source_name, if repository.is_proxy() { "-cache" } else { "" });
+    let criteria = json!({ "repo": key, "type": "file" });
     let mut order = r#".sort({"$asc":["path","name"]})"#;
     let mut offset = 0;
     let mut last = Value::Null;
@@ -116,15 +124,19 @@ pub(super) async fn list(
         ensure!(*first != last, "the source's pages lead in a circle: log in there as an administrator");
         last = first.clone();
         offset += results.len();
-        results.iter().try_for_each(|item| inventory.add(&read(repository, item)))?;
+        for item in results {
+            if !visit(read(&key, item))? {
+                return Ok(());
+            }
+        }
     }
 }
 
-fn read(repository: &Repository, item: &Value) -> Asset {
+fn read(repository: &str, item: &Value) -> Asset {
     let path = format!("{}/{}", text(item, "path"), text(item, "name"));
     let path = path.strip_prefix("./").unwrap_or(&path).to_owned();
     Asset {
-        url: format!("{}/{}", escape::component(&repository.source_name), escape::path(&path)),
+        url: format!("{}/{}", escape::component(repository), escape::path(&path)),
         checksums: [("sha256", "sha256"), ("sha1", "actual_sha1")]
             .map(|(algorithm, key)| (algorithm.to_owned(), text(item, key)))
             .into(),

@@ -40,7 +40,7 @@ impl Uploader<'_> {
                     .await?
             }
         };
-        if outcome != Outcome::Kept && line.get("yanked") == Some(&Value::Bool(true)) {
+        if self.is_copying() && outcome != Outcome::Kept && line.get("yanked") == Some(&Value::Bool(true)) {
             self.api
                 .send(self.request(Method::DELETE, &format!("api/v1/crates/{name}/{version}/yank")))
                 .await?;
@@ -49,7 +49,7 @@ impl Uploader<'_> {
     }
 }
 
-fn identify(path: &str) -> Option<(&str, &str)> {
+pub(super) fn identify(path: &str) -> Option<(&str, &str)> {
     match *path.split('/').collect::<Vec<_>>() {
         ["crates", name, version, _] => Some((name, version)),
         [.., name, file] => Some((name, file.strip_prefix(name)?.strip_prefix('-')?.strip_suffix(".crate")?)),

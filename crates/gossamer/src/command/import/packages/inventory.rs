@@ -30,9 +30,13 @@ pub(super) struct Asset {
     pub(super) published: Option<OffsetDateTime>,
 }
 
+/// Takes the files that a server lists, until it answers false.
+pub(super) type Visit<'a> = &'a mut dyn FnMut(Asset) -> anyhow::Result<bool>;
+
 pub(super) struct Inventory {
     name: String,
     format: Option<Format>,
+    is_of_proxy: bool,
     path: TempPath,
     /// Closed at the end, since a source may have thousands of repositories.
     writer: Option<BufWriter<File>>,
@@ -43,6 +47,7 @@ pub(super) struct Inventory {
     /// Of packages that could not be listed.
     pub(super) failures: Vec<anyhow::Error>,
     pub(super) notes: Vec<String>,
+    pub(super) warnings: Vec<String>,
     /// The same for the same files in any order.
     fingerprint: u64,
 }
@@ -60,6 +65,7 @@ impl Inventory {
         Ok(Self {
             name: repository.source_name.clone(),
             format: repository.format,
+            is_of_proxy: repository.is_proxy(),
             path,
             writer: Some(BufWriter::new(file)),
             count: 0,
@@ -68,13 +74,14 @@ impl Inventory {
             excluded: 0,
             failures: Vec::new(),
             notes: Vec::new(),
+            warnings: Vec::new(),
             fingerprint: 0,
         })
     }
 
     /// Leaves out what its format derives, and what the user excludes.
     pub(super) fn add(&mut self, asset: &Asset) -> anyhow::Result<()> {
-        if self.format.is_some_and(|format| format.derives(&asset.path)) {
+        if self.format.is_some_and(|format| self.skips(format, &asset.path)) {
             self.derived += 1;
             return Ok(());
         }
@@ -94,6 +101,11 @@ impl Inventory {
             eprintln!("Listing {}: {} files", self.name, self.count);
         }
         Ok(())
+    }
+
+    /// A proxy also keeps what a hosted repository reads from a package, such as the `go.mod` of a module.
+    fn skips(&self, format: Format, path: &str) -> bool {
+        format.derives(path) && !(self.is_of_proxy && format == Format::Go && format.locate(path).is_some())
     }
 
     /// Notes if one package cannot be listed, so that the others are still copied.
@@ -118,6 +130,11 @@ impl Inventory {
             .take()
             .map_or(Ok(()), |mut writer| writer.flush())
             .context("cannot write a temporary file: see TMPDIR")
+    }
+
+    /// Whether the user excludes all files of a package.
+    pub(super) fn excludes(&self, package: &str) -> bool {
+        is_excluded(&self.exclude, package) || is_excluded(&self.exclude, &format!("{package}/"))
     }
 
     pub(super) fn count(&self) -> u64 {

@@ -15,8 +15,9 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::inventory::{Asset, Inventory};
-use super::source::{Document, Download, Source, time_of};
+use super::source::{Download, Source, time_of};
 use super::upload::{Compared, Uploader};
+use super::verdaccio::Verdaccio;
 use crate::command::answer::{items, text};
 use crate::command::import::copy::Outcome;
 
@@ -51,19 +52,42 @@ struct Version {
 }
 
 pub(super) async fn list(source: &Source, asked: &[String], inventory: &mut Inventory) -> anyhow::Result<()> {
-    let names =
-        if asked.is_empty() { names(source, inventory).await? } else { asked.iter().cloned().collect() };
+    let verdaccio = Verdaccio::find(source, !asked.is_empty()).await?;
+    let names = match &verdaccio {
+        _ if !asked.is_empty() => asked.iter().cloned().collect(),
+        Some(verdaccio) => verdaccio.names(inventory).await?,
+        None => names(source).await?,
+    };
     for package in names {
-        let listed = list_package(source, &package, inventory).await;
+        if inventory.excludes(&package) {
+            inventory.notes.push(format!("{package}, which --exclude names"));
+            continue;
+        }
+        let listing = async {
+            let foreign = match &verdaccio {
+                Some(verdaccio) => verdaccio.foreign_files(&package, inventory).await?,
+                None => BTreeSet::new(),
+            };
+            list_package(source, &package, &foreign, inventory).await
+        };
+        let listed = listing.await;
         inventory.check(&package, listed)?;
     }
     Ok(())
 }
 
-async fn list_package(source: &Source, package: &str, inventory: &mut Inventory) -> anyhow::Result<()> {
+async fn list_package(
+    source: &Source,
+    package: &str,
+    foreign: &BTreeSet<String>,
+    inventory: &mut Inventory,
+) -> anyhow::Result<()> {
     let packument: Packument = source.json(&format!("./{}", packument_path(package))).await?;
     for (version, object) in packument.versions {
         let dist = object.get("dist").unwrap_or(&Value::Null);
+        if text(dist, "tarball").rsplit('/').next().is_some_and(|name| foreign.contains(name)) {
+            continue;
+        }
         let path = Version { package: package.to_owned(), version }.file();
         inventory.add(&Asset {
             path,
@@ -76,18 +100,7 @@ async fn list_package(source: &Source, package: &str, inventory: &mut Inventory)
 }
 
 /// npm's protocol has no list of packages.
-async fn names(source: &Source, inventory: &mut Inventory) -> anyhow::Result<BTreeSet<String>> {
-    if let Some(open) = source.try_json::<Vec<Value>>("-/verdaccio/data/packages").await? {
-        let all = of_verdaccio(source).await?;
-        inventory.notes.extend(
-            all.is_none().then(|| "packages that only a login can see: give --credentials-file".to_owned()),
-        );
-        return Ok(all.unwrap_or(open).iter().map(|package| text(package, "name")).collect());
-    }
-    // Once Verdaccio 6.10 has accepted a password, it finds that call only with the prefix twice.
-    if let Some(all) = source.try_json::<Vec<Value>>("-/verdaccio/-/verdaccio/data/packages").await? {
-        return Ok(all.iter().map(|package| text(package, "name")).collect());
-    }
+async fn names(source: &Source) -> anyhow::Result<BTreeSet<String>> {
     if let Some(all) = source.try_json::<BTreeMap<String, Value>>("-/all").await? {
         ensure!(
             all.get("_updated").and_then(Value::as_u64) != Some(VERDACCIO_UPDATED),
@@ -111,26 +124,6 @@ async fn names(source: &Source, inventory: &mut Inventory) -> anyhow::Result<BTr
             return Ok(names);
         }
     }
-}
-
-/// Verdaccio lists protected packages only for a login to its web interface. None without credentials.
-async fn of_verdaccio(source: &Source) -> anyhow::Result<Option<Vec<Value>>> {
-    let client = source.server()?.client();
-    let secret =
-        match (&source.credentials_file, client.login(source.base.host_str().unwrap_or_default()).await?) {
-            (Some(file), _) => gossamer_disk::text::read_value(file)?,
-            (None, Some(login)) => format!("{}:{}", login.user, login.password),
-            (None, None) => return Ok(None),
-        };
-    let (user, password) = secret
-        .split_once(':')
-        .context("Verdaccio lists its packages only for user:password, and not for a token")?;
-
-    let login = client.request(Method::POST, &source.url("-/verdaccio/sec/login")?)?;
-    let login = login.json(&json!({ "username": user, "password": password }));
-    let session: Value = Document::of(client.send(login).await?).await?.parse()?;
-    let list = client.request(Method::GET, &source.url("-/verdaccio/data/packages")?)?;
-    Document::of(client.send(list.bearer_auth(text(&session, "token"))).await?).await?.parse().map(Some)
 }
 
 fn packument_path(package: &str) -> String {
@@ -223,7 +216,9 @@ impl Uploader<'_> {
         let stored = Version { package: version.package.clone(), version: version.plain().to_owned() }.file();
         match self.compare(&asset, ("files", Naming::Sha256, &stored)).await? {
             Compared::Due(download) => self.publish_tarball(&version, &packument, download).await,
-            Compared::Done(Outcome::Present) => self.catch_up(&version, &packument).await,
+            Compared::Done(Outcome::Present) if self.is_copying() => {
+                self.catch_up(&version, &packument).await
+            }
             Compared::Done(outcome) => Ok(outcome),
         }
     }

@@ -1,6 +1,6 @@
 //! Shows the plan, counts what was copied, and says in the end whether all is here.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{anyhow, ensure};
 use gossamer_egress::SendError;
@@ -16,7 +16,10 @@ use crate::print;
 const LISTED_MAX: usize = 1000;
 /// So many in a row mean that a server is gone or refuses everything.
 const OUTAGES_MAX: u32 = 100;
-const NEVER_BROUGHT: &str = "users, rights, tokens, tasks and webhooks; what proxies have cached; the dates of images, RPMs and plain files";
+const NEVER_BROUGHT: &str = "users, rights, tokens, tasks and webhooks";
+const CACHES: &str = "what proxies have stored, which --with-caches brings";
+/// Of one repository, in the text.
+const PUBLIC_SHOWN_MAX: usize = 50;
 
 #[derive(Default)]
 pub(super) struct Tally {
@@ -28,6 +31,8 @@ pub(super) struct Tally {
     incomplete: BTreeSet<String>,
     outages_in_a_row: u32,
     pub(super) warnings: Vec<String>,
+    /// By target: the imported packages that an upstream has too.
+    pub(super) public: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Tally {
@@ -58,11 +63,19 @@ impl Tally {
     }
 
     pub(super) fn fail(&mut self, repository: &Repository, error: &anyhow::Error) {
-        let line = format!("{}: {error:#}", repository.source_name);
-        eprintln!("Cannot import {}", print::visible(&line));
+        self.count_failure("Cannot import", format!("{}: {error:#}", repository.source_name));
+        self.incomplete.insert(repository.source_name.clone());
+    }
+
+    /// For what keeps the import from being complete, and holds up no group.
+    pub(super) fn differ(&mut self, line: String) {
+        self.count_failure("Differs:", line);
+    }
+
+    fn count_failure(&mut self, label: &str, line: String) {
+        eprintln!("{label} {}", print::visible(&line));
         self.failed += 1;
         self.failures.extend((self.failures.len() < LISTED_MAX).then_some(line));
-        self.incomplete.insert(repository.source_name.clone());
     }
 
     pub(super) fn has_failed(&self, repository: &Repository) -> bool {
@@ -79,18 +92,17 @@ impl Tally {
     }
 
     pub(super) fn end(self, plan: &[Repository], options: &Import, output: Output) -> anyhow::Result<()> {
-        let Self { copied, present, failed, failures, warnings, .. } = self;
-        let notes =
-            plan.iter().flat_map(|it| it.notes.iter().map(|note| format!("{}: {note}", it.source_name)));
-        let left: Vec<_> = notes
-            .chain([if options.into.is_some() { "users and rights" } else { NEVER_BROUGHT }.to_owned()])
-            .collect();
+        let Self { copied, present, failed, failures, mut warnings, public, .. } = self;
+        let left = left_out(plan, options);
+        warnings.extend(public.iter().map(|(target, packages)| of_public(target, packages)));
+        warnings.extend(of_ports(plan));
         let mounts = mounts(plan);
         warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
         if output == Output::Json {
             print::json(&json!({
                 "repositories": plan.iter().map(as_json).collect::<Vec<_>>(), "copied": copied, "present": present,
                 "failed": failed, "failures": failures, "warnings": warnings, "not_imported": left, "mounts": mounts,
+                "public": public,
             }))?;
         } else {
             println!("\nNot imported:");
@@ -115,6 +127,30 @@ impl Tally {
     }
 }
 
+fn left_out(plan: &[Repository], options: &Import) -> Vec<String> {
+    let notes = plan.iter().flat_map(|it| it.notes.iter().map(|note| format!("{}: {note}", it.source_name)));
+    let caches = (!options.with_caches && plan.iter().any(Repository::is_proxy)).then_some(CACHES);
+    let never = if options.into.is_some() { "users and rights" } else { NEVER_BROUGHT };
+    notes.chain(caches.into_iter().chain([never]).map(str::to_owned)).collect()
+}
+
+fn of_public(target: &str, packages: &BTreeSet<String>) -> String {
+    let shown: Vec<_> = packages.iter().take(PUBLIC_SHOWN_MAX).map(String::as_str).collect();
+    let rest = if packages.len() > shown.len() { ", and more, which --output json lists" } else { "" };
+    format!(
+        "{target} has packages that an upstream has too: {}{rest}. Advisories skip them until `gossamer repo set {target} --also-published`",
+        shown.join(", ")
+    )
+}
+
+fn of_ports(plan: &[Repository]) -> Option<String> {
+    let ports: BTreeSet<_> = plan.iter().flat_map(|it| &it.hosts).filter_map(|host| host.port).collect();
+    let addresses: Vec<_> = ports.iter().map(|port| format!("\"0.0.0.0:{port}\"")).collect();
+    let setting = format!("also_listen = [{}]", addresses.join(", "));
+    (!ports.is_empty())
+        .then(|| format!("the old ports of images need a reverse proxy, or `{setting}` in core.toml"))
+}
+
 fn is_outage(error: &anyhow::Error) -> bool {
     let is_of_target = error
         .downcast_ref::<Failure>()
@@ -128,9 +164,14 @@ pub(super) fn print_plan(plan: &[Repository]) {
     let row = |repository: &Repository| {
         let content = match &repository.role {
             Role::Hosted => repository.files.map_or("?".to_owned(), |count| format!("{count} files or tags")),
-            Role::Proxy { upstream } => format!("a cache of {upstream}"),
+            Role::Proxy { upstream } => match repository.files {
+                Some(count) => format!("a cache of {upstream}, with {count} files"),
+                None => format!("a cache of {upstream}"),
+            },
             Role::Group { members, .. } => format!("a group of {}", members.join(", ")),
         };
+        let hosts = repository.hosts.iter().map(|host| format!(", at {host}"));
+        let content = hosts.fold(content, |content, host| content + &host);
         let target = if repository.check().is_ok() { repository.target() } else { "-".to_owned() };
         [&repository.source_name, &repository.source_format, &target, &content]
             .map(|cell| print::visible(cell).to_string())
@@ -141,7 +182,10 @@ pub(super) fn print_plan(plan: &[Repository]) {
 fn as_json(repository: &Repository) -> Value {
     let Repository { source_name, source_format, role, files, .. } = repository;
     let target = repository.check().ok().map(|()| repository.target());
-    json!({ "source": source_name, "format": source_format, "repository": target, "role": role, "files": files })
+    let hosts: Vec<_> = repository.hosts.iter().map(ToString::to_string).collect();
+    json!({
+        "source": source_name, "format": source_format, "repository": target, "role": role, "files": files, "hosts": hosts,
+    })
 }
 
 /// The entries of `gateway.mounts` with which the source's URLs keep working.

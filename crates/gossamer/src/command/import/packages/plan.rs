@@ -1,6 +1,7 @@
 //! What the repositories of another server become here. Pure.
 
 use anyhow::{Context as _, bail, ensure};
+use gossamer_settings::images::Host;
 use reqwest::Url;
 use serde::Serialize;
 
@@ -54,6 +55,14 @@ pub(super) struct Repository {
     pub(super) suite: Option<String>,
     /// Of RPMs: whether each directory is a repository of its own.
     pub(super) has_several_indexes: bool,
+    /// Of images: the host names and ports at which their names have no prefix.
+    pub(super) hosts: Vec<Host>,
+    /// Of a proxy of images: whether `alpine` means `library/alpine`.
+    pub(super) is_of_docker_hub: bool,
+    /// Of a proxy: whether it serves only what it has stored.
+    pub(super) is_offline: bool,
+    /// Whether the login may not read its settings, and so may not see everything else either.
+    pub(super) is_withheld: bool,
     /// What is not brought.
     pub(super) notes: Vec<String>,
     pub(super) files: Option<u64>,
@@ -76,62 +85,12 @@ impl Format {
             Self::Yum => "yum",
         }
     }
-
-    /// Whether a file is an index or the like, which is made again here.
-    pub(super) fn derives(self, path: &str) -> bool {
-        let name = path.rsplit('/').next().unwrap_or(path);
-        let ends = |endings: &[&str]| endings.iter().any(|ending| name.ends_with(ending));
-        let is_checksum = ends(&[".md5", ".sha1", ".sha256", ".sha512"]);
-        match self {
-            Self::Files | Self::Images => false,
-            _ if path.split('/').any(|segment| segment.starts_with('.')) => true,
-            Self::Apt => {
-                !name.ends_with("deb")
-                    && ["dists/", "metadata/", "snapshots/", "Packages", "Release", "InRelease"]
-                        .iter()
-                        .any(|start| path.starts_with(start))
-            }
-            Self::Cargo => !(name.ends_with(".crate") || (name == "download" && path.starts_with("crates/"))),
-            Self::Gems => {
-                let is_index = ["api/", "dependencies/", "info/", "quick/", "names", "versions"]
-                    .iter()
-                    .any(|start| path.starts_with(start));
-                !name.ends_with(".gem") && (is_checksum || is_index || name.contains("specs.4.8"))
-            }
-            Self::Helm => is_checksum || name == "index.yaml",
-            Self::Nuget => is_checksum || ends(&[".json", ".nuspec"]),
-            Self::Go => ends(&[".mod", ".info", "list", "@latest"]),
-            Self::Npm => {
-                let is_name = path.matches('/').count() == usize::from(path.starts_with('@'));
-                is_checksum
-                    || name.ends_with(".json")
-                    || path.starts_with("-/")
-                    || (is_name && !ends(&[".tgz", ".tar.gz"]))
-            }
-            Self::Yum => {
-                path.split('/').any(|segment| segment == "repodata")
-                    && !["comps.xml", "modules.yaml"].contains(&name)
-            }
-            Self::Pypi => {
-                is_checksum
-                    || !name.contains('.')
-                    || ends(&[".html", ".json", ".metadata"])
-                    || (path.starts_with("simple/") && path.matches('/').count() == 1)
-            }
-            Self::Maven => {
-                let others = ["archetype-catalog.xml", "index.html", "resolver-status.properties"];
-                is_checksum
-                    || others.contains(&name)
-                    || name.starts_with("maven-metadata")
-                    || ends(&[".lastUpdated", ".repositories"])
-            }
-        }
-    }
 }
 
 impl Repository {
     pub(super) fn new(source_name: &str, source_format: &str, mut role: Role) -> Self {
         let mut notes = Vec::new();
+        let mut is_of_docker_hub = false;
         if let Role::Proxy { upstream } = &mut role
             && let Ok(url) = upstream.parse::<Url>()
         {
@@ -141,6 +100,7 @@ impl Repository {
                         .to_owned(),
                 );
             }
+            is_of_docker_hub = url.domain().is_some_and(|host| host.ends_with(".docker.io"));
             *upstream = url.origin().ascii_serialization() + url.path();
         }
         let source_format = source_format.to_lowercase();
@@ -171,6 +131,10 @@ impl Repository {
             prefixes: Vec::new(),
             suite: None,
             has_several_indexes: false,
+            hosts: Vec::new(),
+            is_of_docker_hub,
+            is_offline: false,
+            is_withheld: false,
             notes,
             files: None,
         }
@@ -184,6 +148,23 @@ impl Repository {
     /// As users type it.
     pub(super) fn target(&self) -> String {
         format!("{}/{}", self.plugin(), self.name).trim_start_matches('/').to_owned()
+    }
+
+    pub(super) fn is_proxy(&self) -> bool {
+        matches!(self.role, Role::Proxy { .. })
+    }
+
+    /// The hosted repositories and proxies in a group, also through the groups in it.
+    pub(super) fn leaves<'a>(&'a self, plan: &'a [Self]) -> Vec<&'a Self> {
+        let Role::Group { members, .. } = &self.role else { return vec![self] };
+        let members = members.iter().filter_map(|name| plan.iter().find(|it| it.source_name == *name));
+        let mut leaves = Vec::<&Self>::new();
+        for leaf in members.flat_map(|member| member.leaves(plan)) {
+            if leaves.iter().all(|other| other.source_name != leaf.source_name) {
+                leaves.push(leaf);
+            }
+        }
+        leaves
     }
 
     /// Refuses what has no counterpart here.
@@ -210,7 +191,7 @@ impl Repository {
                 );
             }
             Role::Group { members, .. } => {
-                let has_groups = ![Format::Apt, Format::Files, Format::Images, Format::Yum].contains(&format);
+                let has_groups = ![Format::Apt, Format::Files, Format::Yum].contains(&format);
                 ensure!(
                     has_groups,
                     "the format {theirs} has no groups here: give clients the URLs of its members"
@@ -272,6 +253,22 @@ fn add(
     }
     plan.push(repository.clone());
     Ok(())
+}
+
+/// Takes the excluded repositories out of the plan, and returns them.
+///
+/// A group goes on without a proxy. It waits for any other member, whose names an upstream would get otherwise.
+pub(super) fn exclude(plan: &mut Vec<Repository>, is_excluded: impl Fn(&str) -> bool) -> Vec<Repository> {
+    let excluded: Vec<_> = plan.extract_if(.., |it| is_excluded(&it.source_name)).collect();
+    let is_gone = |name: &String| excluded.iter().any(|it| it.is_proxy() && it.source_name == *name);
+    for repository in plan {
+        if let Role::Group { members, .. } = &mut repository.role
+            && !members.iter().all(is_gone)
+        {
+            members.retain(|name| !is_gone(name));
+        }
+    }
+    excluded
 }
 
 #[cfg(test)]

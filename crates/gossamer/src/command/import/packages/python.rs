@@ -136,7 +136,7 @@ impl Uploader<'_> {
 
     /// The reason or false. None if the project has no yanked file, from which a new one could inherit that.
     async fn yanked(&self, project: &str, name: &str) -> anyhow::Result<Option<Value>> {
-        if self.source.is_directory() {
+        if self.source.is_directory() || !self.is_copying() {
             return Ok(None);
         }
         let reading =

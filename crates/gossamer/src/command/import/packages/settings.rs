@@ -1,16 +1,18 @@
 //! Turns the source's proxies and groups into settings here. What a repository has already stays.
 
 use anyhow::{Context as _, ensure};
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::outcome::Tally;
 use super::plan::{Format, Repository, Role};
 use crate::api::Api;
 use crate::command::managed::Managed;
+use crate::command::repo::images::is_own_address;
 use crate::command::repo::keep;
 use crate::command::repo::writing::{self, Intent};
-use crate::command::resource::Fields;
+use crate::command::resource::{Fields, Resource};
+use crate::exit::Failure;
 
 /// Refuses a target in which imported files would not stay.
 pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::Result<()> {
@@ -44,6 +46,21 @@ pub(super) async fn check_upstream(api: &Api, repository: &Repository) -> anyhow
     target.call(Method::PUT, "/settings", trial).await.map(drop)
 }
 
+/// The settings that a repository has here, with the URL of its `upstream`.
+pub(super) async fn stored(api: &Api, repository: &Repository) -> anyhow::Result<Value> {
+    if repository.format != Some(Format::Images) {
+        let mut answer = Managed::new(api, repository.plugin(), &repository.name).settings().await?;
+        return Ok(answer.get_mut("settings").map(Value::take).unwrap_or_default());
+    }
+    let resource = match Resource::new(api, "repository", &repository.name).read::<Value>().await {
+        Err(error) if Failure::status_of(&error) == Some(StatusCode::NOT_FOUND) => Value::Null,
+        answer => answer?.json,
+    };
+    let mut settings = resource.get("settings").and_then(Value::as_object).cloned().unwrap_or_default();
+    settings.extend(resource.pointer("/upstream/url").map(|url| ("upstream".to_owned(), url.clone())));
+    Ok(settings.into())
+}
+
 pub(super) async fn bring(
     api: &Api,
     repository: &Repository,
@@ -51,27 +68,78 @@ pub(super) async fn bring(
     tally: &mut Tally,
 ) -> anyhow::Result<()> {
     let wanted = match &repository.role {
-        Role::Hosted => return Ok(()),
-        Role::Proxy { upstream } if repository.format == Some(Format::Images) => {
-            return add(api, &repository.name, &[("upstream", json!(upstream))], tally).await;
-        }
-        Role::Proxy { upstream } => vec![(
-            "upstream",
-            json!(gossamer_format::rules::upstream_url(upstream).map_err(anyhow::Error::msg)?.as_str()),
-        )],
+        Role::Hosted => Vec::new(),
+        Role::Proxy { upstream } => of_proxy(repository, upstream)?,
         Role::Group { members, upload_to } => of_group(members, upload_to.as_ref(), plan, tally)?,
     };
-    let target = Managed::new(api, repository.plugin(), &repository.name);
-    let stored = target.settings().await?;
-    if let Some((key, value)) = wanted.first()
-        && let Some(own) = stored.pointer(&format!("/settings/{key}")).filter(|own| !own.is_null())
-    {
-        tally.warnings.extend(
-            (own != value).then(|| format!("{target} keeps its own setting {key}; the source has {value}")),
-        );
+    if let Some((key, value)) = wanted.first() {
+        let target = repository.target();
+        match stored(api, repository).await?.get(key).filter(|own| !own.is_null()) {
+            Some(own) if is_same(own, value) => {}
+            Some(_) => {
+                tally.warnings.push(format!("{target} keeps its own setting {key}; the source has {value}"))
+            }
+            None => add(api, &long_name(api, repository), &wanted, tally).await?,
+        }
+    }
+    bring_hosts(api, repository, tally).await
+}
+
+/// Otherwise a cache of images would serve what only the source still had for no more than a minute.
+pub(super) async fn keep_deleted_tags(
+    api: &Api,
+    proxy: &Repository,
+    tally: &mut Tally,
+) -> anyhow::Result<()> {
+    if proxy.format != Some(Format::Images) {
         return Ok(());
     }
-    add(api, &target.name, &wanted, tally).await
+    add(api, &proxy.name, &[("keep_deleted_tags", json!(true))], tally).await
+}
+
+/// As the API of a core has it.
+pub(super) fn long_name(api: &Api, repository: &Repository) -> String {
+    match repository.format {
+        Some(Format::Images) => repository.name.clone(),
+        _ => Managed::new(api, repository.plugin(), &repository.name).name,
+    }
+}
+
+/// A URL is the same with and without a last slash.
+fn is_same(own: &Value, wanted: &Value) -> bool {
+    let [own_text, wanted_text] = [own, wanted].map(|it| it.as_str().map(|text| text.trim_end_matches('/')));
+    own == wanted || (own_text.is_some() && own_text == wanted_text)
+}
+
+async fn bring_hosts(api: &Api, repository: &Repository, tally: &mut Tally) -> anyhow::Result<()> {
+    if repository.hosts.is_empty() {
+        return Ok(());
+    }
+    let own = api.address().parse()?;
+    let (taken, free): (Vec<_>, Vec<_>) =
+        repository.hosts.iter().partition(|host| is_own_address(&own, host));
+    for host in taken {
+        let name = &repository.name;
+        tally.warnings.push(format!(
+            "the connector {host} of {name} is where you reach the registry, so it is left out: use `gossamer repo set {name} --host`"
+        ));
+    }
+    if free.is_empty() {
+        return Ok(());
+    }
+    let hosts = free.iter().map(ToString::to_string).collect();
+    add(api, &repository.name, &[("hosts", hosts)], tally).await
+}
+
+fn of_proxy(repository: &Repository, upstream: &str) -> anyhow::Result<Vec<(&'static str, Value)>> {
+    let is_of_images = repository.format == Some(Format::Images);
+    let url = gossamer_format::rules::upstream_url(upstream).map_err(anyhow::Error::msg)?;
+    let mut settings = vec![("upstream", json!(if is_of_images { upstream } else { url.as_str() }))];
+    settings.extend(repository.is_offline.then_some(("offline", json!(true))));
+    settings.extend(
+        (is_of_images && repository.is_of_docker_hub).then(|| ("default_namespace", json!("library"))),
+    );
+    Ok(settings)
 }
 
 async fn add(api: &Api, name: &str, wanted: &[(&str, Value)], tally: &mut Tally) -> anyhow::Result<()> {
@@ -104,8 +172,9 @@ fn of_group(
     let members = members.iter().map(find).collect::<Result<Vec<_>, _>>()?;
     let mut settings = vec![("includes", members.iter().map(|member| member.target()).collect())];
     // The source has merged them, and releases and snapshots of one artifact are usually in two members.
+    // An image has all its tags from one member.
     let publishers: Vec<_> =
-        members.iter().filter(|member| !matches!(member.role, Role::Proxy { .. })).collect();
+        members.iter().filter(|member| !member.is_proxy() && member.format != Some(Format::Images)).collect();
     if publishers.len() > 1 {
         settings
             .push(("assigned", publishers.iter().map(|member| format!("{}=*", member.target())).collect()));

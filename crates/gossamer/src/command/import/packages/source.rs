@@ -9,6 +9,7 @@ use std::rc::Rc;
 
 use anyhow::{Context as _, ensure};
 use gossamer_egress::{RemoteRegistry, SendError};
+use gossamer_format::Fetch;
 use gossamer_oci::{Algorithm, Digest, Hasher};
 use gossamer_sdk::Checksum;
 use reqwest::header::{ACCEPT, LAST_MODIFIED};
@@ -18,6 +19,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::{Iso8601, Rfc2822, Rfc3339};
 
 use super::inventory::Asset;
+use super::plan::Repository;
 use crate::cli::Import;
 use crate::command::import::copy::succeeded;
 
@@ -121,6 +123,34 @@ impl Source {
         Ok(Document::of(answer).await?.parse().ok())
     }
 
+    /// Of a repository. None if the login may not read them, and null if the source has no such call.
+    pub(super) async fn settings(&self, reference: &str) -> anyhow::Result<Option<serde_json::Value>> {
+        let answer = self.get(reference, "application/json").await?;
+        match answer.status().as_u16() {
+            401 | 403 => Ok(None),
+            400..=406 | 410 | 501 => Ok(Some(serde_json::Value::Null)),
+            _ => Ok(Some(Document::of(answer).await?.parse().unwrap_or_default())),
+        }
+    }
+
+    /// A document of a repository's index. None if it does not exist.
+    ///
+    /// Behind a proxy, the links in its documents often name another host, which must not get the login.
+    pub(super) async fn document(
+        &self,
+        repository: &Repository,
+        fetch: &Fetch,
+    ) -> anyhow::Result<Option<Document>> {
+        let linked = self.url(&repository.index)?.join(&below(&fetch.url))?;
+        let mut url = self.base.clone();
+        url.set_path(linked.path());
+        url.set_query(linked.query());
+        let accept = fetch.accept.clone().unwrap_or_else(|| "*/*".to_owned());
+        let answer =
+            self.server()?.fetch(Method::GET, url.as_str(), move |request| request.header(ACCEPT, &accept));
+        Document::for_parser(answer.await?, fetch).await
+    }
+
     /// All that the source states for a file.
     pub(super) async fn checksums(&self, asset: &Asset) -> anyhow::Result<Vec<Checksum>> {
         let mut all: Vec<_> = asset
@@ -162,6 +192,20 @@ impl Document {
         Ok(Self { url, content: gossamer_egress::read(answer, DOCUMENT_BYTES_MAX).await?.into() })
     }
 
+    /// As the parser of a format has asked for it. None if it does not exist.
+    pub(super) async fn for_parser(answer: Response, fetch: &Fetch) -> anyhow::Result<Option<Self>> {
+        let status = answer.status().as_u16();
+        if matches!(status, 404 | 410) || (fetch.optional && matches!(status, 400..=405)) {
+            return Ok(None);
+        }
+        let mut document = Self::of(answer).await?;
+        if fetch.yaml {
+            // The parser then refuses it, as it does any other document that it cannot read.
+            document.content = gossamer_format::yaml::to_json(&document.content).unwrap_or_default();
+        }
+        Ok(Some(document))
+    }
+
     pub(super) fn parse<T: DeserializeOwned>(&self) -> anyhow::Result<T> {
         let content = self.content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.content);
         serde_json::from_slice(content)
@@ -189,6 +233,15 @@ impl<T> Recent<T> {
         all.push_front((key.to_owned(), Rc::clone(&value)));
         all.truncate(RECENT_MAX);
         Ok(value)
+    }
+}
+
+/// What a parser asks for, as a reference that a colon in its first segment does not turn into a scheme.
+pub(super) fn below(url: &str) -> String {
+    if url.starts_with("https://") || url.starts_with("http://") {
+        url.to_owned()
+    } else {
+        format!("./{url}")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Lists a directory, a web server's directories, or the tags of a registry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use anyhow::{Context as _, anyhow, ensure};
 use gossamer_egress::MANIFEST_TYPES;
@@ -9,6 +9,7 @@ use gossamer_plugin_pypi::import::targets;
 use percent_encoding::percent_decode_str;
 use reqwest::Method;
 use reqwest::header::ACCEPT;
+use time::OffsetDateTime;
 
 use super::inventory::{Asset, Inventory};
 use super::plan::Repository;
@@ -106,10 +107,11 @@ pub(super) fn children(Document { url, content }: &Document) -> BTreeSet<String>
     names.filter(|name| name.trim_end_matches('/').split('/').map(str::is_empty).eq([false])).collect()
 }
 
-/// Each as `IMAGE:TAG`.
+/// Each as `IMAGE:TAG`, by which `dates` also has them.
 pub(super) async fn list_images(
     source: &Source,
     repository: &Repository,
+    dates: &HashMap<String, OffsetDateTime>,
     inventory: &mut Inventory,
 ) -> anyhow::Result<()> {
     let list = async |path: String, key| {
@@ -126,7 +128,9 @@ pub(super) async fn list_images(
                 .fetch(Method::HEAD, &path, |request| request.header(ACCEPT, MANIFEST_TYPES))
                 .await?;
             let checksums = digest(&answer).iter().map(|it| (it.algorithm().to_string(), it.hex())).collect();
-            inventory.add(&Asset { path: format!("{image}:{tag}"), checksums, ..Asset::default() })?;
+            let path = format!("{image}:{tag}");
+            let published = dates.get(&path).copied();
+            inventory.add(&Asset { path, checksums, published, ..Asset::default() })?;
         }
     }
     Ok(())

@@ -8,7 +8,7 @@ use futures::{StreamExt as _, stream};
 use gossamer_format::embedded::PUBLISHED;
 use gossamer_oci::escape;
 use gossamer_oci::files::{FACTS, Naming};
-use gossamer_plugin_packages::{Gems, Helm, Nuget};
+use gossamer_plugin_packages::{Apt, Gems, Helm, Nuget};
 use gossamer_plugin_pypi::import::Listed;
 use gossamer_sdk::Checksum;
 use reqwest::header::CONTENT_LENGTH;
@@ -21,10 +21,12 @@ use tokio_util::io::ReaderStream;
 use super::inventory::Asset;
 use super::plan::{Format, Repository};
 use super::source::{Download, Recent, Source};
-use super::{artifactory, npm};
+use super::{Importer, artifactory, npm, paths};
 use crate::api::Api;
 use crate::command::answer::text;
 use crate::command::import::copy::{Copier, Outcome};
+
+pub(super) const LOST: &str = "it was copied, but is not here: run the command again";
 
 /// Copies the files of one repository.
 pub(super) struct Uploader<'a> {
@@ -32,8 +34,16 @@ pub(super) struct Uploader<'a> {
     pub(super) repository: &'a Repository,
     pub(super) api: &'a Api,
     pub(super) overwrite: bool,
+    pub(super) pass: Pass,
     pub(super) packuments: Recent<npm::Packument>,
     pub(super) pages: Recent<Vec<Listed>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pass {
+    Copy,
+    /// Changes nothing, and fails for a file that is not here.
+    Check,
 }
 
 /// What the comparison of a file has come to.
@@ -43,8 +53,14 @@ pub(super) enum Compared {
 }
 
 impl<'a> Uploader<'a> {
-    pub(super) fn new(source: &'a Source, repository: &'a Repository, api: &'a Api, overwrite: bool) -> Self {
-        Self { source, repository, api, overwrite, packuments: Recent::new(), pages: Recent::new() }
+    pub(super) fn new(importer: &'a Importer<'a>, repository: &'a Repository, pass: Pass) -> Self {
+        let Importer { source, api, options, .. } = importer;
+        let overwrite = options.overwrite;
+        Self { source, repository, api, overwrite, pass, packuments: Recent::new(), pages: Recent::new() }
+    }
+
+    pub(super) fn is_copying(&self) -> bool {
+        self.pass == Pass::Copy
     }
 
     pub(super) async fn copy(&self, asset: &Asset) -> anyhow::Result<Outcome> {
@@ -54,7 +70,11 @@ impl<'a> Uploader<'a> {
             path.split(['/', ':']).all(|segment| segment != ".."),
             "its path leads out of its repository"
         );
-        match self.repository.format.context("its format is unknown")? {
+        let format = self.repository.format.context("its format is unknown")?;
+        if self.repository.is_proxy() {
+            return Box::pin(self.cached(format, asset)).await;
+        }
+        match format {
             Format::Maven | Format::Go => self.put(asset, ("files", Naming::Sha256, path), path).await,
             Format::Files => self.put(asset, ("files", Naming::Md5, path), &format!("file/{path}")).await,
             Format::Yum => {
@@ -70,13 +90,12 @@ impl<'a> Uploader<'a> {
                 Box::pin(self.inspected(asset, &Helm, route, asset.name())).await
             }
             Format::Nuget => {
-                // Nexus has a package at ID/VERSION.
-                let usual = format!("{path}/{}.nupkg", path.replace('/', ".")).to_lowercase();
+                let usual = paths::nuget_name(path);
                 Box::pin(self.inspected(asset, &Nuget, (Method::PUT, "v3/package"), &usual)).await
             }
             Format::Apt => Box::pin(self.deb(asset)).await,
             Format::Cargo => Box::pin(self.crate_file(asset)).await,
-            Format::Images => Box::pin(self.image(path)).await,
+            Format::Images => Box::pin(self.image(asset)).await,
             Format::Npm => Box::pin(self.tarball(asset)).await,
             Format::Pypi => Box::pin(self.distribution(asset)).await,
         }
@@ -106,16 +125,26 @@ impl<'a> Uploader<'a> {
         let mut request = gossamer_format::Request::default();
         request.method = method.to_string();
         request.path = path.to_owned();
-        let upload = format.inspect(&request, &mut download.file)?;
-        let name = &upload.files.first().context("it has no file")?.name;
-        if self.checksums_here(("files", Naming::Sha256, name)).await?.contains(&download.digest.hex()) {
+        if self.has_content(format, &request, &mut download).await? {
             return Ok(Outcome::Present);
         }
-        download.file.rewind()?;
         self.send(self.request(method, path), Default::default(), download).await
     }
 
-    /// Only its content tells its name here, so it is always sent. The same upload again changes nothing.
+    /// Whether a download is here, under the name that this upload of it would get.
+    async fn has_content(
+        &self,
+        format: &dyn gossamer_format::Format,
+        upload: &gossamer_format::Request,
+        download: &mut Download,
+    ) -> anyhow::Result<bool> {
+        let upload = format.inspect(upload, &mut download.file)?;
+        download.file.rewind()?;
+        let name = &upload.files.first().context("it has no file")?.name;
+        Ok(self.checksums_here(("files", Naming::Sha256, name)).await?.contains(&download.digest.hex()))
+    }
+
+    /// Only its content tells its name here, so it is always downloaded.
     async fn deb(&self, asset: &Asset) -> anyhow::Result<Outcome> {
         let places = match &self.repository.suite {
             Some(suite) => vec![[suite.clone(), "main".to_owned()]],
@@ -125,22 +154,40 @@ impl<'a> Uploader<'a> {
             places.iter().any(|[suite, _]| !suite.is_empty()),
             "the source does not show its distribution"
         );
+        let mut outcome = Outcome::Present;
         for [suite, component] in places {
-            let download = self.source.download(asset, &self.source.checksums(asset).await?).await?;
-            let request =
-                self.request(Method::PUT, "upload").query(&[("suite", suite), ("component", component)]);
-            self.send(request, Default::default(), download).await?;
+            let mut download = self.source.download(asset, &self.source.checksums(asset).await?).await?;
+            let mut upload = gossamer_format::Request::default();
+            upload.query = [("suite".to_owned(), suite), ("component".to_owned(), component)].into();
+            if !self.has_content(&Apt, &upload, &mut download).await? {
+                let request = self.request(Method::PUT, "upload").query(&upload.query);
+                outcome = self.send(request, Default::default(), download).await?;
+            }
         }
-        Ok(Outcome::Copied)
+        Ok(outcome)
     }
 
-    async fn image(&self, reference: &str) -> anyhow::Result<Outcome> {
+    async fn image(&self, asset: &Asset) -> anyhow::Result<Outcome> {
+        let (image, tag) = asset.path.rsplit_once(':').context("it has no tag")?;
+        let image = self.image_name(image)?;
+        let tag: gossamer_oci::Tag = tag.parse()?;
+        let mut copier = self.copier(self.api)?;
+        if !self.is_copying() {
+            copier.digest_here(image.as_str(), tag.as_str()).await?.context(LOST)?;
+            return Ok(Outcome::Present);
+        }
+        copier.pushed = asset.published;
+        Ok(copier.tag(image.as_str(), tag.as_str(), None).await?.0)
+    }
+
+    pub(super) fn image_name(&self, image: &str) -> anyhow::Result<gossamer_oci::RepositoryName> {
+        Ok(format!("{}/{image}", self.repository.name).parse()?)
+    }
+
+    pub(super) fn copier<'b>(&self, target: &'b Api) -> anyhow::Result<Copier<'b>> {
         let Repository { index, name, .. } = self.repository;
-        let (image, tag) = reference.rsplit_once(':').context("it has no tag")?;
-        let image: gossamer_oci::RepositoryName = format!("{name}/{image}").parse()?;
         let place = (index.trim_end_matches('/').to_owned(), format!("{name}/"));
-        let copier = Copier::below(Rc::clone(self.source.server()?), place, self.api, self.overwrite);
-        Ok(copier.tag(image.as_str(), tag.parse::<gossamer_oci::Tag>()?.as_str(), None).await?.0)
+        Ok(Copier::below(Rc::clone(self.source.server()?), place, target, self.overwrite))
     }
 
     /// `stored` is the part and the name that the file has here. It is downloaded unless a checksum shows it to be here.
@@ -150,7 +197,9 @@ impl<'a> Uploader<'a> {
         stored: (&str, Naming, &str),
     ) -> anyhow::Result<Compared> {
         let (stated, here) = futures::try_join!(self.source.checksums(asset), self.checksums_here(stored))?;
-        if stated.iter().map(Checksum::hex).any(|hex| here.iter().any(|own| own == hex)) {
+        // The copy has compared the content.
+        let is_checked = !self.is_copying() && !here.is_empty();
+        if is_checked || stated.iter().map(Checksum::hex).any(|hex| here.iter().any(|own| own == hex)) {
             return Ok(Compared::Done(Outcome::Present));
         }
         let download = self.source.download(asset, &stated).await?;
@@ -216,8 +265,7 @@ impl<'a> Uploader<'a> {
         mut request: RequestBuilder,
         published: Option<OffsetDateTime>,
     ) -> anyhow::Result<Outcome> {
-        let published =
-            published.filter(|_| !matches!(self.repository.format, Some(Format::Files | Format::Yum)));
+        ensure!(self.is_copying(), LOST);
         if let Some(published) = published {
             request = request.header(PUBLISHED, published.to_offset(time::UtcOffset::UTC).format(&Rfc3339)?);
         }

@@ -7,6 +7,9 @@ use gossamer_wire::agent_status::AssignmentState;
 
 use super::{Admin, cores, finding_of};
 use crate::http::admin::agents;
+use crate::image_groups;
+
+const CONTESTED: &str = "name-contested";
 
 pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
     let access = &admin.gateway.access;
@@ -27,6 +30,15 @@ pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
         faults.push(finding_of(&here, "resource-unreadable", &managed.unreadable, advice));
     }
     faults
+}
+
+/// Formats report the same about their own groups.
+pub(super) async fn contested_images(admin: &Admin, resources: Option<&Resources>) -> Option<api::Finding> {
+    let layout = resources?.in_force().layout();
+    // A catalog that cannot be read has a finding of its own.
+    let evidence = image_groups::contested(&admin.gateway.registry, &layout).await.ok()?;
+    let advice = "Choose with `gossamer repo set GROUP --assign MEMBER=NAME`.";
+    (!evidence.is_empty()).then(|| finding_of(&[admin.cluster.node()], CONTESTED, &evidence, advice))
 }
 
 /// The catalog's plugins that do not run as it says.

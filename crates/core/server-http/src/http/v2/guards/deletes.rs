@@ -1,4 +1,5 @@
-//! The guards of a delete. It takes the right to delete every tag that it would remove or leave incomplete.
+//! The guards of a delete. It takes the right to delete every tag that it would remove or leave incomplete, and
+//! none of those may be immutable.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::{Error, Page};
 use gossamer_server_access::access::{Action, Missing, Principal};
 
-use super::snapshots;
+use super::{immutable, snapshots};
 use crate::http::v2::error::Failure;
 use crate::http::v2::{Call, Target};
 
@@ -24,7 +25,9 @@ pub(in crate::http::v2) async fn manifest(
         Reference::Tag(tag) => tags(call, repository, std::slice::from_ref(tag)).await,
         Reference::Digest(digest) => {
             call.require(Action::Delete, repository).await?;
-            names(call, repository, &call.registry().tags_of(repository, digest).await?).await?;
+            let tags = call.registry().tags_of(repository, digest).await?;
+            names(call, repository, &tags).await?;
+            require_mutable(call, repository, &tags, "be deleted")?;
             attached_tags(call, repository, digest).await?;
             dependents(call, repository, digest).await
         }
@@ -49,9 +52,29 @@ pub(in crate::http::v2) async fn tags(
 ) -> Result<(), Failure> {
     names(call, repository, tags).await?;
     for tag in tags {
+        if let Err(refusal) = require_mutable(call, repository, std::slice::from_ref(tag), "be deleted") {
+            // One that does not exist is reported as such.
+            call.registry().manifest(repository, &tag.clone().into()).await?;
+            return Err(refusal);
+        }
         attachments_of_file(call, repository, tag).await?;
     }
     Ok(())
+}
+
+fn require_mutable(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    tags: &[Tag],
+    change: &str,
+) -> Result<(), Failure> {
+    let immutable = immutable::tags_in(call, repository);
+    tags.iter().try_for_each(|tag| immutable::require_mutable(&immutable, (repository, tag), change))
+}
+
+/// Whether some tags of the repository may be harder to delete than others.
+fn can_protect_tags(call: &Call<'_>, repository: &RepositoryName) -> bool {
+    call.state.guard.can_protect_tags() || !immutable::tags_in(call, repository).is_empty()
 }
 
 /// Checks only the tags themselves, and not what they name now. An undo or a drop leaves that alone.
@@ -89,10 +112,12 @@ async fn attached_tags(
     repository: &RepositoryName,
     subject: &Digest,
 ) -> Result<(), Failure> {
-    if !call.state.guard.can_protect_tags() {
+    if !can_protect_tags(call, repository) {
         return Ok(());
     }
-    for tag in call.registry().attached_tags(repository, *subject).await? {
+    let tags = call.registry().attached_tags(repository, *subject).await?;
+    require_mutable(call, repository, &tags, "go with the image to which it is attached")?;
+    for tag in tags {
         if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
             let missing = missing.needed_to(format!("delete {subject}, to which it is attached"));
             return Err(call.refusal(Box::new(missing)).await);
@@ -103,7 +128,7 @@ async fn attached_tags(
 
 /// Checks the tags of all manifests above `digest`, at any depth.
 async fn dependents(call: &Call<'_>, repository: &RepositoryName, digest: &Digest) -> Result<(), Failure> {
-    if !call.state.guard.can_protect_tags() {
+    if !can_protect_tags(call, repository) {
         return Ok(());
     }
     let mut seen = BTreeSet::new();
@@ -117,7 +142,9 @@ async fn dependents(call: &Call<'_>, repository: &RepositoryName, digest: &Diges
             )));
         }
         for parent in &parents {
-            for tag in call.registry().tags_of(repository, parent).await? {
+            let tags = call.registry().tags_of(repository, parent).await?;
+            require_mutable(call, repository, &tags, "lose a part")?;
+            for tag in tags {
                 if let Err(missing) = call.check(Action::Delete, repository, Some(&tag)).await {
                     let missing = missing.needed_to(format!("delete {digest}, which is a part of it"));
                     return Err(call.refusal(Box::new(missing)).await);
@@ -144,9 +171,11 @@ pub(in crate::http::v2) async fn repository(
     let may_delete = guard.allows(&holder, Action::Delete, Target::Repository(repository)).await;
     let asked = if may_delete { &holder } else { &Principal::Admin };
     let can_protect = guard.can_protect_tags();
-    let mut page = Page { after: None, limit: (!can_protect).then_some(1) };
+    let reads_all = can_protect_tags(call, repository);
+    let mut page = Page { after: None, limit: (!reads_all).then_some(1) };
     loop {
         let tags = call.registry().tags(repository, &page).await?;
+        require_mutable(call, repository, &tags.items, "be deleted")?;
         for tag in &tags.items {
             if can_protect && !guard.allows(asked, Action::Delete, Target::Tag(repository, tag)).await {
                 let missing = Missing::new(&holder, Action::Delete, Some(repository)).for_tag(Some(tag));
@@ -157,7 +186,7 @@ pub(in crate::http::v2) async fn repository(
             }
             call.refuse(call.check_delegated(Action::Delete, repository, Some(tag)).await).await?;
         }
-        if !(tags.more && can_protect) {
+        if !(tags.more && reads_all) {
             return Ok(());
         }
         page.after = tags.items.last().map(ToString::to_string);

@@ -8,8 +8,9 @@ use gossamer_server_access::access::{Action, Missing, Principal, deferred};
 use gossamer_server_cache::cache::{Caches, note_push};
 use gossamer_server_gateway::admission::{Admission, Question, Source};
 
-use super::{not_admitted, parts, snapshots};
+use super::{hiding, immutable, not_admitted, parts, snapshots};
 use crate::deployers;
+use crate::http::image_names;
 use crate::http::v2::error::Failure;
 use crate::http::v2::{Call, Target};
 
@@ -21,6 +22,9 @@ pub(in crate::http::v2) async fn require_push(
     call.require(Action::Push, repository).await?;
     call.require_name(repository)?;
     require_hosted(call, repository)?;
+    if repository.plugin().is_none() {
+        Box::pin(hiding::require_nothing_hidden(call, repository)).await?;
+    }
     snapshots::require_mutable(call, repository).await
 }
 
@@ -68,6 +72,7 @@ pub(in crate::http::v2) async fn kept(
     repository: &RepositoryName,
     tags: &[Tag],
 ) -> Result<Vec<Tag>, Failure> {
+    let immutable = immutable::tags_in(call, repository);
     let mut kept = Vec::new();
     for tag in tags {
         let check = |action| call.check(action, repository, Some(tag));
@@ -82,17 +87,24 @@ pub(in crate::http::v2) async fn kept(
             }
             (Err(missing), Err(_)) => return Err(call.refusal(missing).await),
         }
+        if immutable.has(tag) && !kept.contains(tag) {
+            kept.push(tag.clone());
+        }
     }
     Ok(kept)
 }
 
-/// Names the missing right if a tag was kept.
+/// Says why a tag was kept.
 pub(in crate::http::v2) async fn not_stored(
     call: &Call<'_>,
     repository: &RepositoryName,
     error: Error,
 ) -> Failure {
     let Error::TagKept(tag) = &error else { return error.into() };
+    let immutable = immutable::tags_in(call, repository);
+    if let Err(refusal) = immutable::require_mutable(&immutable, (repository, tag), "name another image") {
+        return refusal;
+    }
     let checked = match call.check(Action::Update, repository, Some(tag)).await {
         Ok(()) => parts::require_replace(call, repository, tag).await,
         Err(missing) => Err(missing),
@@ -157,11 +169,18 @@ async fn may_affect(
         && guard.allows(&call.user().holder(), action, Target::Whole(affected)).await
 }
 
-/// Refuses to write to a repository of a cache.
+/// Refuses to write to a repository of a cache, or under a name in a group.
 fn require_hosted(call: &Call<'_>, repository: &RepositoryName) -> Result<(), Failure> {
     if call.parts.extensions.get::<Caches>().is_some_and(|caches| caches.of(repository).is_some()) {
         return Err(Failure::ReadOnly(format!(
             "{repository} belongs to a cache of another registry: push under another name"
+        )));
+    }
+    if let Some(group) =
+        image_names::layout(&call.parts.extensions).and_then(|it| it.group_of(repository.as_str()))
+    {
+        return Err(Failure::Conflict(format!(
+            "{repository} is in the group {group}: name one of its members"
         )));
     }
     Ok(())

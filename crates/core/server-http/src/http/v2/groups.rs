@@ -1,0 +1,139 @@
+//! Requests for a name in a group of images. One member answers each, with its own rights and guards.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::response::Response;
+use gossamer_oci::{ErrorCode, RepositoryName};
+use gossamer_server_access::access::Action;
+use gossamer_settings::images::Candidates;
+use http::Method;
+
+use super::body::RequestBody;
+use super::error::Failure;
+use super::route::Route;
+use super::{Call, answer_stored, cached};
+use crate::http::image_names;
+use crate::image_groups::Holders;
+
+/// In the extensions of a request that `explain` has made up: the repository that answers it.
+#[derive(Clone, Default)]
+pub(in crate::http) struct ChosenMember(pub(in crate::http) Arc<OnceLock<RepositoryName>>);
+
+/// The full name, and what the group's settings say about it.
+type Named<'a> = (&'a RepositoryName, &'a Candidates);
+
+pub(super) async fn answer(
+    call: &Call<'_>,
+    named: Named<'_>,
+    route: Route,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    let (name, _) = named;
+    let target = image_names::layout(&call.parts.extensions).and_then(|it| it.upload_target(name.as_str()));
+    let is_read = call.method().is_safe() && !matches!(route, Route::Uploads(_) | Route::Upload(..));
+    if !is_read {
+        return write(call, named, target, route, body).await;
+    }
+    call.require(Action::Pull, name).await?;
+    if let Some(target) = target
+        && is_part_of_push(call, &route, &target).await
+    {
+        return read_from(call, name, &target, route, body).await;
+    }
+    read(call, named, route, body).await
+}
+
+/// With `HEAD`, a client finds out what it need not push, so only the member that gets the push may answer. But runtimes
+/// pull a manifest with `HEAD` too, and only the scope of a token tells them from clients that push.
+async fn is_part_of_push(call: &Call<'_>, route: &Route, target: &RepositoryName) -> bool {
+    let principal = call.principal;
+    let has_token_to_push =
+        principal.is_of_token_server() && principal.is_in_scope(Action::Push, Some(target));
+    call.method() == Method::HEAD
+        && (matches!(route, Route::Blob(..)) || has_token_to_push)
+        && call.holder_may(Action::Push, target).await
+}
+
+async fn read(
+    call: &Call<'_>,
+    (name, candidates): Named<'_>,
+    route: Route,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    let holders = Holders::read(call.registry(), candidates).await?;
+    let asked = if let Route::Manifest(_, reference) = &route { Some(reference) } else { None };
+    let is_manifest = asked.is_some();
+    let member = holders.member(call.parts.extensions.get(), asked).await;
+    let Some(member) = member.map_err(|miss| cached::failure(miss, ErrorCode::NameUnknown))? else {
+        let reserved = if candidates.is_reserved { ", and no upstream is asked for it" } else { "" };
+        return Err(Failure::Unknown(format!("no member of the group has {name}{reserved}")));
+    };
+    let response = read_from(call, name, &member.repository, route, body).await?;
+    if is_manifest && !call.is_dry_run() {
+        holders.record(member).await;
+    }
+    Ok(response)
+}
+
+async fn read_from(
+    call: &Call<'_>,
+    name: &RepositoryName,
+    member: &RepositoryName,
+    route: Route,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    note(call, member);
+    let principal = call.principal.reaching(member);
+    let call = Call { principal: &principal, query: call.query.clone(), ..*call };
+    if !call.holder_may(Action::Pull, member).await {
+        return Err(refusal(&call, format!("{name} belongs to a member of the group that you may not read")));
+    }
+    Box::pin(answer_stored(&call, route.at(member.clone()), body)).await
+}
+
+async fn write(
+    call: &Call<'_>,
+    (name, candidates): Named<'_>,
+    target: Option<RepositoryName>,
+    route: Route,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    // A token for a delete has no other scope.
+    if !call.holder_may(Action::Pull, name).await {
+        call.require(Action::Pull, name).await?;
+    }
+    let group = &candidates.group;
+    let Some(target) = target else {
+        return Err(Failure::ReadOnly(format!(
+            "the group {group} is only for pulls: name one of its members, or give it --upload-to"
+        )));
+    };
+    note(call, &target);
+    if !call.holder_may(Action::Push, &target).await && !call.holder_may(Action::Delete, &target).await {
+        return Err(refusal(
+            call,
+            format!("the group {group} passes pushes to a member to which you may not push"),
+        ));
+    }
+    if !matches!(route, Route::Upload(..)) {
+        let publisher = Holders::read(call.registry(), candidates).await?.publisher().await?;
+        let is_its = candidates.all.iter().any(|candidate| candidate.repository == target);
+        if !is_its || publisher.is_some_and(|publisher| publisher.repository != target) {
+            return Err(Failure::Conflict(format!(
+                "the group {group} does not serve {name} from {target}, to which it passes pushes: see --include and --assign"
+            )));
+        }
+    }
+    Box::pin(answer_stored(call, route.at(target), body)).await
+}
+
+/// The usual refusal would name the member.
+fn refusal(call: &Call<'_>, reason: String) -> Failure {
+    if call.principal.is_anonymous() { Failure::Unauthorized(None) } else { Failure::Forbidden(reason) }
+}
+
+fn note(call: &Call<'_>, member: &RepositoryName) {
+    if let Some(ChosenMember(chosen)) = call.parts.extensions.get() {
+        chosen.get_or_init(|| member.clone());
+    }
+}

@@ -1,0 +1,197 @@
+//! Finds the member of a group of images that answers for a name, and records it.
+//!
+//! A record is a tag in the group's notes. Both it and its manifest have only hashes of names, since everybody who may
+//! pull from the group can read them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gossamer_events::{CACHE_PRINCIPAL, Origin};
+use gossamer_oci::{Digest, Reference, RepositoryName, Tag, media_type};
+use gossamer_registry::{Author, Condition, Error, Page, PutManifest, Registry};
+use gossamer_server_base::debug;
+use gossamer_server_cache::cache::{Caches, Miss};
+use gossamer_settings::images::{Candidate, Candidates, Choice, Layout, NOTES, below};
+use serde_json::json;
+use time::OffsetDateTime;
+
+const MEMBER_ANNOTATION: &str = "dev.gossamer.group.v1.member";
+
+/// What the members have of one name in a group.
+pub(crate) struct Holders<'a> {
+    registry: &'a Registry,
+    candidates: &'a Candidates,
+    stored: Vec<&'a Candidate>,
+    recorded: Option<&'a Candidate>,
+}
+
+impl<'a> Holders<'a> {
+    pub(crate) async fn read(registry: &'a Registry, candidates: &'a Candidates) -> Result<Self, Error> {
+        let mut stored = Vec::new();
+        for candidate in &candidates.all {
+            if exists(registry, &candidate.repository).await? {
+                stored.push(candidate);
+            }
+        }
+        let mut recorded = None;
+        if let Some((notes, tag)) = place_of_record(candidates) {
+            let record = match registry.manifest(&notes, &tag.into()).await {
+                Err(Error::ManifestUnknown(_)) => None,
+                found => Some(found?.digest),
+            };
+            let is_its = |it: &&Candidate| Some(Digest::sha256(record_of(it).as_bytes())) == record;
+            recorded = candidates.all.iter().find(is_its);
+        }
+        Ok(Self { registry, candidates, stored, recorded })
+    }
+
+    fn choice(&self) -> Choice<'a> {
+        self.candidates.choose(|candidate| self.stored.contains(&candidate), self.recorded)
+    }
+
+    /// The member that has published the name first, and still has it.
+    pub(crate) async fn publisher(&self) -> Result<Option<&'a Candidate>, Error> {
+        match self.choice() {
+            Choice::Member(member) => Ok(Some(member).filter(|it| !it.is_cache && self.stored.contains(it))),
+            Choice::Oldest(all) => self.oldest(all).await,
+            Choice::FirstUpstream(_) => Ok(None),
+        }
+    }
+
+    /// The cache whose image a member would hide by publishing the name.
+    pub(crate) fn hidden_cache(&self) -> Option<&'a Candidate> {
+        let is_meant = !self.candidates.is_reserved && self.recorded.is_none_or(|it| it.is_cache);
+        self.stored.iter().copied().find(|it| it.is_cache && is_meant)
+    }
+
+    /// `asked` is the manifest that the client wants. An upstream that fails is never passed over.
+    pub(crate) async fn member(
+        &self,
+        caches: Option<&Caches>,
+        asked: Option<&Reference>,
+    ) -> Result<Option<&'a Candidate>, Miss> {
+        let upstreams = match self.choice() {
+            Choice::Member(member) if member.is_cache => vec![member],
+            Choice::Member(member) => return Ok(Some(member)),
+            Choice::Oldest(all) => return Ok(self.oldest(all).await?),
+            Choice::FirstUpstream(all) => all,
+        };
+        for (position, candidate) in upstreams.iter().enumerate() {
+            let name = &candidate.repository;
+            let Some(cache) = caches.and_then(|caches| caches.of(name)) else {
+                return Err(Miss::Unavailable(
+                    "this core cannot run a cache of the group: see `gossamer doctor`".into(),
+                ));
+            };
+            let Some(proxied) = cache.proxied(name) else { continue };
+            // The last one has only to answer the request itself.
+            let is_last = position + 1 == upstreams.len();
+            if is_last
+                || self.stored.contains(candidate)
+                || proxied.without_use().is_at_upstream(asked).await?
+            {
+                return Ok(Some(candidate));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn oldest(&self, all: Vec<&'a Candidate>) -> Result<Option<&'a Candidate>, Error> {
+        let mut dated = Vec::new();
+        for candidate in all {
+            let first = first_push(self.registry, &candidate.repository).await?;
+            dated.push((first.unwrap_or_else(OffsetDateTime::now_utc), candidate));
+        }
+        Ok(dated.into_iter().min_by_key(|(first, _)| *first).map(|(_, candidate)| candidate))
+    }
+
+    /// Without the record the choice is made again, so a full disk still serves.
+    pub(crate) async fn record(&self, member: &Candidate) {
+        let place = place_of_record(self.candidates).filter(|_| self.recorded != Some(member));
+        let Some((repository, tag)) = place else { return };
+        let group = &self.candidates.group;
+        let origin = Origin::External { principal: format!("{CACHE_PRINCIPAL}{group}") };
+        let put = PutManifest {
+            repository,
+            reference: tag.into(),
+            tags: Vec::new(),
+            content_type: media_type::IMAGE_INDEX.parse().ok(),
+            condition: Condition::default(),
+            kept: Vec::new(),
+            content: record_of(member).into(),
+            author: Author { origin, traceparent: None, fence: None },
+        };
+        if let Err(error) = self.registry.put_manifest(put).await {
+            debug!(group, %error, "Cannot record which member has a name");
+        }
+    }
+}
+
+/// Also while a first push is under way, and after the last tag was deleted.
+pub(crate) async fn exists(registry: &Registry, repository: &RepositoryName) -> Result<bool, Error> {
+    match registry.tags(repository, &Page { after: None, limit: Some(1) }).await {
+        Err(Error::NameUnknown(_)) => Ok(false),
+        found => found.map(|_| true),
+    }
+}
+
+async fn first_push(
+    registry: &Registry,
+    repository: &RepositoryName,
+) -> Result<Option<OffsetDateTime>, Error> {
+    let mut first = None;
+    let mut after = String::new();
+    loop {
+        let rows = registry.digest_rows(repository.clone(), after).await?;
+        let Some(last) = rows.last() else { return Ok(first) };
+        after = last.digest.to_string();
+        first = rows.iter().map(|row| row.pushed).chain(first).min();
+    }
+}
+
+fn place_of_record(Candidates { group, name, .. }: &Candidates) -> Option<(RepositoryName, Tag)> {
+    let tag = format!("member.{}", Digest::sha256(name.as_bytes()).hex());
+    Some((format!("{group}/{NOTES}").parse().ok()?, tag.parse().ok()?))
+}
+
+fn record_of(member: &Candidate) -> String {
+    let annotations = json!({ MEMBER_ANNOTATION: Digest::sha256(member.prefix.as_bytes()) });
+    json!({ "annotations": annotations, "manifests": [], "mediaType": media_type::IMAGE_INDEX, "schemaVersion": 2 })
+        .to_string()
+}
+
+/// For `doctor`: a sentence for each name that several members of a group have published.
+pub(crate) async fn contested(registry: &Registry, layout: &Layout) -> Result<Vec<String>, Error> {
+    let mut sentences = Vec::new();
+    for group in layout.groups() {
+        let mut counts = BTreeMap::<String, usize>::new();
+        let mut members = layout.stored_below(group);
+        members.retain(|member| !layout.is_in_cache(&format!("{member}/0")));
+        for member in members.iter().filter(|_| members.len() > 1) {
+            for name in names_below(registry, member).await? {
+                *counts.entry(name).or_default() += 1;
+            }
+        }
+        let shared = counts.into_iter().filter(|(_, count)| *count > 1);
+        for candidates in shared.filter_map(|(name, _)| layout.candidates(&format!("{group}/{name}"))) {
+            let holders = Holders::read(registry, &candidates).await?;
+            let Some(first) = holders.publisher().await? else { continue };
+            let others = holders.stored.iter().filter(|it| !it.is_cache && **it != first);
+            let name = &candidates.name;
+            sentences.extend(
+                others.map(|it| format!("{group}/{name} is {}, and not {}", first.repository, it.repository)),
+            );
+        }
+    }
+    Ok(sentences)
+}
+
+async fn names_below(registry: &Registry, prefix: &str) -> Result<BTreeSet<String>, Error> {
+    let mut names = BTreeSet::new();
+    let mut after = String::new();
+    loop {
+        let rows = registry.repository_rows(format!("{prefix}/"), after).await?;
+        let Some(last) = rows.last() else { return Ok(names) };
+        after = last.name.to_string();
+        names.extend(rows.iter().filter_map(|row| below(row.name.as_str(), prefix)).map(str::to_owned));
+    }
+}

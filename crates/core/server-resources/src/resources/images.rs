@@ -1,0 +1,175 @@
+//! Groups, hosts and immutable tags of images: what is in force, and who may change which.
+
+use gossamer_guards::{Reach, Scope};
+use gossamer_registry::immutable::ImmutableRules;
+use gossamer_server_access::access::{Action, Missing, Principal};
+use gossamer_server_api::api;
+use gossamer_settings::images::{ImageSettings, Layout, NOTES};
+use serde_json::Value;
+
+use super::draft::{Caller, Draft};
+use super::repositories::{is_of_format, parse_name};
+use super::state::State;
+use super::{Document, Error, Resources};
+
+/// Each push of a new name looks through all of them.
+const GROUPS_MAX: usize = 256;
+
+/// The settings of a cache that files of earlier releases lack.
+const LATER_CACHE_KEYS: [&str; 3] = ["age_exceptions", "minimum_age_seconds", "offline"];
+
+impl State {
+    fn image_settings(&self) -> impl Iterator<Item = (&str, ImageSettings)> {
+        let of_images =
+            self.repositories().filter(|(name, it)| !is_of_format(name) && !it.settings.is_empty());
+        of_images.map(|(name, repository)| (name, repository.of_images()))
+    }
+
+    pub(super) fn image_layout(&self) -> Layout {
+        let mut layout = Layout::default();
+        // One of the file takes the place of the catalog's with its name.
+        for cache in self.caches().iter().chain(&self.defined.caches) {
+            layout.add_cache(&cache.name, cache.settings.get("default_namespace").and_then(Value::as_str));
+        }
+        self.image_settings().for_each(|(name, settings)| layout.add(name, &settings));
+        layout
+    }
+
+    pub(super) fn immutable_rules(&self) -> ImmutableRules {
+        let set = self.image_settings().filter(|(_, settings)| !settings.immutable.is_empty());
+        ImmutableRules(set.map(|(name, settings)| (name.to_owned(), settings.immutable)).collect())
+    }
+}
+
+impl Draft<'_> {
+    /// What a change needs besides `configure`.
+    pub(super) fn require_image_rights(
+        &self,
+        caller: &Caller<'_>,
+        name: &str,
+        [present, wanted]: [&ImageSettings; 2],
+    ) -> Result<(), Error> {
+        if wanted.hosts != present.hosts {
+            caller.require_administrator("change where a host name or a port leads")?;
+        }
+        if wanted.immutable != present.immutable && !caller.rights_in(name).may_delete {
+            let reason =
+                format!("{} lacks the right `delete`, needed to set or lift immutable tags", caller.name);
+            return Err(Error::Forbidden(reason));
+        }
+        let of_group =
+            |it: &ImageSettings| ImageSettings { hosts: Vec::new(), immutable: Vec::new(), ..it.clone() };
+        // A group takes all names below its own, and only a team has those together with it.
+        if of_group(wanted) != of_group(present) && self.view().state.shares().owner(name).is_none() {
+            caller.require_administrator("change a group of images that no team owns")?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_image_layout(&self) -> Result<(), Error> {
+        let layout = self.view().state.image_layout();
+        if layout == self.before().state.image_layout() {
+            return Ok(());
+        } else if layout.groups().count() > GROUPS_MAX {
+            return Err(Error::invalid(format!("there can be {GROUPS_MAX} groups of images at most")));
+        }
+        layout.check().map_err(Error::Conflict)
+    }
+}
+
+/// The settings of one name. A pattern or a team has only `immutable`.
+pub(super) fn check(wanted: &api::RepositoryResource) -> Result<ImageSettings, Error> {
+    let settings = ImageSettings::read(&wanted.settings).map_err(Error::Invalid)?;
+    settings.check().map_err(Error::Invalid)?;
+    if settings.immutable.is_empty() {
+        return Ok(settings);
+    } else if matches!(Scope::of(&wanted.name).reach(), Reach::Format(_) | Reach::Formats) {
+        return Err(Error::invalid("only images have immutable tags"));
+    } else if wanted.upstream.is_some() || settings.is_group() {
+        return Err(Error::invalid("a cache or a group has no tags of its own to make immutable"));
+    }
+    Ok(settings)
+}
+
+/// A file of an earlier release lacks these settings because it could not have them.
+pub(super) fn keep_later_settings(wanted: &mut [Document], state: &State) {
+    for document in wanted {
+        let Document::Repository(repository) = document else { continue };
+        let Some(present) = state.repository(&repository.name) else { continue };
+        let is_cache = repository.upstream.is_some();
+        let is_later =
+            |key: &str| ImageSettings::KEYS.contains(&key) || (is_cache && LATER_CACHE_KEYS.contains(&key));
+        for (key, value) in present.settings.iter().filter(|(key, _)| is_later(key)) {
+            repository.settings.entry(key.clone()).or_insert(value.clone());
+        }
+    }
+}
+
+impl Resources {
+    /// Checks what depends on the stored images and on rights elsewhere. Returns what the caller should know.
+    pub(super) async fn plan_images(
+        &self,
+        by: &Principal,
+        wanted: &api::RepositoryResource,
+        stored: &api::RepositoryResource,
+    ) -> Result<Vec<String>, Error> {
+        let name = wanted.name.as_str();
+        let [new, old] = [wanted, stored].map(|it| ImageSettings::read(&it.settings).unwrap_or_default());
+        let layout = self.in_force().layout();
+        if new.is_group()
+            && !old.is_group()
+            && let Some(image) = self.first_image_below(name).await?
+        {
+            return Err(Error::Conflict(format!("a group would hide {image}: choose another name")));
+        }
+        if new.immutable != old.immutable && (layout.is_in_cache(name) || layout.group_of(name).is_some()) {
+            return Err(Error::invalid("a cache or a group has no tags of its own to make immutable"));
+        }
+        let mut notes = Vec::new();
+        for member in new.includes.iter().filter(|member| !old.includes.contains(member)) {
+            let member = member.repository.as_str();
+            self.require_member(by, member).await?;
+            let any = format!("{member}/0");
+            let is_set_up = layout.is_in_cache(&any) || layout.group_of(&any).is_some();
+            if !is_set_up && self.first_image_below(member).await?.is_none() {
+                notes.push(format!("the member {member} has no images below {member}/ yet"));
+            }
+        }
+        let is_repository = matches!(Scope::of(name), Scope::Repository(_));
+        if is_repository
+            && new.immutable.len() > old.immutable.len()
+            && self.first_image_below(name).await?.is_some()
+        {
+            notes.push(format!(
+                "--immutable holds for {name} alone: for the images below it, name '{name}/**'"
+            ));
+        }
+        Ok(notes)
+    }
+
+    async fn require_member(&self, by: &Principal, member: &str) -> Result<(), Error> {
+        let first = member.split('/').next().unwrap_or_default();
+        if self.formats().contains(first) && self.first_image_below(member).await?.is_none() {
+            return Err(Error::invalid(format!(
+                "{member} is of the format {first}, and this is a group of images"
+            )));
+        }
+        if self.access.may_everywhere(by, Action::Administer).await {
+            return Ok(());
+        }
+        for prefix in self.in_force().layout().stored_below(member).iter().map(String::as_str).chain([member])
+        {
+            if !self.access.may(by, Action::Pull, &parse_name(&format!("{prefix}/0"))?).await {
+                let missing = Missing::new(by, Action::Pull, Some(&parse_name(member)?));
+                return Err(Error::Forbidden(missing.needed_to("include all that is below it").to_string()));
+            }
+        }
+        Ok(())
+    }
+
+    async fn first_image_below(&self, prefix: &str) -> Result<Option<String>, Error> {
+        let rows = self.registry.repository_rows(format!("{prefix}/"), String::new()).await?;
+        let notes = format!("{prefix}/{NOTES}");
+        Ok(rows.into_iter().map(|row| row.name.to_string()).find(|name| *name != notes))
+    }
+}

@@ -1,0 +1,112 @@
+//! Ends an import: finds out whether builds will get here what they have got from the source.
+//!
+//! It reads only indexes, so no package is fetched. A dry run compares what it can, and only warns.
+
+mod groups;
+mod indexes;
+
+use anyhow::Context as _;
+use gossamer_egress::RemoteRegistry;
+use gossamer_server::api::TriedUpstream;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::outcome::Tally;
+use super::plan::{Format, Repository, Role};
+use super::{Importer, Inventories, settings};
+
+/// Of the files of a proxy, which a server lists at 100 a request.
+const LISTED_MAX: u64 = 50_000;
+
+pub(super) async fn run(
+    importer: &Importer<'_>,
+    plan: &[Repository],
+    mut inventories: Inventories,
+    tally: &mut Tally,
+) {
+    if let Some(line) = of_login(plan) {
+        tally.differ(line);
+    }
+    let mut lines = Vec::new();
+    let mut dead = Vec::new();
+    for proxy in plan.iter().filter(|it| it.is_proxy() && !tally.has_failed(it)) {
+        let failure = try_upstream(importer, proxy).await.unwrap_or_else(|error| Some(format!("{error:#}")));
+        if let Some(failure) = failure {
+            lines.push(of_upstream(proxy, &failure));
+            dead.push(proxy.source_name.as_str());
+        }
+    }
+    let groups = plan.iter().filter(|it| matches!(it.role, Role::Group { .. }) && !tally.has_failed(it));
+    for group in groups.collect::<Vec<_>>() {
+        let members = group.leaves(plan);
+        for proxy in members.iter().filter(|it| it.is_proxy() && it.check().is_ok()) {
+            list_once(importer, proxy, &mut inventories, tally).await;
+        }
+        let compared =
+            groups::Comparison { importer, group, members, dead: &dead, inventories: &inventories };
+        match compared.run(tally).await {
+            Ok(differences) => lines.extend(differences),
+            Err(error) => lines.push(format!("{} cannot be compared: {error:#}", group.target())),
+        }
+    }
+    if importer.options.dry_run {
+        tally.warnings.extend(lines);
+    } else {
+        lines.into_iter().for_each(|line| tally.differ(line));
+    }
+}
+
+async fn list_once(
+    importer: &Importer<'_>,
+    proxy: &Repository,
+    inventories: &mut Inventories,
+    tally: &mut Tally,
+) {
+    let name = &proxy.source_name;
+    if inventories.contains_key(name) {
+        return;
+    }
+    match importer.list_at_most(proxy, LISTED_MAX).await {
+        Ok(inventory) => drop(inventories.insert(name.clone(), inventory)),
+        Err(error) => tally.warnings.push(format!("what {name} has stored is not compared: {error:#}")),
+    }
+}
+
+/// A server lists only what a login may see, and does not say that there is more.
+fn of_login(plan: &[Repository]) -> Option<String> {
+    let withheld = plan.iter().find(|it| it.is_withheld)?;
+    Some(format!(
+        "the login may not read the settings of {}, so it may not see all repositories and files either: give an \
+         administrator's with --credentials-file",
+        withheld.source_name
+    ))
+}
+
+fn of_upstream(proxy: &Repository, failure: &str) -> String {
+    let target = proxy.target();
+    format!(
+        "the upstream of {target} does not work, and its groups fail for what it might have: {failure}. If it is gone \
+         for good, run `gossamer repo set {target} --offline`"
+    )
+}
+
+/// What has failed. One that is not set here yet is tried from this machine.
+async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<Option<String>> {
+    let Importer { api, source, .. } = importer;
+    let stored = settings::stored(api, proxy).await?;
+    if stored.get("upstream").is_some_and(Value::is_string) {
+        if stored.get("offline") == Some(&Value::Bool(true)) {
+            return Ok(None);
+        }
+        let call = json!({ "repository": settings::long_name(api, proxy) });
+        let answer =
+            api.call::<TriedUpstream>(api.request(Method::POST, "/api/v1/try-upstream").json(&call)).await;
+        return Ok(answer.context("it could not be tried")?.typed.failure);
+    }
+    let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else { return Ok(None) };
+    let (client, url) = (source.server()?.client(), upstream.parse()?);
+    if proxy.format == Some(Format::Images) {
+        return Ok(RemoteRegistry::new(client.clone(), url, None).try_upstream().await);
+    }
+    Ok(client.try_upstream(&url).await?)
+}

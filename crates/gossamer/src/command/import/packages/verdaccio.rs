@@ -1,0 +1,123 @@
+//! Reads the web interface of Verdaccio, which alone tells its own packages and versions from those of its uplinks.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, ensure};
+use gossamer_oci::escape;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::inventory::Inventory;
+use super::source::{Document, Source};
+use crate::command::answer::text;
+
+const CALLS: &str = "-/verdaccio/data";
+/// Once Verdaccio 6.10 has accepted a password, it finds its calls only with the prefix twice.
+const CALLS_AFTER_PASSWORD: &str = "-/verdaccio/-/verdaccio/data";
+
+const ALSO_PUBLISHED: &str = "Advisories skip it here without `gossamer repo set --also-published`";
+
+pub(super) struct Verdaccio<'a> {
+    source: &'a Source,
+    calls: &'static str,
+    /// The token of a login to the web interface, for which alone it shows protected packages.
+    session: Option<String>,
+    /// Whether the user has named the packages, and so takes all their versions where none can be told apart.
+    are_named: bool,
+}
+
+impl<'a> Verdaccio<'a> {
+    /// None for another registry, and without the web interface.
+    pub(super) async fn find(source: &'a Source, are_named: bool) -> anyhow::Result<Option<Self>> {
+        let has = async |calls| {
+            anyhow::Ok(source.try_json::<Vec<Value>>(&format!("{calls}/packages")).await?.is_some())
+        };
+        if has(CALLS).await? {
+            let session = match log_in(source).await {
+                Err(_) if are_named => None,
+                session => session?,
+            };
+            return Ok(Some(Self { source, calls: CALLS, session, are_named }));
+        }
+        let found = Self { source, calls: CALLS_AFTER_PASSWORD, session: None, are_named };
+        Ok(has(CALLS_AFTER_PASSWORD).await?.then_some(found))
+    }
+
+    pub(super) async fn names(&self, inventory: &mut Inventory) -> anyhow::Result<BTreeSet<String>> {
+        if self.calls == CALLS && self.session.is_none() {
+            inventory.notes.push("packages that only a login can see: give --credentials-file".to_owned());
+        }
+        let all = self.get("packages").await?.context("Verdaccio does not list its packages")?;
+        Ok(all.as_array().into_iter().flatten().map(|package| text(package, "name")).collect())
+    }
+
+    /// The tarballs that an uplink has added to an own package. Whoever has that name there may be a stranger.
+    pub(super) async fn foreign_files(
+        &self,
+        package: &str,
+        inventory: &mut Inventory,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        let call = format!("sidebar/{}", escape::path(package).to_string().replace("%40", "@"));
+        let Some(shown) = self.get(&call).await? else {
+            inventory
+                .warnings
+                .push(format!("Verdaccio does not show whether {package} has versions of an uplink"));
+            return Ok(BTreeSet::new());
+        };
+        let keys = |field| {
+            shown
+                .get(field)
+                .and_then(Value::as_object)
+                .map(|all| all.keys().cloned().collect::<BTreeSet<_>>())
+        };
+        let foreign = keys("_distfiles").unwrap_or_default();
+        if !foreign.is_empty() {
+            let count = foreign.len();
+            inventory.warnings.push(format!(
+                "an uplink also has {package}, and its {count} versions are left out. If that is the same package: {ALSO_PUBLISHED}"
+            ));
+            return Ok(foreign);
+        }
+        if keys("_uplinks").is_some_and(|uplinks| !uplinks.is_empty()) {
+            ensure!(
+                self.are_named || keys("_distfiles").is_some(),
+                "an uplink also has this name, and Verdaccio does not show which versions are yours. Import it from \
+                 the storage directory, or name it after the URL and --exclude the others' tarballs"
+            );
+            inventory
+                .warnings
+                .push(format!("an uplink also has {package}, and no version is left out. {ALSO_PUBLISHED}"));
+        }
+        Ok(BTreeSet::new())
+    }
+
+    async fn get(&self, call: &str) -> anyhow::Result<Option<Value>> {
+        let path = format!("{}/{call}", self.calls);
+        let Some(session) = &self.session else { return self.source.try_json(&path).await };
+        let client = self.source.server()?.client();
+        let answer =
+            client.send(client.request(Method::GET, &self.source.url(&path)?)?.bearer_auth(session)).await?;
+        if answer.status().is_client_error() {
+            return Ok(None);
+        }
+        Document::of(answer).await?.parse().map(Some)
+    }
+}
+
+/// None without credentials.
+async fn log_in(source: &Source) -> anyhow::Result<Option<String>> {
+    let client = source.server()?.client();
+    let secret =
+        match (&source.credentials_file, client.login(source.base.host_str().unwrap_or_default()).await?) {
+            (Some(file), _) => gossamer_disk::text::read_value(file)?,
+            (None, Some(login)) => format!("{}:{}", login.user, login.password),
+            (None, None) => return Ok(None),
+        };
+    let (user, password) = secret
+        .split_once(':')
+        .context("Verdaccio lists its packages only for user:password, and not for a token")?;
+    let login = client.request(Method::POST, &source.url("-/verdaccio/sec/login")?)?;
+    let login = login.json(&json!({ "username": user, "password": password }));
+    let session: Value = Document::of(client.send(login).await?).await?.parse()?;
+    Ok(Some(text(&session, "token")))
+}

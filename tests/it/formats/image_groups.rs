@@ -1,0 +1,132 @@
+//! Groups of images, and what a cache of images can do: go offline, wait, and have an image blocked.
+
+use gossamer_tests::mesh::TestMesh;
+use gossamer_tests::oci;
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+
+use super::images::{image, tags};
+use super::lifecycle::{refuses, run};
+use crate::teams::Person;
+
+/// A core with the cache `hub`, which asks the other one at each pull, and the group `all` of `shop` and `hub`.
+async fn with_upstream(mesh: TestMesh) -> (TestMesh, TestMesh) {
+    let upstream = crate::core().await;
+    let admin = Person::admin(&mesh);
+    admin.run(&format!(
+        "repo set hub --upstream {} --refresh 0 --option default_namespace=library",
+        upstream.base()
+    ));
+    admin.run("repo set all --include hub --include shop");
+    (mesh, upstream)
+}
+
+/// The digest of the manifest, or else the status.
+async fn pulled(mesh: &TestMesh, name: &str) -> String {
+    let (repository, reference) = name.split_once('@').or(name.split_once(':')).unwrap();
+    let answer = mesh.get(&format!("/v2/{repository}/manifests/{reference}")).await;
+    match answer.status() {
+        StatusCode::OK => oci::digest(&answer.bytes().await.unwrap()),
+        status => status.as_str().to_owned(),
+    }
+}
+
+async fn status(mesh: &TestMesh, method: Method, path: &str) -> StatusCode {
+    mesh.request(method, &format!("/v2/{path}")).send().await.unwrap().status()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_served() {
+    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    let own = mesh.push("shop/web", "1", &image("own")).await;
+    upstream.push("library/web", "1", &image("stranger")).await;
+    upstream.push("library/web", "2", &image("stranger")).await;
+    let base = upstream.push("library/base", "1", &image("base")).await;
+
+    assert_eq!(pulled(&mesh, "all/web:1").await, own);
+    assert_eq!(pulled(&mesh, "all/web:2").await, "404");
+    assert_eq!(tags(&mesh, "all/web").await, json!(["1"]));
+    assert_eq!(pulled(&mesh, "all/base:1").await, base);
+    assert_eq!(status(&mesh, Method::GET, &format!("all/base/blobs/{}", oci::digest(b"base"))).await, 200);
+    assert!(run(&mesh, "explain GET /v2/all/web/manifests/1").contains("shop/web"));
+
+    assert_eq!(status(&mesh, Method::POST, "shop/base/blobs/uploads/").await, 409);
+    run(&mesh, "repo set all --reserve base");
+    let patched = mesh.push("shop/base", "1", &image("patched")).await;
+    assert_eq!(pulled(&mesh, "all/base:1").await, patched);
+
+    run(&mesh, "repo delete shop/web --yes");
+    assert_eq!(pulled(&mesh, "all/web:1").await, "404");
+    refuses(&mesh, "repo set shop --include hub", "would hide shop/base");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
+    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    upstream.push("library/base", "1", &image("base")).await;
+    let layer = format!("all/base/blobs/{}", oci::digest(b"base"));
+    pulled(&mesh, "all/base:1").await;
+    assert_eq!(status(&mesh, Method::HEAD, &layer).await, 200);
+    assert_eq!(status(&mesh, Method::POST, "all/web/blobs/uploads/").await, 409);
+
+    run(&mesh, "repo set all --upload-to shop");
+    assert_eq!(status(&mesh, Method::HEAD, &layer).await, 404);
+    assert_eq!(status(&mesh, Method::GET, &layer).await, 200);
+    let pushed = mesh.push("all/web", "1", &image("own")).await;
+    assert_eq!(pulled(&mesh, "shop/web:1").await, pushed);
+    assert!(!mesh.api("/v2/_catalog").await.to_string().contains("all/web"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_member_keeps_its_rights_and_its_blocks() {
+    let (mesh, upstream) = with_upstream(TestMesh::start_private(crate::PROGRAMS, "", "").await).await;
+    let admin = Person::admin(&mesh);
+    mesh.push("shop/web", "1", &image("own")).await;
+    upstream.push("library/web", "1", &image("stranger")).await;
+    let bad = upstream.push("library/app", "1.4", &image("bad")).await;
+    upstream.push("library/app", "latest", &image("bad")).await;
+    let good = upstream.push("library/app", "1.5", &image("good")).await;
+    let bob = admin.add_user("bob");
+    admin.run("rule set bob --principals user/bob --repositories all/** --repositories hub/** --rights pull");
+    assert_eq!(bob.status(Method::GET, "/v2/all/web/manifests/1").await, 403);
+    assert_eq!(bob.status(Method::GET, "/v2/all/app/manifests/1.4").await, 200);
+    bob.is_refused("repo set all --host docker.example.org", "bob");
+
+    admin.run("block add image hub/library/app:1.4 --reason ticket");
+    for name in ["all/app:1.4", "hub/app:latest", "hub/library/app:1.4", &format!("all/app@{bad}")] {
+        assert_eq!(pulled(&mesh, name).await, "403", "{name}");
+    }
+    assert_eq!(pulled(&mesh, "all/app:1.5").await, good);
+    admin.run(&format!("block add image hub/library/app@{good} --reason ticket"));
+    assert_eq!(pulled(&mesh, "all/app:1.5").await, "403");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_moved_tag_waits_for_the_minimum_age_and_a_deleted_one_stays_away_in_an_outage() {
+    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    run(&mesh, "repo set hub --minimum-age 3d");
+    let first = upstream.push("library/app", "latest", &image("1")).await;
+    let other = upstream.push("library/app", "gone", &image("other")).await;
+    assert_eq!(
+        [pulled(&mesh, "all/app:latest").await, pulled(&mesh, "all/app:gone").await],
+        [&*first, &*other]
+    );
+
+    let second = upstream.push("library/app", "latest", &image("2")).await;
+    assert_eq!(pulled(&mesh, "all/app:latest").await, first);
+    run(&mesh, "repo set hub --minimum-age 1s");
+    mesh.until("the new image is old enough", async || pulled(&mesh, "all/app:latest").await == second).await;
+
+    run(&upstream, "repo delete library/app:gone --yes");
+    assert_eq!(pulled(&mesh, "all/app:gone").await, "404");
+    upstream.push("library/app", "latest", &image("3")).await;
+    run(&mesh, "repo set hub --offline --minimum-age 0");
+    assert_eq!(pulled(&mesh, "all/app:latest").await, second);
+    assert_eq!(pulled(&mesh, "all/app:gone").await, "404");
+
+    run(&mesh, "repo set hub --online");
+    drop(upstream);
+    assert_eq!(pulled(&mesh, "all/app:latest").await, second);
+    assert_eq!(pulled(&mesh, "all/app:gone").await, "404");
+    assert_eq!(pulled(&mesh, "all/unknown:1").await, "502");
+}

@@ -1,0 +1,72 @@
+//! The rules that only images have: immutable tags, groups of prefixes, and blocks that follow an image.
+
+use super::repository::Artifact;
+use super::rights::Right;
+use super::{Judgement, Model, Verdict, refuse_if, skip_if};
+use crate::names::{Item, Kind, Place, Repo, Role, Scope, Team, Who};
+
+impl Model {
+    pub(super) fn judge_immutable(&self, who: Who, repo: Repo, tag: Item, is_set: bool) -> Judgement {
+        skip_if(repo.1 == Place::Group || self.is_immutable(repo, tag) == is_set)?;
+        self.need(who, &[Right::Configure, Right::Delete], repo).map(|()| true)
+    }
+
+    pub(super) fn is_immutable(&self, repo: Repo, tag: Item) -> bool {
+        self.settings.immutable.contains(&(repo, tag))
+    }
+
+    pub(super) fn has_immutable_tag(&self, repo: Repo, image: &Artifact) -> bool {
+        image.names.keys().any(|tag| self.is_immutable(repo, *tag))
+    }
+
+    /// For a step that would delete these images.
+    pub(super) fn check_mutable(&self, repo: Repo, goes: impl Fn(&Artifact) -> bool) -> Result<(), Verdict> {
+        let mut deleted = self.at(repo).live.iter().filter(|image| goes(image));
+        refuse_if(deleted.any(|image| self.has_immutable_tag(repo, image)), "a tag is immutable")
+    }
+
+    /// Members are the prefixes `shop` and `web`, so rights on single repositories do not count.
+    pub(super) fn judge_include_of_images(&self, who: Who, member: Repo, is_set: bool) -> Judgement {
+        skip_if(![Place::Shop, Place::Web].contains(&member.1))?;
+        skip_if(self.settings.members.contains(&member) == is_set)?;
+        refuse_if(!self.has_role(who, Team::Web, Role::Maintainer), "the role is too low")?;
+        let may_read_all = self.has_role(who, member.team(), Role::Reader);
+        refuse_if(is_set && !may_read_all, "a right is missing")?;
+        skip_if(!may_read_all)?;
+        Ok(true)
+    }
+
+    /// The member that the group must answer from. `Err` if it may have several, or one without images.
+    pub(super) fn member_with_images(&self, group: Repo) -> Result<Option<Repo>, ()> {
+        let members = self.settings.members.iter().filter(|it| it.0 == Kind::Image && self.at(**it).was_used);
+        let first = self.served_from.get(&(group.0, group.0.packages()[0])).map(|place| group.beside(*place));
+        match (&members.copied().collect::<Vec<_>>()[..], first) {
+            ([], _) => Ok(None),
+            (&[member], _) | (_, Some(member)) if !self.at(member).published().is_empty() => Ok(Some(member)),
+            _ => Err(()),
+        }
+    }
+
+    /// The block of a tag holds for the image that has it, also under its other tags and in a snapshot.
+    pub(super) fn is_image_blocked(&self, repo: Repo, tag: Item) -> bool {
+        let Some(image) = self.at(repo).own(tag) else { return false };
+        let names = [repo, self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place))];
+        let mut blocks = self
+            .settings
+            .blocks
+            .iter()
+            .filter(|(scope, ..)| names.iter().any(|it| *scope == Scope::Repo(*it)));
+        blocks.any(|(.., blocked)| {
+            names
+                .iter()
+                .any(|name| self.at(*name).own(*blocked).is_some_and(|other| other.build == image.build))
+        })
+    }
+
+    /// Whether any block may concern this repository of images.
+    pub(super) fn has_image_blocks(&self, repo: Repo) -> bool {
+        let names = [repo, self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place))];
+        let is_near = |scope: &Scope| names.iter().any(|it| *scope == Scope::Repo(*it));
+        repo.0 == Kind::Image && self.settings.blocks.iter().any(|(scope, ..)| is_near(scope))
+    }
+}
