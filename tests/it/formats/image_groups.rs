@@ -9,15 +9,18 @@ use super::images::{image, tags};
 use super::lifecycle::{refuses, run};
 use crate::teams::Person;
 
-/// A core with the cache `hub`, which asks the other one at each pull, and the group `all` of `shop` and `hub`.
-async fn with_upstream(mesh: TestMesh) -> (TestMesh, TestMesh) {
+/// Sets the cache `hub`, which asks a new core at each pull, and the group `all` of `shop` and `hub`.
+async fn add_upstream(run: impl Fn(&str) -> String) -> TestMesh {
     let upstream = crate::core().await;
-    let admin = Person::admin(&mesh);
-    admin.run(&format!(
-        "repo set hub --upstream {} --refresh 0 --option default_namespace=library",
-        upstream.base()
-    ));
-    admin.run("repo set all --include hub --include shop");
+    let options = "--refresh 0 --option default_namespace=library";
+    run(&format!("repo set hub --upstream {} {options}", upstream.base()));
+    run("repo set all --include hub --include shop");
+    upstream
+}
+
+async fn open_with_upstream() -> (TestMesh, TestMesh) {
+    let mesh = crate::core().await;
+    let upstream = add_upstream(|command| run(&mesh, command)).await;
     (mesh, upstream)
 }
 
@@ -37,7 +40,7 @@ async fn status(mesh: &TestMesh, method: Method, path: &str) -> StatusCode {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_served() {
-    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    let (mesh, upstream) = open_with_upstream().await;
     let own = mesh.push("shop/web", "1", &image("own")).await;
     upstream.push("library/web", "1", &image("stranger")).await;
     upstream.push("library/web", "2", &image("stranger")).await;
@@ -62,7 +65,7 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
-    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    let (mesh, upstream) = open_with_upstream().await;
     upstream.push("library/base", "1", &image("base")).await;
     let layer = format!("all/base/blobs/{}", oci::digest(b"base"));
     pulled(&mesh, "all/base:1").await;
@@ -79,8 +82,9 @@ async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_member_keeps_its_rights_and_its_blocks() {
-    let (mesh, upstream) = with_upstream(TestMesh::start_private(crate::PROGRAMS, "", "").await).await;
+    let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await;
     let admin = Person::admin(&mesh);
+    let upstream = add_upstream(|command| admin.run(command)).await;
     mesh.push("shop/web", "1", &image("own")).await;
     upstream.push("library/web", "1", &image("stranger")).await;
     let bad = upstream.push("library/app", "1.4", &image("bad")).await;
@@ -103,7 +107,7 @@ async fn each_member_keeps_its_rights_and_its_blocks() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_moved_tag_waits_for_the_minimum_age_and_a_deleted_one_stays_away_in_an_outage() {
-    let (mesh, upstream) = with_upstream(crate::core().await).await;
+    let (mesh, upstream) = open_with_upstream().await;
     run(&mesh, "repo set hub --minimum-age 3d");
     let first = upstream.push("library/app", "latest", &image("1")).await;
     let other = upstream.push("library/app", "gone", &image("other")).await;

@@ -45,10 +45,10 @@ async fn an_immutable_tag_neither_moves_nor_goes_until_the_setting_is_lifted() {
         "repo delete shop/web --yes",
         "package delete shop/web v1",
         "repo promote shop/new shop/web v1 --force",
-        "restore saved --repository shop/web --overwrite",
     ] {
         admin.is_refused(command, "immutable");
     }
+    admin.is_refused("restore saved --repository shop/web --overwrite", "incomplete");
     admin.run("repo keep shop/web 1 --yes");
     admin.run("gc --grace-seconds 0");
     let served = mesh.get("/v2/shop/web/manifests/v1").await.bytes().await.unwrap();

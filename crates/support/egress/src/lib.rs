@@ -40,6 +40,8 @@ pub use routes::Routes;
 pub use settings::{InvalidSettings, Settings};
 pub use spool::{Follower, Spool};
 pub use status::Status;
+#[doc(hidden)]
+pub use trial::Trial;
 pub use trust::{InvalidTrust, Trust};
 
 /// Whether a URL names this machine. No proxy can reach it, and nobody can listen in on the way.

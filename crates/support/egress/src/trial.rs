@@ -35,6 +35,14 @@ const ADVICE: [(&str, &str); 10] = [
     ("cannot be used", "check --upstream"),
 ];
 
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Trial {
+    pub failure: Option<String>,
+    /// None without an answer.
+    pub status: Option<u16>,
+}
+
 impl Client {
     /// Why an address that stands in the URL may not be reached. `allow` takes the place of the repository's stored
     /// leave. The upstream gets no request, and an error means that no core has answered.
@@ -52,8 +60,14 @@ impl Client {
     /// Asks once for the URL, and says what has failed. An error means that no core has answered.
     #[doc(hidden)]
     pub async fn try_upstream(&self, url: &Url) -> Result<Option<String>, SendError> {
+        Ok(self.trial(url).await?.failure)
+    }
+
+    /// The same, with the status.
+    #[doc(hidden)]
+    pub async fn trial(&self, url: &Url) -> Result<Trial, SendError> {
         let client = self.latest().await?.into_owned().for_upstream(url);
-        Ok(failure(Box::pin(client.get(url))).await)
+        Ok(trial(Box::pin(client.get(url))).await)
     }
 }
 
@@ -61,16 +75,19 @@ impl RemoteRegistry {
     /// Logs in once, and says what has failed.
     #[doc(hidden)]
     pub fn try_upstream(&self) -> BoxFuture<'_, Option<String>> {
-        Box::pin(failure(Box::pin(self.send(Method::GET, "/v2/", Ok))))
+        Box::pin(async { trial(Box::pin(self.send(Method::GET, "/v2/", Ok))).await.failure })
     }
 }
 
-async fn failure(attempt: BoxFuture<'_, Result<Response, SendError>>) -> Option<String> {
+async fn trial(attempt: BoxFuture<'_, Result<Response, SendError>>) -> Trial {
+    let answered =
+        |host: &str, status: &Status| Trial { failure: of_status(host, status), status: Some(status.code().as_u16()) };
+    let failed = |failure| Trial { failure: Some(failure), status: None };
     match timeout(ANSWER_MAX, attempt).await {
-        Ok(Ok(answer)) => of_status(answer.url().host_str().unwrap_or_default(), &Status::of(&answer)),
-        Ok(Err(SendError::Withheld { host, status })) => of_status(&host, &status),
-        Ok(Err(error)) => Some(of_error(&error)),
-        Err(_) => Some(format!("the upstream has not answered within {ANSWER_MAX:?}: {UNREACHABLE}")),
+        Ok(Ok(answer)) => answered(answer.url().host_str().unwrap_or_default(), &Status::of(&answer)),
+        Ok(Err(SendError::Withheld { host, status })) => answered(&host, &status),
+        Ok(Err(error)) => failed(of_error(&error)),
+        Err(_) => failed(format!("the upstream has not answered within {ANSWER_MAX:?}: {UNREACHABLE}")),
     }
 }
 

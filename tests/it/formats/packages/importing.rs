@@ -83,7 +83,9 @@ fn world(kind: &str) -> Option<World> {
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --dry-run"), "--credentials-file");
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --credentials-file login --dry-run --mounts-file mounts.toml"), "cannot reach");
     let mounts = format!("also_listen = ['127.0.0.1:8082']\n{}", world.read("mounts.toml"));
-    Some(world.with_packages(&mounts, &["apt", "cargo", "go", "maven", "npm", "pypi", "static", "yum"]))
+    let world = world.with_packages(&mounts, &["apt", "cargo", "go", "maven", "npm", "pypi", "static", "yum"]);
+    world.sh("echo export GOSSAMER_TOKEN_FILE=$HOME/admin.token >>env");
+    Some(world)
 }
 
 fn document(world: &World, path: &str) -> Value {
@@ -269,8 +271,10 @@ fn verdaccio_and_its_storage_are_imported_with_dates_tags_and_deprecations() {
     npm::mirror(&world, "ours");
     world.sh("mv www/npm/ours later; package p ours 0.1.0; npm publish ./p; mv later www/npm/ours");
     world.eventually("curl -fsS 127.0.0.1:4873/ours | grep 2.0.0");
-    let said = world
-        .sh("gossamer import http://127.0.0.1:4873 --from npm --into npm/team --credentials-file login 2>&1");
+    let import = "gossamer import http://127.0.0.1:4873 --from npm --into npm/team --credentials-file login";
+    world.refuses(import, "ours: an uplink also has this name");
+    assert_eq!(world.status("", "/artifacts/npm/team/ours"), "404");
+    let said = world.sh(&format!("{import} ours --exclude '*ours-[12]*' 2>&1"));
     assert!(said.contains("an uplink also has ours"), "{said}");
     assert_eq!(
         world.sh("ask ../team/ours | jq -c '[(.versions | keys), .\"dist-tags\".latest]'"),

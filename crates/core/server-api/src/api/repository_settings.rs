@@ -81,6 +81,9 @@ answers! {
         url: String,
         /// What has failed, and what to do about it. None if the upstream has answered and accepted the login.
         failure: Option<String>,
+        /// With a failure: what the upstream of a format has answered.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        status: Option<u16>,
         /// Which login of the plugin's environment the repository does not get, and why.
         #[serde(skip_serializing_if = "Option::is_none")]
         withheld: Option<String>,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt as _};
-use gossamer_egress::{Contact, Contacts, SendError};
+use gossamer_egress::{Contact, Contacts, SendError, Trial};
 use gossamer_sdk::Finding;
 use reqwest::Response;
 use serde::Serialize;
@@ -73,11 +73,12 @@ impl Proxy {
 
 impl Remote {
     /// Its URL, and what has failed.
-    pub(in crate::host) async fn try_once(&self) -> Result<(&str, Option<String>)> {
+    pub(in crate::host) async fn try_once(&self) -> Result<(&str, Trial)> {
         if self.settings.is_offline() {
-            return Ok((self.url.as_str(), Some("the repository is offline, so it was not tried".into())));
+            let failure = Some("the repository is offline, so it was not tried".into());
+            return Ok((self.url.as_str(), Trial { failure, status: None }));
         }
-        Ok((self.url.as_str(), self.client.try_upstream(&self.url).await.map_err(without_core)?))
+        Ok((self.url.as_str(), self.client.trial(&self.url).await.map_err(without_core)?))
     }
 
     pub(in crate::host) async fn withheld_login(&self) -> Option<String> {

@@ -278,6 +278,10 @@ fn print_answer(
     if let Some((resource, fields)) = resource.zip(answer.as_object_mut()) {
         settings.extend(resource::rows(&resource, settings.get("upstream")));
         settings.extend(resource::reach(&resource, fields.get("cache")));
+        // Images have no format that would answer, and a script reads the same key for every kind.
+        if let Some(stored) = resource.get("settings") {
+            fields.entry("settings").or_insert_with(|| stored.clone());
+        }
         fields.insert("resource".to_owned(), resource.into());
     }
     if let Some(keys) = settings.get_mut("options").and_then(|options| options.get_mut("gpg_key")) {

@@ -25,9 +25,34 @@ impl Guards {
         digest: Digest,
         asked: &[Tag],
     ) -> Result<Vec<Block>, Problem> {
-        let names = coverage.repositories();
-        let mut named: Vec<Named> = Vec::new();
-        for block in image_blocks(coverage, &names) {
+        // The same tag names another image in the target of a promotion than in its source.
+        let layout = self.layout();
+        let is_source = |name: &String| {
+            name == repository.as_str()
+                || coverage.snapshot_sources().contains(name)
+                || layout.group_of(name).is_some()
+                || layout.is_in_cache(name)
+        };
+        let (source, target): (Vec<_>, Vec<_>) = coverage.repositories().into_iter().partition(is_source);
+        let mut named = self.named(coverage, &source, digest, asked).await?;
+        named.extend(self.named(coverage, &target, digest, asked).await?);
+        let own = naming(&named, digest);
+        if named.is_empty() || !own.is_empty() || !asked.is_empty() {
+            return Ok(own);
+        }
+        self.blocks_of_indexes(&named, repository, digest).await
+    }
+
+    /// The blocks of one repository, which has all these names.
+    async fn named(
+        &self,
+        coverage: &Coverage,
+        names: &[String],
+        digest: Digest,
+        asked: &[Tag],
+    ) -> Result<Vec<Named>, Problem> {
+        let mut named = Vec::new();
+        for block in image_blocks(coverage, names) {
             let Ok(tag) = block.versions.parse::<Tag>() else {
                 named.push((block.clone(), block.versions.trim_end_matches('*').to_owned()));
                 continue;
@@ -38,11 +63,7 @@ impl Guards {
                 named.extend(tagged.map(|tagged| (block.clone(), tagged.digest.to_string())));
             }
         }
-        let own = naming(&named, digest);
-        if named.is_empty() || !own.is_empty() || !asked.is_empty() {
-            return Ok(own);
-        }
-        self.blocks_of_indexes(&named, repository, digest).await
+        Ok(named)
     }
 
     /// A platform is served if it has a tag of its own, or if an index that is not blocked lists it.

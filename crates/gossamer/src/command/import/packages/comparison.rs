@@ -6,9 +6,9 @@ mod groups;
 mod indexes;
 
 use anyhow::Context as _;
-use gossamer_egress::RemoteRegistry;
+use gossamer_egress::{RemoteRegistry, Trial};
 use gossamer_server::api::TriedUpstream;
-use reqwest::Method;
+use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::outcome::Tally;
@@ -29,9 +29,15 @@ pub(super) async fn run(
     }
     let mut lines = Vec::new();
     let mut dead = Vec::new();
-    for proxy in plan.iter().filter(|it| it.is_proxy() && !tally.has_failed(it)) {
-        let failure = try_upstream(importer, proxy).await.unwrap_or_else(|error| Some(format!("{error:#}")));
-        if let Some(failure) = failure {
+    let proxies = plan.iter().filter(|it| it.is_proxy() && !tally.has_failed(it));
+    for proxy in proxies.collect::<Vec<_>>() {
+        let untried = |error| Trial { failure: Some(format!("{error:#}")), status: None };
+        let trial = try_upstream(importer, proxy).await.unwrap_or_else(untried);
+        let Some(failure) = trial.failure else { continue };
+        // So do servers that only refuse to list their content. The comparison of a group reads from it.
+        if trial.status == Some(StatusCode::FORBIDDEN.as_u16()) {
+            tally.warnings.push(format!("the upstream of {}: {failure}", proxy.target()));
+        } else {
             lines.push(of_upstream(proxy, &failure));
             dead.push(proxy.source_name.as_str());
         }
@@ -90,23 +96,25 @@ fn of_upstream(proxy: &Repository, failure: &str) -> String {
     )
 }
 
-/// What has failed. One that is not set here yet is tried from this machine.
-async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<Option<String>> {
+/// One that is not set here yet is tried from this machine.
+async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<Trial> {
     let Importer { api, source, .. } = importer;
     let stored = settings::stored(api, proxy).await?;
     if stored.get("upstream").is_some_and(Value::is_string) {
         if stored.get("offline") == Some(&Value::Bool(true)) {
-            return Ok(None);
+            return Ok(Trial::default());
         }
         let call = json!({ "repository": settings::long_name(api, proxy) });
         let answer =
             api.call::<TriedUpstream>(api.request(Method::POST, "/api/v1/try-upstream").json(&call)).await;
-        return Ok(answer.context("it could not be tried")?.typed.failure);
+        let tried = answer.context("it could not be tried")?.typed;
+        return Ok(Trial { failure: tried.failure, status: tried.status });
     }
-    let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else { return Ok(None) };
+    let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else { return Ok(Trial::default()) };
     let (client, url) = (source.server()?.client(), upstream.parse()?);
     if proxy.format == Some(Format::Images) {
-        return Ok(RemoteRegistry::new(client.clone(), url, None).try_upstream().await);
+        let failure = RemoteRegistry::new(client.clone(), url, None).try_upstream().await;
+        return Ok(Trial { failure, status: None });
     }
-    Ok(client.try_upstream(&url).await?)
+    Ok(client.trial(&url).await?)
 }

@@ -64,11 +64,10 @@ pub(super) async fn list(source: &Source, asked: &[String], inventory: &mut Inve
             continue;
         }
         let listing = async {
-            let foreign = match &verdaccio {
-                Some(verdaccio) => verdaccio.foreign_files(&package, inventory).await?,
-                None => BTreeSet::new(),
-            };
-            list_package(source, &package, &foreign, inventory).await
+            if let Some(verdaccio) = &verdaccio {
+                verdaccio.refuse_mixed(&package, inventory).await?;
+            }
+            list_package(source, &package, inventory).await
         };
         let listed = listing.await;
         inventory.check(&package, listed)?;
@@ -79,15 +78,11 @@ pub(super) async fn list(source: &Source, asked: &[String], inventory: &mut Inve
 async fn list_package(
     source: &Source,
     package: &str,
-    foreign: &BTreeSet<String>,
     inventory: &mut Inventory,
 ) -> anyhow::Result<()> {
     let packument: Packument = source.json(&format!("./{}", packument_path(package))).await?;
     for (version, object) in packument.versions {
         let dist = object.get("dist").unwrap_or(&Value::Null);
-        if text(dist, "tarball").rsplit('/').next().is_some_and(|name| foreign.contains(name)) {
-            continue;
-        }
         let path = Version { package: package.to_owned(), version }.file();
         inventory.add(&Asset {
             path,

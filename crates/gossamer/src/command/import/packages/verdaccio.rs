@@ -1,4 +1,4 @@
-//! Reads the web interface of Verdaccio, which alone tells its own packages and versions from those of its uplinks.
+//! Reads the web interface of Verdaccio, which alone tells its own packages from those of its uplinks.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,6 @@ use crate::command::answer::text;
 const CALLS: &str = "-/verdaccio/data";
 /// Once Verdaccio 6.10 has accepted a password, it finds its calls only with the prefix twice.
 const CALLS_AFTER_PASSWORD: &str = "-/verdaccio/-/verdaccio/data";
-
-const ALSO_PUBLISHED: &str = "Advisories skip it here without `gossamer repo set --also-published`";
 
 pub(super) struct Verdaccio<'a> {
     source: &'a Source,
@@ -51,44 +49,27 @@ impl<'a> Verdaccio<'a> {
         Ok(all.as_array().into_iter().flatten().map(|package| text(package, "name")).collect())
     }
 
-    /// The tarballs that an uplink has added to an own package. Whoever has that name there may be a stranger.
-    pub(super) async fn foreign_files(
-        &self,
-        package: &str,
-        inventory: &mut Inventory,
-    ) -> anyhow::Result<BTreeSet<String>> {
+    /// Verdaccio adds an uplink's versions to an own package, and whoever has that name there may be a stranger.
+    pub(super) async fn refuse_mixed(&self, package: &str, inventory: &mut Inventory) -> anyhow::Result<()> {
         let call = format!("sidebar/{}", escape::path(package).to_string().replace("%40", "@"));
         let Some(shown) = self.get(&call).await? else {
-            inventory
-                .warnings
-                .push(format!("Verdaccio does not show whether {package} has versions of an uplink"));
-            return Ok(BTreeSet::new());
+            let warning = format!("Verdaccio does not show whether {package} has versions of an uplink");
+            inventory.warnings.push(warning);
+            return Ok(());
         };
-        let keys = |field| {
-            shown
-                .get(field)
-                .and_then(Value::as_object)
-                .map(|all| all.keys().cloned().collect::<BTreeSet<_>>())
-        };
-        let foreign = keys("_distfiles").unwrap_or_default();
-        if !foreign.is_empty() {
-            let count = foreign.len();
-            inventory.warnings.push(format!(
-                "an uplink also has {package}, and its {count} versions are left out. If that is the same package: {ALSO_PUBLISHED}"
-            ));
-            return Ok(foreign);
+        if shown.get("_uplinks").and_then(Value::as_object).is_none_or(serde_json::Map::is_empty) {
+            return Ok(());
         }
-        if keys("_uplinks").is_some_and(|uplinks| !uplinks.is_empty()) {
-            ensure!(
-                self.are_named || keys("_distfiles").is_some(),
-                "an uplink also has this name, and Verdaccio does not show which versions are yours. Import it from \
-                 the storage directory, or name it after the URL and --exclude the others' tarballs"
-            );
-            inventory
-                .warnings
-                .push(format!("an uplink also has {package}, and no version is left out. {ALSO_PUBLISHED}"));
-        }
-        Ok(BTreeSet::new())
+        ensure!(
+            self.are_named,
+            "an uplink also has this name, and Verdaccio does not show which versions are yours. Import it from \
+             the storage directory, or name it after the URL and --exclude the others' tarballs"
+        );
+        inventory.warnings.push(format!(
+            "an uplink also has {package}, and its versions count as published here. Advisories skip those without \
+             `gossamer repo set --also-published`"
+        ));
+        Ok(())
     }
 
     async fn get(&self, call: &str) -> anyhow::Result<Option<Value>> {
