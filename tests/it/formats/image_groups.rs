@@ -64,6 +64,47 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_name_stays_private_in_every_group_and_under_both_spellings() {
+    let (mesh, upstream) = open_with_upstream().await;
+    run(&mesh, "repo set top --include all");
+    run(&mesh, "repo set all --reserve secret");
+    for name in ["web", "db", "gone", "secret", "base"] {
+        upstream.push(&format!("library/{name}"), "1", &image(name)).await;
+    }
+    for name in ["shop/web", "shop/library/db", "shop/gone"] {
+        mesh.push(name, "1", &image("own")).await;
+    }
+    run(&mesh, "repo delete shop/gone --yes");
+    for name in ["library/web", "db", "gone", "library/gone", "library/secret"] {
+        for group in ["all", "top"] {
+            assert_eq!(pulled(&mesh, &format!("{group}/{name}:1")).await, "404", "{group}/{name}");
+        }
+    }
+    refuses(&mesh, "repo delete all/gossamer.cache --yes", "keeps deleted names");
+
+    pulled(&mesh, "hub/library/base:1").await;
+    assert_eq!(status(&mesh, Method::POST, "shop/base/blobs/uploads/").await, 409);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn neither_another_spelling_nor_a_deletion_gets_around_the_minimum_age() {
+    let (mesh, upstream) = open_with_upstream().await;
+    run(&mesh, "repo set hub --minimum-age 3d");
+    let old = upstream.push("library/app", "1", &image("old")).await;
+    let layer = |name: &str| format!("{name}/blobs/{}", oci::digest(b"old"));
+    pulled(&mesh, "hub/library/app:1").await;
+    mesh.get(&format!("/v2/{}", layer("hub/library/app"))).await.bytes().await.unwrap();
+    upstream.push("library/app", "1", &image("new")).await;
+    assert_eq!(pulled(&mesh, "hub/app:1").await, old);
+
+    run(&upstream, "repo delete library/app --yes");
+    assert_eq!(status(&mesh, Method::GET, &layer("hub/app")).await, 200);
+    assert_eq!(pulled(&mesh, "hub/app:1").await, "404");
+    upstream.push("library/app", "1", &image("newer")).await;
+    assert_eq!(pulled(&mesh, "hub/app:1").await, "404");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
     let (mesh, upstream) = open_with_upstream().await;
     upstream.push("library/base", "1", &image("base")).await;
@@ -75,6 +116,10 @@ async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
     run(&mesh, "repo set all --upload-to shop");
     assert_eq!(status(&mesh, Method::HEAD, &layer).await, 404);
     assert_eq!(status(&mesh, Method::GET, &layer).await, 200);
+    for (agent, expected) in [("crane/0.20 go-containerregistry/0.20", 404), ("containerd/2.0", 200)] {
+        let request = mesh.request(Method::HEAD, "/v2/all/base/manifests/1").header("user-agent", agent);
+        assert_eq!(request.send().await.unwrap().status(), expected, "{agent}");
+    }
     let pushed = mesh.push("all/web", "1", &image("own")).await;
     assert_eq!(pulled(&mesh, "shop/web:1").await, pushed);
     assert!(!mesh.api("/v2/_catalog").await.to_string().contains("all/web"));
@@ -93,11 +138,11 @@ async fn each_member_keeps_its_rights_and_its_blocks() {
     let bob = admin.add_user("bob");
     admin.run("rule set bob --principals user/bob --repositories all/** --repositories hub/** --rights pull");
     assert_eq!(bob.status(Method::GET, "/v2/all/web/manifests/1").await, 403);
-    assert_eq!(bob.status(Method::GET, "/v2/all/app/manifests/1.4").await, 200);
+    assert_eq!(bob.status(Method::GET, "/v2/all/app/manifests/1.5").await, 200);
     bob.is_refused("repo set all --host docker.example.org", "bob");
 
     admin.run("block add image hub/library/app:1.4 --reason ticket");
-    for name in ["all/app:1.4", "hub/app:latest", "hub/library/app:1.4", &format!("all/app@{bad}")] {
+    for name in [&format!("all/app@{bad}"), "hub/app:latest", "all/app:1.4", "hub/library/app:1.4"] {
         assert_eq!(pulled(&mesh, name).await, "403", "{name}");
     }
     assert_eq!(pulled(&mesh, "all/app:1.5").await, good);

@@ -16,6 +16,7 @@ mod pulls;
 mod pushes;
 mod resource;
 mod running;
+mod spellings;
 #[cfg(test)]
 mod tests;
 

@@ -57,6 +57,15 @@ impl<'a> Holders<'a> {
         }
     }
 
+    /// Whether no upstream may be asked for the name.
+    pub(crate) fn is_private(&self) -> bool {
+        match self.choice() {
+            Choice::Member(member) => !member.is_cache,
+            Choice::Oldest(_) => true,
+            Choice::FirstUpstream(_) => self.candidates.is_reserved,
+        }
+    }
+
     /// The cache whose image a member would hide by publishing the name.
     pub(crate) fn hidden_cache(&self) -> Option<&'a Candidate> {
         let is_meant = !self.candidates.is_reserved && self.recorded.is_none_or(|it| it.is_cache);
@@ -106,8 +115,14 @@ impl<'a> Holders<'a> {
 
     /// Without the record the choice is made again, so a full disk still serves.
     pub(crate) async fn record(&self, member: &Candidate) {
+        if let Err(error) = self.try_to_record(member).await {
+            debug!(group = self.candidates.group, %error, "Cannot record which member has a name");
+        }
+    }
+
+    async fn try_to_record(&self, member: &Candidate) -> Result<(), Error> {
         let place = place_of_record(self.candidates).filter(|_| self.recorded != Some(member));
-        let Some((repository, tag)) = place else { return };
+        let Some((repository, tag)) = place else { return Ok(()) };
         let group = &self.candidates.group;
         let origin = Origin::External { principal: format!("{CACHE_PRINCIPAL}{group}") };
         let put = PutManifest {
@@ -120,10 +135,40 @@ impl<'a> Holders<'a> {
             content: record_of(member).into(),
             author: Author { origin, traceparent: None, fence: None },
         };
-        if let Err(error) = self.registry.put_manifest(put).await {
-            debug!(group, %error, "Cannot record which member has a name");
+        self.registry.put_manifest(put).await.map(drop)
+    }
+}
+
+/// Whether a name would reach an upstream under another spelling of a private one.
+pub(crate) async fn is_private_elsewhere(
+    registry: &Registry,
+    layout: &Layout,
+    holders: &Holders<'_>,
+) -> Result<bool, Error> {
+    if holders.is_private() {
+        return Ok(false);
+    }
+    for other in layout.other_spellings(holders.candidates) {
+        if Holders::read(registry, &other).await?.is_private() {
+            return Ok(true);
         }
     }
+    Ok(false)
+}
+
+/// Before a repository is deleted, since a stranger may have its name at an upstream.
+pub(crate) async fn record_publisher(
+    registry: &Registry,
+    layout: &Layout,
+    repository: &RepositoryName,
+) -> Result<(), Error> {
+    for candidates in layout.in_groups(repository) {
+        let holders = Holders::read(registry, &candidates).await?;
+        if let Some(publisher) = holders.publisher().await? {
+            holders.try_to_record(publisher).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Also while a first push is under way, and after the last tag was deleted.

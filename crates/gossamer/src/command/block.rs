@@ -5,7 +5,7 @@ use gossamer_guards::{Block, Guard, IMAGE, ecosystems};
 use gossamer_wildcard::split_version;
 use serde_json::json;
 
-use super::{advisories, guard};
+use super::{advisories, guard, transfer};
 use crate::api::Api;
 use crate::cli::{self, BlockTarget, Output};
 use crate::print;
@@ -40,6 +40,10 @@ pub(super) async fn run(command: cli::Block, api: &Api, output: Output) -> anyho
     let guard = guard::change(api, &guard::name_in(api, &scope).await?, edit).await?;
     if scope.repo.is_some() || scope.team.is_some() {
         guard::warn_of_detours(api, &guard.name).await;
+    }
+    if is_added && block.format == IMAGE && !block.to_string().contains('*') {
+        // A cache learns by this which image has the tag. The answer is a refusal.
+        drop(transfer::resolve(api, package, &block.versions).await);
     }
     let done =
         format!("{} {block} in {}.", if is_added { "Blocked" } else { "Lifted the block of" }, guard.scope());

@@ -74,6 +74,13 @@ pub fn is_promotion(head: &Parts) -> bool {
         && Call::of(head.uri.path()).is_some_and(|call| call.name == "repository/promote")
 }
 
+/// Whether the caller stands in for the upstream of the repository that the request names.
+#[doc(hidden)]
+pub fn fills_cache(head: &Parts) -> bool {
+    head.method == Method::PUT
+        && Call::of(head.uri.path()).is_some_and(|call| call.name == "repository/import-fetched")
+}
+
 /// Whether the tag has the settings of a repository, in a plugin that does not declare its parts.
 pub(super) fn is_settings(repository: &RepositoryName, tag: &Tag) -> bool {
     let is_of = |plugin: &str| repository.plugin().is_some_and(|name| name.as_str() == plugin);

@@ -36,6 +36,12 @@ impl Proxied {
         }
     }
 
+    /// Deleting a tag and pushing it again moves it too.
+    pub(super) async fn is_back_too_early(&self, reference: &Reference, new: &Digest) -> bool {
+        let had_other = self.stored(reference).await.is_ok_and(|old| old.is_some_and(|old| old.digest != *new));
+        had_other && self.is_too_young(reference, new).await
+    }
+
     /// For an image that is served at once. Another tag may move to it later.
     pub(super) async fn note_sight(&self, reference: &Reference, image: &Digest) {
         if reference.tag().is_some_and(|tag| self.has_minimum_age(tag)) {

@@ -29,7 +29,7 @@ type Outcome = Result<Option<Download>, Miss>;
 
 impl Proxied {
     pub async fn has_blob(&self, digest: &Digest) -> Result<bool, Error> {
-        Ok(self.stored_size(digest).await?.is_some())
+        Ok(self.stored_size(digest).await?.is_some() || self.take_blob(digest).await?)
     }
 
     pub(super) async fn stored_size(&self, digest: &Digest) -> Result<Option<u64>, Error> {

@@ -164,7 +164,13 @@ impl Proxied {
     /// What is current counts as pulled. A stale tag may have left its manifest.
     async fn state(&self, reference: &Reference) -> Result<State, Error> {
         let oldest = OffsetDateTime::now_utc() - self.cache.freshness();
-        let Some(stored) = self.stored(reference).await? else { return Ok(State::Missing) };
+        let Some(stored) = self.stored(reference).await? else {
+            return Ok(match self.take_manifest(reference).await? {
+                Some(taken) if reference.tag().is_some() => State::Stale(taken),
+                Some(taken) => State::Current(taken.digest),
+                None => State::Missing,
+            });
+        };
         if let Some(tag) = reference.tag()
             && self.cache.registry.tag_time(&self.local, tag).await?.is_none_or(|confirmed| confirmed < oldest)
             // What was pushed before there was a cache is not replaced.
@@ -199,6 +205,9 @@ impl Proxied {
                 self.record(kind, None).await;
                 return self.move_tag(&reference, (old, &new), reporter, began).await;
             }
+            (Ok(new), None) if self.is_back_too_early(&reference, &new.digest).await => Err(Miss::Unknown(
+                format!("the upstream has deleted {reference}, and its new image lacks the minimum age"),
+            )),
             (Ok(manifest), _) => {
                 self.note_sight(&reference, &manifest.digest).await;
                 self.store(&reference, &manifest).await

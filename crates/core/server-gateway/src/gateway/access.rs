@@ -48,6 +48,13 @@ pub(super) async fn check_ruling(
             .await
             .map_err(|missing| refusal(&missing))?;
     }
+    // Whoever may configure the repository can name any upstream anyway.
+    if beskar::fills_cache(head) {
+        let target = authorised(plugin, key.as_deref())?;
+        Box::pin(access.require_configure(principal(head)?, Action::Update, &target))
+            .await
+            .map_err(|missing| refusal(&missing))?;
+    }
     Ok(())
 }
 

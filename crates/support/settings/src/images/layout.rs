@@ -100,6 +100,17 @@ impl Layout {
         self.candidates_within(name, &mut budget)
     }
 
+    /// The names in the group under which its caches serve the same images of their upstreams.
+    pub fn other_spellings(&self, found: &Candidates) -> Vec<Candidates> {
+        let in_group = |cache: &Candidate| {
+            let other = self.other_spelling(cache.repository.as_str())?;
+            self.candidates(&format!("{}/{}", found.group, below(&other, &cache.prefix)?))
+        };
+        let mut all: Vec<_> = found.all.iter().filter_map(in_group).collect();
+        all.dedup();
+        all
+    }
+
     fn candidates_within(&self, full: &str, budget: &mut usize) -> Option<Candidates> {
         let (group, settings, name) = above(&self.groups, full).filter(|(.., name)| *name != NOTES)?;
         let is_assigned_to =

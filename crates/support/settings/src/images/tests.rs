@@ -123,6 +123,11 @@ fn a_cache_has_two_spellings_of_its_default_namespace() {
     for name in ["hub/acme/app", "hub/library/a/b", "vendor/app", "shop/app"] {
         assert_eq!(layout.other_spelling(name), None, "{name}");
     }
+    let layout = self::layout(&json!({ "all": { "includes": ["shop", "hub", "vendor"] } }));
+    for (name, expected) in [("app", &["library/app"][..]), ("library/app", &["app"]), ("acme/app", &[])] {
+        let others = layout.other_spellings(&layout.candidates(&format!("all/{name}")).unwrap());
+        assert_eq!(others.iter().map(|it| &it.name).collect::<Vec<_>>(), expected);
+    }
 }
 
 #[test]

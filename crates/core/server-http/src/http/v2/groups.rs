@@ -7,13 +7,14 @@ use gossamer_oci::{ErrorCode, RepositoryName};
 use gossamer_server_access::access::Action;
 use gossamer_settings::images::Candidates;
 use http::Method;
+use http::header::USER_AGENT;
 
 use super::body::RequestBody;
 use super::error::Failure;
 use super::route::Route;
 use super::{Call, answer_stored, cached};
 use crate::http::image_names;
-use crate::image_groups::Holders;
+use crate::image_groups::{self, Holders};
 
 /// In the extensions of a request that `explain` has made up: the repository that answers it.
 #[derive(Clone, Default)]
@@ -44,14 +45,23 @@ pub(super) async fn answer(
 }
 
 /// With `HEAD`, a client finds out what it need not push, so only the member that gets the push may answer. But runtimes
-/// pull a manifest with `HEAD` too, and only the scope of a token tells them from clients that push.
+/// pull a manifest with `HEAD` too. The scope of a token tells them from clients that push, and with a password only
+/// the client's name does.
 async fn is_part_of_push(call: &Call<'_>, route: &Route, target: &RepositoryName) -> bool {
     let principal = call.principal;
     let has_token_to_push =
         principal.is_of_token_server() && principal.is_in_scope(Action::Push, Some(target));
     call.method() == Method::HEAD
-        && (matches!(route, Route::Blob(..)) || has_token_to_push)
+        && (matches!(route, Route::Blob(..)) || has_token_to_push || pulls_with_get(call, route))
         && call.holder_may(Action::Push, target).await
+}
+
+/// crane's library tries `GET` when `HEAD` fails. That of oras and Helm sends `HEAD` for a digest before a push.
+fn pulls_with_get(call: &Call<'_>, route: &Route) -> bool {
+    let Route::Manifest(_, reference) = route else { return false };
+    let agent = call.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
+    let is_of_oras = ["oras", "Helm/"].iter().any(|name| agent.starts_with(name));
+    agent.contains("go-containerregistry") || (is_of_oras && reference.digest().is_some())
 }
 
 async fn read(
@@ -63,6 +73,13 @@ async fn read(
     let holders = Holders::read(call.registry(), candidates).await?;
     let asked = if let Route::Manifest(_, reference) = &route { Some(reference) } else { None };
     let is_manifest = asked.is_some();
+    if let Some(layout) = image_names::layout(&call.parts.extensions)
+        && image_groups::is_private_elsewhere(call.registry(), layout, &holders).await?
+    {
+        return Err(Failure::Unknown(format!(
+            "no upstream is asked for {name}, since its other spelling is published or reserved"
+        )));
+    }
     let member = holders.member(call.parts.extensions.get(), asked).await;
     let Some(member) = member.map_err(|miss| cached::failure(miss, ErrorCode::NameUnknown))? else {
         let reserved = if candidates.is_reserved { ", and no upstream is asked for it" } else { "" };

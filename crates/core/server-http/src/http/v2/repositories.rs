@@ -6,12 +6,15 @@ pub(in crate::http) mod images;
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::Keepers;
+use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
 
 use super::error::Failure;
 use super::guards::deletes;
 use super::query::Query;
 use super::{Call, Shared, V2, manifests};
+use crate::http::image_names;
+use crate::image_groups;
 
 /// The caller has checked that deletes are turned on, and the principal's right on the repository as a whole.
 pub(in crate::http) async fn delete(
@@ -22,7 +25,21 @@ pub(in crate::http) async fn delete(
     let state = Shared::from(state);
     let call = call_of(&state, parts)?;
     deletes::repository(&call, repository).await?;
-    Ok(call.registry().delete_repository(repository, manifests::author(&call)).await?)
+    delete_checked(&call, repository).await
+}
+
+/// The guards have let it pass.
+async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<Option<Sequence>, Failure> {
+    if let Some(layout) = image_names::layout(&call.parts.extensions) {
+        let name = repository.as_str();
+        if let Some(group) = layout.group_of(name).filter(|group| below(name, group) == Some(NOTES)) {
+            return Err(Failure::Conflict(format!(
+                "{name} keeps deleted names from the upstreams of the group {group}: remove its members first"
+            )));
+        }
+        image_groups::record_publisher(call.registry(), layout, repository).await?;
+    }
+    Ok(call.registry().delete_repository(repository, manifests::author(call)).await?)
 }
 
 /// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.

@@ -119,6 +119,7 @@ impl Format {
             Self::Gems => format!("gems/{name}"),
             Self::Helm | Self::Pypi => name.to_owned(),
             Self::Nuget if !self.derives(path) && !name.ends_with(".nupkg") => nuget_name(path),
+            Self::Nuget if name.ends_with(".nupkg") => nuget_name(&nuget_identity(name)?),
             Self::Go | Self::Maven | Self::Npm | Self::Nuget => path.to_owned(),
         };
         let Target::File(download) = self.route(&here)? else { return None };
@@ -156,6 +157,17 @@ impl Format {
 /// Nexus has a package at `ID/VERSION`.
 pub(super) fn nuget_name(path: &str) -> String {
     format!("{path}/{}.nupkg", path.replace('/', ".")).to_lowercase()
+}
+
+/// `ID/VERSION` from `ID.VERSION.nupkg`, which Artifactory has in any directory. Both can have dots and numbers.
+fn nuget_identity(file: &str) -> Option<String> {
+    let stem = file.strip_suffix(".nupkg")?;
+    let is_version = |text: &str| {
+        let numbers: Vec<_> = text.split(['-', '+']).next().unwrap_or_default().split('.').collect();
+        (2..=4).contains(&numbers.len()) && numbers.iter().all(|number| number.parse::<u64>().is_ok())
+    };
+    let splits = stem.match_indices('.').filter_map(|(at, _)| stem.get(..at).zip(stem.get(at + 1..)));
+    splits.filter(|(_, version)| is_version(version)).map(|(id, version)| format!("{id}/{version}")).next()
 }
 
 /// `IMAGE:TAG` or `IMAGE@DIGEST`, if this is where Nexus or Artifactory keeps a manifest.
@@ -249,6 +261,8 @@ mod tests {
             (Format::Gems, "gems/a-b-1.0-x86_64-linux.gem", "a-b 1.0"),
             (Format::Helm, "web-app-1.0.0.tgz", "web-app 1.0.0"),
             (Format::Nuget, "A.B/1.0.0", "a.b 1.0.0"),
+            (Format::Nuget, "newtonsoft.json.13.0.1.nupkg", "newtonsoft.json 13.0.1"),
+            (Format::Nuget, "A.2.B/A.2.B.1.0-rc.1.nupkg", "a.2.b 1.0.0-rc.1"),
             (Format::Go, "a.org/m/@v/v1.0.0.zip", "a.org/m v1.0.0"),
             (Format::Apt, "pool/main/h/hello_1.0-1_all.deb", "hello 1.0-1"),
             (Format::Images, &image_reference("v2/library/app/manifests/1").unwrap(), "library/app 1"),

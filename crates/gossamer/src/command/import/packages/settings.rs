@@ -14,6 +14,8 @@ use crate::command::repo::writing::{self, Intent};
 use crate::command::resource::{Fields, Resource};
 use crate::exit::Failure;
 
+const NAMESPACE: &str = "default_namespace";
+
 /// Refuses a target in which imported files would not stay.
 pub(super) async fn check_target(api: &Api, repository: &Repository) -> anyhow::Result<()> {
     if repository.format == Some(Format::Images) {
@@ -75,7 +77,13 @@ pub(super) async fn bring(
     if let Some((key, value)) = wanted.first() {
         let target = repository.target();
         match stored(api, repository).await?.get(key).filter(|own| !own.is_null()) {
-            Some(own) if is_same(own, value) => {}
+            // An upstream in a private network is set by hand first.
+            Some(own) if is_same(own, value) => {
+                let namespace: Vec<_> = wanted.iter().filter(|(key, _)| *key == NAMESPACE).cloned().collect();
+                if !namespace.is_empty() {
+                    add(api, &repository.name, &namespace, tally).await?;
+                }
+            }
             Some(_) => {
                 tally.warnings.push(format!("{target} keeps its own setting {key}; the source has {value}"))
             }
@@ -137,7 +145,7 @@ fn of_proxy(repository: &Repository, upstream: &str) -> anyhow::Result<Vec<(&'st
     let mut settings = vec![("upstream", json!(if is_of_images { upstream } else { url.as_str() }))];
     settings.extend(repository.is_offline.then_some(("offline", json!(true))));
     settings.extend(
-        (is_of_images && repository.is_of_docker_hub).then(|| ("default_namespace", json!("library"))),
+        (is_of_images && repository.is_of_docker_hub).then(|| (NAMESPACE, json!("library"))),
     );
     Ok(settings)
 }
@@ -148,7 +156,11 @@ async fn add(api: &Api, name: &str, wanted: &[(&str, Value)], tally: &mut Tally)
             if *key == "upstream" {
                 resource.entry(*key).or_insert(json!({ "url": value }));
             } else if let Value::Object(settings) = resource.entry("settings").or_insert(json!({})) {
-                settings.entry(*key).or_insert(value.clone());
+                let stored = settings.entry(*key).or_insert(value.clone());
+                if let ("hosts", Value::Array(own), Value::Array(wanted)) = (*key, stored, value) {
+                    let missing: Vec<_> = wanted.iter().filter(|host| !own.contains(host)).cloned().collect();
+                    own.extend(missing);
+                }
             }
         }
         Ok(())

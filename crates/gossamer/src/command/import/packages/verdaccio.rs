@@ -53,8 +53,11 @@ impl<'a> Verdaccio<'a> {
     pub(super) async fn refuse_mixed(&self, package: &str, inventory: &mut Inventory) -> anyhow::Result<()> {
         let call = format!("sidebar/{}", escape::path(package).to_string().replace("%40", "@"));
         let Some(shown) = self.get(&call).await? else {
-            let warning = format!("Verdaccio does not show whether {package} has versions of an uplink");
-            inventory.warnings.push(warning);
+            ensure!(
+                self.are_named,
+                "Verdaccio does not show whether it has versions of an uplink. Import it from the storage directory, or \
+                 name it after the URL"
+            );
             return Ok(());
         };
         if shown.get("_uplinks").and_then(Value::as_object).is_none_or(serde_json::Map::is_empty) {

@@ -19,7 +19,8 @@ pub(super) async fn require_nothing_hidden(
     if in_groups.is_empty() || image_groups::exists(call.registry(), repository).await? {
         return Ok(());
     }
-    for candidates in &in_groups {
+    let others: Vec<_> = in_groups.iter().flat_map(|candidates| layout.other_spellings(candidates)).collect();
+    for candidates in in_groups.iter().chain(&others) {
         let holders = Holders::read(call.registry(), candidates).await?;
         if let Some(publisher) = holders.publisher().await? {
             // A push can state an earlier date, which must not make it the first.
@@ -29,10 +30,13 @@ pub(super) async fn require_nothing_hidden(
             continue;
         }
         let Some(cache) = holders.hidden_cache() else { continue };
+        if image_groups::is_private_elsewhere(call.registry(), layout, &holders).await? {
+            continue;
+        }
         let (group, name) = (&candidates.group, &candidates.name);
         if layout.group(group).and_then(|settings| settings.hiding_uploads) != Some(HidingUploads::Warn) {
             return Err(Failure::Conflict(format!(
-                "{repository} would hide the upstream's image that is served as {group}/{name}: choose another name, or \
+                "{repository} would hide the upstream's image that a cache has for {group}/{name}: choose another name, or \
                  confirm with `gossamer repo set {group} --reserve {name}`"
             )));
         }

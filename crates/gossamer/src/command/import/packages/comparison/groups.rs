@@ -7,6 +7,8 @@ use futures::{StreamExt as _, stream};
 use gossamer_format::rules::is_reserved;
 use gossamer_oci::Digest;
 use gossamer_server::backup::Progress;
+use gossamer_settings::Selection;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::super::outcome::Tally;
@@ -62,6 +64,7 @@ struct Asking<'a> {
     /// False in a dry run before the first import.
     is_here: bool,
     reserved: Vec<String>,
+    assigned: Vec<Selection>,
     /// The source's repositories that have failed, with the reason. They are not asked again.
     failing: RefCell<BTreeMap<String, String>>,
 }
@@ -75,6 +78,7 @@ impl<'a> Comparison<'a> {
             indexes: Indexes::new(self.importer),
             is_here: items(&stored, "includes").next().is_some(),
             reserved: items(&stored, "reserved").filter_map(Value::as_str).map(str::to_owned).collect(),
+            assigned: items(&stored, "assigned").filter_map(|it| Selection::deserialize(it).ok()).collect(),
             failing: RefCell::default(),
         };
         let subjects = self.subjects(tally)?;
@@ -106,8 +110,8 @@ impl<'a> Comparison<'a> {
         }
         drop(verdicts);
         for (name, reason) in asking.failing.take() {
-            tally.warnings.push(format!(
-                "the comparison of {} is without {name} at the source: {reason}",
+            differences.push(format!(
+                "{} cannot be compared with {name}, which fails at the source: {reason}",
                 self.group.target()
             ));
         }
@@ -186,10 +190,7 @@ impl<'a> Asking<'a> {
         for publisher in &package.publishers {
             let listed = self.here(publisher, file).await?;
             if let Some(lacking) = shown(listed.versions.difference(&served.versions)) {
-                let member = publisher.target();
-                verdict.differences.push(format!(
-                    "{target} does not list {name} {lacking} of {member}: `gossamer repo set {target} --assign {member}={name}` takes it from there"
-                ));
+                verdict.differences.extend(self.of_unlisted(publisher, name, &lacking));
             }
             own.extend(listed);
         }
@@ -213,12 +214,10 @@ impl<'a> Asking<'a> {
         });
         let is_of_images = group.format == Some(Format::Images);
         if let Some(versions) = shown(hidden.iter()) {
-            let keep = match members.iter().find(|it| it.is_proxy() && is_of_images) {
-                Some(cache) => format!(
-                    "`gossamer repo set {target} --assign {}={name}` serves those instead",
-                    cache.target()
-                ),
-                None => format!("`gossamer repo set {target} --merge {name}` serves them too"),
+            let keep = if is_of_images {
+                "To serve those instead, delete your image, and --exclude it from the import".to_owned()
+            } else {
+                format!("`gossamer repo set {target} --merge {name}` serves them too")
             };
             verdict.differences.push(format!(
                 "{name} is published in {target}, which hides its public versions {versions}. {keep}. If they are a stranger's, confirm with `--reserve {name}`"
@@ -226,6 +225,21 @@ impl<'a> Asking<'a> {
         }
         verdict.public = (!is_of_images && (is_public || !hidden.is_empty())).then_some(package);
         Ok(verdict)
+    }
+
+    /// An image has all its tags from one member, so whoever has chosen that has given up the others.
+    fn of_unlisted(&self, publisher: &Repository, name: &str, versions: &str) -> Option<String> {
+        let group = self.comparison.group;
+        let (target, member) = (group.target(), publisher.target());
+        let lacks = format!("{target} does not list {name} {versions} of {member}");
+        if group.format != Some(Format::Images) {
+            return Some(format!("{lacks}: `gossamer repo set {target} --assign {member}={name}` takes it from there"));
+        }
+        let is_chosen = self.assigned.iter().any(|it| is_reserved(&it.names, name));
+        (!is_chosen).then(|| format!(
+            "{lacks}, since an image comes from one member: copy them there with `gossamer repo promote`, or choose \
+             with `gossamer repo set {target} --assign MEMBER={name}`"
+        ))
     }
 
     async fn judge_fetched(&self, proxy: &Repository, file: &Located) -> anyhow::Result<Option<String>> {
@@ -274,7 +288,10 @@ impl<'a> Asking<'a> {
             return Listed::default();
         }
         self.indexes.read(Side::Source, repository, file).await.unwrap_or_else(|error| {
-            self.failing.borrow_mut().insert(name.clone(), format!("{error:#}"));
+            // A blocked proxy fails for what it has not stored.
+            if !repository.is_offline {
+                self.failing.borrow_mut().insert(name.clone(), format!("{error:#}"));
+            }
             Listed::default()
         })
     }

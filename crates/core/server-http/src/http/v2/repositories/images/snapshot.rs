@@ -83,7 +83,7 @@ pub(super) async fn delete(
         )));
     }
     let sequence = match deletes::repository(&call, repository).await {
-        Ok(()) => call.registry().delete_repository(repository, manifests::author(&call)).await?,
+        Ok(()) => super::super::delete_checked(&call, repository).await?,
         // The deletion was interrupted, or the snapshot was before its first image.
         Err(Failure::Registry(error)) if matches!(*error, Error::NameUnknown(_)) => None,
         Err(failure) => return Err(failure),
