@@ -1,7 +1,8 @@
-# A private core with the plugins static, yum and pypi. From the root of the repository:
+# A private core with the plugins static, yum and pypi, and an agent for those that you add. From the root of the repository:
 #   docker compose --file config/compose.yaml up --build --wait
-#   docker compose --file config/compose.yaml exec core cat data/admin.token
-# More instances: `up --scale static=5`. docs/operating/deploying.md explains it.
+#   docker compose --file config/compose.yaml exec core cat data/admin.password    # the temporary one of admin
+#   docker compose --file config/compose.yaml exec core gossamer plugin add npm
+# More instances: `up --scale static=5`. docs/operating/containers.md explains it.
 name: gossamer
 
 x-plugin: &plugin
@@ -32,7 +33,7 @@ services:
     volumes: ["core:/var/lib/gossamer"]
     healthcheck: { test: [CMD, gossamer, mesh, members], interval: 2s, start_period: 60s }
 
-  # Creates one token for all instances of each plugin, unless it has one. Delete the volume `tokens` for new ones.
+  # Creates one token for all instances of each plugin, and one for the agent, unless it has one. Delete the volume `tokens` for new ones.
   tokens:
     image: gossamer:0.4.0
     pull_policy: never
@@ -48,6 +49,18 @@ services:
         for plugin in static yum pypi; do
           [ -s $$plugin.token ] || gossamer token create --plugin $$plugin --uses unlimited --ttl 366d >$$plugin.token
         done
+        [ -s agent.token ] || gossamer token create --agent '*' --uses unlimited --ttl 366d >agent.token
+
+  agent:
+    image: gossamer:0.4.0
+    pull_policy: never
+    command: [agent, --config, /etc/gossamer/agent.toml]
+    restart: unless-stopped
+    stop_grace_period: 40s
+    depends_on:
+      tokens: { condition: service_completed_successfully }
+    configs: [{ source: agent, target: /etc/gossamer/agent.toml }]
+    volumes: ["tokens:/run/gossamer:ro", "agent:/var/lib/gossamer"]
 
   static:
     <<: *plugin
@@ -67,7 +80,16 @@ configs:
       listen = "0.0.0.0:5000"
       safe_defaults = true
       cluster.advertise = "core:5002"
+      access.first_password_file = "/var/lib/gossamer/data/admin.password"
+  agent:
+    content: |
+      data = "/var/lib/gossamer/agent"
+      join_file = "/run/gossamer/agent.token"
+      catalog_plugins = true
+      share_proxy = true
+      confine = true
 
 volumes:
+  agent:
   core:
   tokens:

@@ -7,10 +7,9 @@ imagePullSecrets: []
 # The name of the mesh, which cannot be changed later.
 mesh: gossamer
 
-# Secrets that the chart creates once, and keeps, unless you name your own. Name your own if the chart is rendered
-# without a cluster, as by Argo CD: it would otherwise create new ones every time.
+# Secrets that a hook creates if they are missing, unless you name your own.
 caSecret: "" # the root of the mesh: tls.crt and tls.key
-adminSecret: "" # the administrator's token: token
+adminSecret: "" # the administrator's token, and the temporary password of the first user, admin: token and password
 
 # How cores check the service accounts of plugins. `kubectl get --raw /.well-known/openid-configuration` shows the issuer.
 kubernetes:

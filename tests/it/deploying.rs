@@ -11,6 +11,7 @@ mod cores;
 mod file_calls;
 mod findings;
 mod first_hour;
+mod first_start;
 mod installed;
 mod jobs;
 mod joining;

@@ -76,6 +76,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-server-resources",
         &[
             "access",
+            "disk",
             "events",
             "guards",
             "node",

@@ -63,10 +63,18 @@ affinity: {{ toJson . }}
 {{- dict "ca" (include "gossamer.caSecret" .) "admin" (include "gossamer.adminSecret" .) "tls" $core.tlsSecret "accounts" $core.accountsSecret "postgres" $core.postgres.secret "postgres-ca" $core.postgres.caSecret "objects" $core.objects.secret | include "gossamer.texts" }}
 {{- end }}
 
+{{/* Every node records there what is hidden from jobs. Takes the values of a component, which may have a volume for it. */}}
+{{- define "gossamer.mountsVarTmp" -}}
+{{- range .volumeMounts }}{{ if eq .mountPath "/var/tmp" }}true{{ end }}{{ end }}
+{{- end }}
+
 {{/* What a container needs to use core.toml. */}}
 {{- define "gossamer.coreMounts" -}}
 - { name: data, mountPath: /var/lib/gossamer }
 - { name: tmp, mountPath: /tmp }
+{{- if not (include "gossamer.mountsVarTmp" .Values.core) }}
+- { name: var-tmp, mountPath: /var/tmp }
+{{- end }}
 - { name: config, mountPath: /run/gossamer/config, readOnly: true }
 - { name: kubernetes, mountPath: /run/gossamer/kubernetes, readOnly: true }
 {{- range $volume, $secret := include "gossamer.coreSecrets" . | fromJson }}{{ if $secret }}
@@ -78,6 +86,9 @@ affinity: {{ toJson . }}
 {{/* The volumes of those mounts, except `data`. */}}
 {{- define "gossamer.coreVolumes" -}}
 - { name: tmp, emptyDir: {} }
+{{- if not (include "gossamer.mountsVarTmp" .Values.core) }}
+- { name: var-tmp, emptyDir: {} }
+{{- end }}
 - { name: config, configMap: { name: {{ .Release.Name }}-core } }
 # For the keys of the API server, which every service account may read.
 - name: kubernetes
@@ -151,6 +162,7 @@ options.{{ toJson $key }} = {{ include "gossamer.text" $value }}
 {{- end }}{{ end }}
 {{- $access := merge (dict "admin_token_file" "/run/gossamer/admin/token") ($core.access | default dict) }}
 {{- if $core.accountsSecret }}{{ $_ := set $access "accounts" "/run/gossamer/accounts/accounts" }}{{ end }}
+{{- if not (hasKey $access "first_password_file") }}{{ $_ := set $access "first_password_file" "/run/gossamer/admin/password" }}{{ end }}
 
 [access]
 {{- include "gossamer.tomlPairs" (omit $access "rules" "issuers") }}

@@ -2,6 +2,7 @@
 {{- $isSidecar := hasKey $.Values.sidecars $plugin }}
 {{- $name := printf "%s-plugin-%s" $.Release.Name $plugin }}
 {{- $labels := include "gossamer.labels" (list $ (printf "plugin-%s" $plugin)) }}
+{{- $needsVarTmp := not (include "gossamer.mountsVarTmp" $its) }}
 {{- $port := dig "port" 8080 $its | int }}
 ---
 apiVersion: v1
@@ -107,13 +108,12 @@ spec:
             - { name: tmp, mountPath: /tmp }
             {{- include "gossamer.items" $its.volumeMounts | indent 12 | trimAll " " }}
             {{- end }}
-            {{- if eq $plugin "jobs" }}
-            # For the list of what is hidden from steps.
+            {{- if $needsVarTmp }}
             - { name: var-tmp, mountPath: /var/tmp }
             {{- end }}
       volumes:
         {{- include "gossamer.items" $its.volumes | indent 8 | trimAll " " }}
-        {{- if eq $plugin "jobs" }}
+        {{- if $needsVarTmp }}
         - { name: var-tmp, emptyDir: {} }
         {{- end }}
         - { name: data, emptyDir: {} }

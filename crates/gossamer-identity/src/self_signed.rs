@@ -28,6 +28,21 @@ pub fn write_self_signed(hosts: &[String], certificate: &Path, key: &Path) -> io
 /// so that a core never finds two files that do not match.
 #[doc(hidden)]
 pub fn renew_self_signed(more: &[String], certificate: &Path, key: &Path) -> io::Result<Vec<String>> {
+    let (pair, mut hosts) = read(certificate, key)?;
+    hosts.extend_from_slice(more);
+    hosts.sort();
+    hosts.dedup();
+    files::replace(certificate, sign(&hosts, &pair)?.as_bytes(), Readers::Everybody)?;
+    Ok(hosts)
+}
+
+/// Those in a certificate of [`write_self_signed`]. Fails for any other.
+#[doc(hidden)]
+pub fn self_signed_hosts(certificate: &Path, key: &Path) -> io::Result<Vec<String>> {
+    Ok(read(certificate, key)?.1)
+}
+
+fn read(certificate: &Path, key: &Path) -> io::Result<(KeyPair, Vec<String>)> {
     let foreign = || io::Error::other("`gossamer init` has not made it; ask its issuer for the next one");
     let pair = KeyPair::from_pem(&gossamer_disk::text::read(key)?).map_err(|_| foreign())?;
     let text = gossamer_disk::text::read(certificate)?;
@@ -37,12 +52,7 @@ pub fn renew_self_signed(more: &[String], certificate: &Path, key: &Path) -> io:
         return Err(foreign());
     }
     let names = old.subject_alternative_name().ok().flatten().ok_or_else(foreign)?;
-    let mut hosts: Vec<_> = names.value.general_names.iter().filter_map(host).collect();
-    hosts.extend_from_slice(more);
-    hosts.sort();
-    hosts.dedup();
-    files::replace(certificate, sign(&hosts, &pair)?.as_bytes(), Readers::Everybody)?;
-    Ok(hosts)
+    Ok((pair, names.value.general_names.iter().filter_map(host).collect()))
 }
 
 fn host(name: &GeneralName<'_>) -> Option<String> {

@@ -56,7 +56,7 @@ pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVers
 pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
 pub(crate) use repo::{Repo, RepoKeep, RepoPromote, RepoSet};
 pub(crate) use search::Search;
-pub(crate) use setup::{Config, Format, FormatChange, Init, Login, Setup};
+pub(crate) use setup::{ChartSecrets, Config, Format, FormatChange, Init, Login, Serve, Setup};
 pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use webhook::{Webhook, WebhookSet};
@@ -136,11 +136,7 @@ pub(crate) enum Command {
     /// plugins.
     Init(Init),
     /// Run the core and the agent of a directory that `init` has written, and stop them in order.
-    Serve {
-        /// The directory with `core.toml`.
-        #[arg(default_value = ".")]
-        directory: PathBuf,
-    },
+    Serve(Serve),
     /// Add a bundled format, or remove one.
     #[command(subcommand)]
     Format(Format),
@@ -292,6 +288,9 @@ pub(crate) enum Command {
     /// Be the parent of one task of the `exec` driver, which says on standard input what to run.
     #[command(hide = true)]
     Executor,
+    /// Create the Secrets of the Helm chart that are missing, as its hook.
+    #[command(hide = true)]
+    ChartSecrets(ChartSecrets),
 }
 
 #[derive(Debug, Args)]

@@ -10,6 +10,7 @@ mod apply;
 mod backup;
 mod block;
 mod ca;
+mod chart_secrets;
 mod config;
 mod conflicts;
 mod content;
@@ -109,7 +110,8 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Sidecar(options) => finish(sidecar::run(options)),
         Command::Core(options) => block_on(core::run(options, output)),
         Command::Init(options) => block_on(init::run(options, output)),
-        Command::Serve { directory } => block_on(serve::run(&directory, output)),
+        Command::Serve(options) => block_on(serve::run(options, output)),
+        Command::ChartSecrets(options) => block_on(chart_secrets::run(options)),
         Command::Format(command) => block_on(format::run(command, &address, output)),
         Command::Setup(options) => block_on(setup::run(options, &Api::new(&address)?, output)),
         Command::Config(command) => finish(config::run(command, output)),

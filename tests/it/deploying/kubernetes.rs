@@ -173,6 +173,16 @@ fn run(site: &Site, host: &str, pod: &Value) -> Vec<Process> {
     processes
 }
 
+/// Runs the pod of the hook to its end, and returns what it has printed.
+fn run_hook(site: &Site) -> String {
+    let hook = pod(site, "depot", "secrets");
+    mount(site, "notes", &hook);
+    let printed = site.run("notes", &script(site, "notes", &hook, &hook["spec"]["containers"][0]));
+    let succeeded = r#"--subresource status -p '{"status": {"phase": "Succeeded"}}'"#;
+    site.run(API, &format!("rm -r notes; kubectl patch pod {} {succeeded}", hook["metadata"]["name"]));
+    printed
+}
+
 #[test]
 fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
     let programs =
@@ -187,9 +197,20 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
         "helm upgrade --install depot {CONFIG}/helm -f values.yaml --set-file sidecars.notes.policy=image/policy.rego"
     );
     let secrets = || site.run(API, "kubectl get secret depot-ca depot-admin -o 'jsonpath={..data}'");
-    site.run(API, &format!("helm lint --strict {CONFIG}/helm; {install}"));
+    site.run(API, &format!("helm lint --strict {CONFIG}/helm"));
+    std::thread::scope(|scope| {
+        scope.spawn(|| site.run(API, &install));
+        assert_eq!(run_hook(&site), "Created the Secret depot-ca.\nCreated the Secret depot-admin.");
+    });
     let first = secrets();
     site.run(API, &install);
+    // As Argo CD does, on Secrets that an older chart has rendered.
+    site.run(API, &format!(
+        "kubectl annotate secret depot-ca argocd.argoproj.io/sync-options-; kubectl delete pods -l job-name=depot-secrets
+         helm template depot {CONFIG}/helm --kube-version 1.34.0 -s templates/secrets.yaml | kubectl apply -f -"
+    ));
+    assert_eq!(run_hook(&site), "Kept the Secret depot-ca.\nKept the Secret depot-admin.");
+    site.run(API, "kubectl get secret depot-ca -o yaml | grep Prune=false");
     assert_eq!(secrets(), first, "an upgrade has replaced the root or the token");
 
     let [core, files, notes] =
@@ -198,6 +219,11 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
     let (_files, mut sidecar) = (run(&site, "static", &files), run(&site, "notes", &notes));
     assert!(!site.path("notes/join/tls.key").exists());
     site.run(API, "kubectl get secret depot-admin -o 'jsonpath={.data.token}' | base64 -d >admin.token");
+    site.run(API, &format!(
+        "kubectl get secret depot-admin -o 'jsonpath={{.data.password}}' | base64 -d >temporary; echo a-long-password >new
+         gossamer login http://{}:5000 --user admin --password-file temporary --new-password-file new; gossamer team create shop",
+        address("core")
+    ));
     let url = format!("{}:5000/artifacts", address("core"));
     site.run(
         API,
@@ -222,7 +248,7 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
 
 /// The API server and Pod Security admit all objects, and the pod of a backup.
 fn every_feature(site: &Site) {
-    site.run(API, &format!("helm install full {CONFIG}/helm -f {}", super::chart::EVERYTHING));
+    site.run(API, &format!("helm install full {CONFIG}/helm --no-hooks -f {}", super::chart::EVERYTHING));
     site.run(API, "kubectl get ingress full; kubectl create job now --from cronjob/full-backup");
     for component in ["core", "backup", "plugin-jobs", "plugin-notes"] {
         let spec = &pod(site, "full", component)["spec"];
@@ -232,7 +258,7 @@ fn every_feature(site: &Site) {
 }
 
 fn several_cores(site: &Site) {
-    let helm = format!("helm install many {CONFIG}/helm");
+    let helm = format!("helm install many {CONFIG}/helm --set caSecret=depot-ca,adminSecret=depot-admin");
     assert!(site.fails(API, &format!("{helm} --set core.replicas=2")).contains("several cores need"));
     assert!(site.fails(API, &format!("{helm} --set core.replica=2")).contains("replica"));
     site.write("shared.yaml", SHARED);

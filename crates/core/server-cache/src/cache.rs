@@ -134,7 +134,13 @@ impl Caches {
         // For a name below the prefix, to which the process's credentials may be bound.
         let failure = cache.upstream.for_repository(cache.pulls.as_str()).try_upstream().await;
         Ok(Some(
-            Fields::<api::TriedUpstream> { withheld: None, status: None, url: cache.config.url.clone(), failure }.build(),
+            Fields::<api::TriedUpstream> {
+                withheld: None,
+                status: None,
+                url: cache.config.url.clone(),
+                failure,
+            }
+            .build(),
         ))
     }
 

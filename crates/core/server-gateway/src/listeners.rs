@@ -11,6 +11,7 @@ mod pace;
 #[doc(hidden)]
 pub mod path_token;
 pub mod proxies;
+mod redirect;
 mod screen;
 #[cfg(test)]
 mod tests;

@@ -7,6 +7,7 @@ mod calls;
 mod checks;
 mod defaults;
 mod draft;
+mod first_administrator;
 mod formats;
 mod guards;
 mod images;
@@ -225,6 +226,9 @@ impl Resources {
         // The file still has the user, so a core starts on a full disk.
         if let Err(error) = resources.move_first_user().await {
             warn!(error = %Chain(&error), "Cannot move access.first_user into the catalog");
+        }
+        if let Err(error) = resources.add_first_administrator().await {
+            warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user add`");
         }
         Ok(resources)
     }

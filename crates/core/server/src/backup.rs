@@ -10,9 +10,9 @@ use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
 use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
-use gossamer_registry::backup::{Attachments, CoreState};
+use gossamer_registry::backup::CoreState;
 #[doc(hidden)]
-pub use gossamer_registry::backup::{BackupError, SnapshotEntry, Target};
+pub use gossamer_registry::backup::{Attachments, BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
@@ -25,6 +25,15 @@ use crate::settings::Settings;
 
 /// How often the identity is read until it is the same twice. A rotation changes several of its files.
 const READS_MAX: usize = 50;
+
+/// The attachment that has all others, encrypted. A release that knows none refuses a name with this slash, where it
+/// would otherwise restore a core without its keys.
+#[doc(hidden)]
+pub const ENCRYPTED: &str = "/encrypted.age";
+
+/// Makes the content of [`ENCRYPTED`] from the core's files.
+#[doc(hidden)]
+pub type Encrypt<'a> = &'a dyn Fn(Attachments) -> io::Result<Vec<u8>>;
 
 /// What a restore brings back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,6 +89,16 @@ pub enum Error {
          without `--identity-only`. If it is lost, name a new one, and run `gossamer adopt catalog` after the restore"
     )]
     NoIdentity,
+    #[error(
+        "the core's keys in this snapshot are encrypted; name the file with the secret key in `--age-key`"
+    )]
+    Encrypted,
+    #[error(
+        "this core lacks the root key, so an encrypted snapshot would lack it too; back up the core that holds it"
+    )]
+    NoRootKey,
+    #[error("cannot encrypt the keys")]
+    Encrypt(#[source] io::Error),
     #[error("cannot read the core's key; run this as the core's user")]
     Key(#[from] KeyError),
     #[error(transparent)]
@@ -94,19 +113,20 @@ impl Settings {
         keep: Option<NonZeroUsize>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
-        self.back_up_to(&Target::parse(directory, None)?, keep, on_progress)
+        self.back_up_to(&Target::parse(directory, None)?, keep, None, on_progress)
     }
 
-    /// Like [`back_up`](Self::back_up), to a bucket that has options of its own.
+    /// Like [`back_up`](Self::back_up), to a bucket that has options of its own, or with encrypted keys.
     #[doc(hidden)]
     pub fn back_up_to(
         &self,
         target: &Target,
         keep: Option<NonZeroUsize>,
+        encrypt: Option<Encrypt<'_>>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
-        let (name, attachments) = match self.core(&layout)? {
+        let (name, mut attachments) = match self.core(&layout)? {
             Some(core) => {
                 (core, read_state(&layout, self.files_in_data()).map_err(BackupError::at(&self.data))?)
             }
@@ -117,16 +137,25 @@ impl Settings {
             None => return Err(Error::NoCore(self.data.clone())),
         };
         let authority = self.authority(&layout.identity()).ok().flatten();
+        let lacks_root = self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root);
+        match encrypt {
+            Some(_) if lacks_root => return Err(Error::NoRootKey),
+            Some(encrypt) => {
+                attachments = [(ENCRYPTED.to_owned(), encrypt(attachments).map_err(Error::Encrypt)?)].into()
+            }
+            None => {}
+        }
         let core = CoreState {
             name: &name,
             attachments: &attachments,
-            lacks_root: self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root),
+            lacks_root,
             is_of_identity: &|name| {
-                layout
-                    .state()
-                    .into_iter()
-                    .chain([layout.identity()])
-                    .any(|own| layout.root().join(name).starts_with(own))
+                name == ENCRYPTED
+                    || layout
+                        .state()
+                        .into_iter()
+                        .chain([layout.identity()])
+                        .any(|own| layout.root().join(name).starts_with(own))
             },
             is_outdated: &|files| authority.as_ref().is_some_and(|authority| !has_roots(files, authority)),
         };
@@ -149,11 +178,24 @@ impl Settings {
         scope: Scope,
         on_progress: ProgressCallback,
     ) -> Result<RestoreReport, Error> {
+        let files = snapshot.attachments()?;
+        self.restore_with(snapshot, files, scope, on_progress)
+    }
+
+    /// Like [`restore`](Self::restore), with the snapshot's attachments, in which [`ENCRYPTED`] may have been replaced.
+    #[doc(hidden)]
+    pub fn restore_with(
+        &self,
+        snapshot: Snapshot,
+        mut files: Attachments,
+        scope: Scope,
+        on_progress: ProgressCallback,
+    ) -> Result<RestoreReport, Error> {
         if !snapshot.core().starts_with(&format!("{}/", self.mesh)) {
             return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
         }
-        let mut files = snapshot.attachments()?;
-        if files.is_empty() && (self.ca.is_none() || scope == Scope::Identity) {
+        let is_encrypted = files.remove(ENCRYPTED).is_some();
+        if files.is_empty() && !is_encrypted && (self.ca.is_none() || scope == Scope::Identity) {
             return Err(Error::NoIdentity);
         }
         let layout = Layout::open(&self.data).map_err(BackupError::at(&self.data))?;
@@ -165,6 +207,9 @@ impl Settings {
         }
         let is_whole =
             layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
+        if is_encrypted && !is_whole && !is_other && (self.ca.is_none() || scope == Scope::Identity) {
+            return Err(Error::Encrypted);
+        }
         let writes_identity = !is_whole && !is_other && !files.is_empty();
         let info = snapshot.info().clone();
         // What the operator has put back already may be newer.

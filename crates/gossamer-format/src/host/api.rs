@@ -147,8 +147,10 @@ async fn try_upstream(State(host): Host, Parameters(call, _): Parameters<Named>)
     let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
     let remote = remote.ok_or_else(|| Error::not_found(format!("an upstream of {repository}")))?;
     let (url, trial) = remote.try_once().await?;
-    let mut answer =
-        serde_json::Map::from_iter([("url".to_owned(), json!(url)), ("failure".to_owned(), json!(trial.failure))]);
+    let mut answer = serde_json::Map::from_iter([
+        ("url".to_owned(), json!(url)),
+        ("failure".to_owned(), json!(trial.failure)),
+    ]);
     let status = trial.status.filter(|_| trial.failure.is_some());
     answer.extend(status.map(|status| ("status".to_owned(), json!(status))));
     answer.extend(remote.withheld_login().await.map(|withheld| ("withheld".to_owned(), json!(withheld))));

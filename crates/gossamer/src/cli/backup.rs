@@ -20,6 +20,15 @@ pub(crate) struct Backup {
     /// Afterwards, remove all but this many snapshots. Default: remove none.
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
+    /// Also back up the configuration and the signing keys, and encrypt them and the root key for this public key of
+    /// `age`. May be repeated.
+    #[arg(
+        long = "age-recipient",
+        value_name = "RECIPIENT",
+        env = "GOSSAMER_AGE_RECIPIENT",
+        value_delimiter = ','
+    )]
+    pub age_recipients: Vec<String>,
     /// Only list the snapshots.
     #[arg(long, conflicts_with = "keep")]
     pub list: bool,
@@ -42,6 +51,9 @@ pub(crate) struct Restore {
     /// Number of the snapshot. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
+    /// File with the secret key of `age`, for a snapshot with encrypted keys. The configuration is then put back too.
+    #[arg(long, value_name = "FILE", conflicts_with = "repository")]
+    pub age_key: Option<PathBuf>,
     /// Reuse the bucket of the registry that was backed up, after its catalog was lost. Only missing blobs are copied.
     #[arg(long)]
     pub reuse_store: bool,

@@ -46,7 +46,7 @@ const HEADINGS: [(&str, &[(&str, &str)]); 8] = [
         &[
             ("dev", "Try one on this machine, without a login"),
             ("init", "Write the configuration of a private one"),
-            ("serve", "Run what `init` has written"),
+            ("serve", "Run one; with --init, set it up first"),
             ("format", "Add or remove a bundled format"),
             ("user", "Manage users and passwords"),
             ("rule", "Manage access rules"),

@@ -1,4 +1,4 @@
-//! What can be typed after `gossamer init`, `format`, `config`, `login` and `setup`.
+//! What can be typed after `gossamer init`, `serve`, `format`, `config`, `login` and `setup`.
 
 use std::path::PathBuf;
 
@@ -35,6 +35,43 @@ pub(crate) struct Init {
     /// Only issue the self-signed certificate of an earlier `init` again, for the same hosts and those of `--host`.
     #[arg(long, conflicts_with_all = ["mesh", "user", "password_file", "scheme", "port", "plugins"])]
     pub renew: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Serve {
+    /// The directory with `core.toml`.
+    #[arg(default_value = ".")]
+    pub directory: PathBuf,
+    /// If the directory is empty or missing, first set up a registry with the common formats there, and print a
+    /// temporary password. It listens on every interface, over TLS.
+    #[arg(long)]
+    pub init: bool,
+    /// A name or IP address at which clients reach it; a new one renews its own certificate. May be repeated. Default:
+    /// those in GOSSAMER_HOST, or localhost.
+    #[arg(long = "host", value_name = "HOST", requires = "init")]
+    pub hosts: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ChartSecrets {
+    /// Directory with the service account's `token`, and the API server's `ca.crt`.
+    #[arg(long)]
+    pub account: PathBuf,
+    /// That of the release.
+    #[arg(long)]
+    pub namespace: String,
+    /// Its name.
+    #[arg(long)]
+    pub release: String,
+    /// Name of the mesh.
+    #[arg(long)]
+    pub mesh: String,
+    /// Name of the Secret with the root.
+    #[arg(long)]
+    pub ca: Option<String>,
+    /// Name of the Secret with the administrator's token and first password.
+    #[arg(long)]
+    pub admin: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]

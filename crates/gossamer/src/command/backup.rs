@@ -1,22 +1,28 @@
 //! `gossamer backup`, `restore` and `verify`.
 
+mod configuration;
+mod encrypted;
 mod formats;
 mod order;
 pub(super) mod repair;
 mod repository;
 mod resources;
+mod restoring;
+mod taking;
 
 use std::num::NonZeroUsize;
 
 use anyhow::Context as _;
 use gossamer_server::Settings;
-use gossamer_server::backup::{self, BackupError, ProgressCallback, Scope, SnapshotInfo, Target};
+use gossamer_server::backup::{self, BackupError, ProgressCallback, SnapshotInfo, Target};
 use indicatif::HumanBytes;
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
 
+pub(super) use self::restoring::restore;
+pub(super) use self::taking::back_up;
 use super::stages;
-use crate::cli::{Backup, Output, Restore, Verify};
+use crate::cli::{Output, Verify};
 use crate::exit::{Class, Failure};
 use crate::{logging, print};
 
@@ -25,72 +31,6 @@ const PUSH_AGAIN: &str =
 
 const NO_ROOT_KEY: &str =
     "Warning: the root key is not included, and without it no core can join or be renewed.";
-
-pub(super) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
-    let Backup { directory, options_file, config, keep, list: only_list, prune: only_prune } = options;
-    let target = Target::parse(&directory, options_file.as_deref())?;
-    let config = match (config.filter(|_| !only_list && !only_prune), keep) {
-        (Some(config), _) => config,
-        (None, Some(keep)) => return prune(target, keep, output).await,
-        (None, None) => return list(target, output).await,
-    };
-    let settings = Settings::read(&config)?;
-    let report = with_progress(move |progress| {
-        if target.directory().is_none() {
-            return Ok(settings.back_up_to(&target, keep, &progress)?);
-        }
-        // It has the root key, so jobs on this machine must not see it.
-        let mut paths = gossamer_node::PrivatePaths::default();
-        paths.hidden.insert(directory.clone());
-        let is_new = !directory.exists();
-        // A directory with other files is refused, and must not be hidden for good because of a typing mistake.
-        let is_empty = directory
-            .read_dir()
-            .is_ok_and(|entries| entries.flatten().all(|entry| entry.file_name() == "lost+found"));
-        if is_new || is_empty || target.snapshots().is_ok_and(|all| !all.is_empty()) {
-            paths.record_directory(&directory);
-        }
-        let report = settings.back_up_to(&target, keep, &progress);
-        if report.is_ok() {
-            paths.record(&directory);
-        } else if is_new {
-            drop(std::fs::remove_dir(&directory)); // it stays if anything was written
-        }
-        Ok(report?)
-    });
-    let report = report.await.context("the backup did not finish")?;
-    if output == Output::Json {
-        print::json(&report)?;
-    } else {
-        println!("Stored {}.", describe(&report.snapshot));
-        println!("{} blobs ({}) were new.", report.copied_blobs, HumanBytes(report.copied_bytes));
-        if let Some(number) = report.identity_from {
-            println!("This core lacks the root key, so the identity is still that of snapshot {number}.");
-        }
-        if report.lacks_root_key {
-            println!("{NO_ROOT_KEY} Back up the first core of the mesh, which holds it.");
-        }
-        if !report.removed.is_empty() {
-            println!(
-                "Removed {} older snapshots and {} of blobs.",
-                report.removed.len(),
-                HumanBytes(report.freed_bytes)
-            );
-        }
-        report.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
-    }
-    unless_damaged(
-        report.damaged.len(),
-        "the snapshot lacks blobs that are damaged in the registry",
-        PUSH_AGAIN,
-    )?;
-    anyhow::ensure!(
-        !report.identity_is_outdated,
-        Failure::new(Class::Ailing, "the snapshot has a root key from before the last `ca rotate`")
-            .advise("Back up the core that holds the root key.")
-    );
-    Ok(())
-}
 
 async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Result<()> {
     let report = with_progress(move |progress| Ok(target.prune(keep, &progress)?));
@@ -107,59 +47,6 @@ async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Re
         println!("Kept snapshot {number} as well, because all newer ones lack blobs.");
     }
     Ok(())
-}
-
-pub(super) async fn restore(options: Restore, address: &str, output: Output) -> anyhow::Result<()> {
-    let target = Target::parse(&options.directory, options.options_file.as_deref())?;
-    if let Some(name) = options.repository.clone() {
-        return repository::restore(target, name, options, address, output).await;
-    }
-    let Restore { config, snapshot, reuse_store, identity_only, .. } = options;
-    let path = config.context("name the core's configuration with --config")?;
-    let settings = Settings::read(&path)?;
-    let private = settings.private_paths();
-    let scope = match (identity_only, reuse_store) {
-        (true, _) => Scope::Identity,
-        (false, true) => Scope::ReusingStore,
-        (false, false) => Scope::All,
-    };
-    let report = with_progress(move |progress| {
-        let snapshot = target.open(snapshot)?;
-        let has_identity = !snapshot.attachments()?.is_empty();
-        let report = settings.restore(snapshot, scope, progress);
-        private.record(settings.data());
-        Ok((report?, has_identity))
-    });
-    let (report, has_identity) = report.await.context("the restore did not finish")?;
-    let damaged = report.registry.as_ref().map_or(&[][..], |registry| &registry.damaged);
-    if output == Output::Json {
-        print::json(&report)?;
-    } else {
-        if let Some(registry) = &report.registry {
-            println!("Restored {} to {}.", describe(&report.snapshot), registry.place);
-            println!(
-                "Access tokens that were revoked after that time work again: revoke them once the core runs."
-            );
-        }
-        if has_identity {
-            let identity = if report.identity { "Restored" } else { "Kept" };
-            println!("{identity} the core's identity and certificate authority.");
-        } else {
-            println!("The snapshot has no identity: each core makes its own from the root in `ca`.");
-        }
-        damaged.iter().for_each(|digest| println!("damaged: {digest}"));
-        for file in &report.missing {
-            println!("The configuration names {}, which is not in the backup: put it back.", file.display());
-        }
-        for file in &report.kept {
-            println!("Kept {}, which differs from the file in the snapshot.", file.display());
-        }
-        if report.lacks_root_key {
-            println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
-        }
-        println!("Start the core with `gossamer core --config {}`.", path.display());
-    }
-    unless_damaged(damaged.len(), "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)
 }
 
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {

@@ -2,7 +2,7 @@
 
 mod agent;
 mod core;
-mod environment;
+pub(super) mod environment;
 mod jobs;
 mod kind;
 mod policy;

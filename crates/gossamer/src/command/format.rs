@@ -13,6 +13,7 @@ use serde_json::json;
 use toml_edit::{DocumentMut, Item};
 
 use self::core::Core;
+pub(super) use self::core::own_api;
 use super::agent::client::AgentClient;
 use super::agent::upgrade;
 use super::init::layout::Layout;

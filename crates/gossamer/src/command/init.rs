@@ -1,11 +1,12 @@
 //! `gossamer init`: writes the files of a private core and of an agent that runs the bundled plugins.
 
+pub(super) mod first_start;
 pub(super) mod layout;
 pub(super) mod plugins;
 mod renew;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -36,10 +37,18 @@ struct Setup<'a> {
     core: String,
     /// The same text, parsed.
     config: Config,
-    administrator: Account,
+    first_user: FirstUser,
     /// The names in the core's certificate. Without any, it serves plain HTTP on this machine.
     hosts: &'a [String],
     plugins: &'a [&'a Bundled],
+    /// Whether the directory has nothing but the mesh.
+    is_dedicated: bool,
+}
+
+enum FirstUser {
+    Chosen(Account),
+    /// The core adds `admin`, with a temporary password.
+    Temporary,
 }
 
 /// At which address other nodes reach the core.
@@ -75,20 +84,17 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     plugins.dedup_by_key(|plugin| plugin.name);
     refuse_to_replace(&whole, &plugins)?;
     let layout = Layout::choose(&whole, systemd)?;
-    let administrator = Account {
+    let first_user = FirstUser::Chosen(Account {
         name: user::parse(&user)?,
         groups: vec![user::parse("admins")?],
         hash: user::hash(password)?,
-    };
-    let core = core(&layout, &mesh, &administrator, port, &Reach::of(&hosts, port).await);
+    });
+    let core = core(&layout, &mesh, &first_user, port, &Reach::of(&hosts, port).await);
     let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     // Nothing is written before all that was typed has been accepted.
-    let setup = Setup { core, config, administrator, hosts: &hosts, plugins: &plugins };
-    let written = write(&layout, setup).await;
-    written.with_context(|| format!("cannot write into {}", whole.display()))?;
-    logging::start("warn");
-    let recorded = whole.clone();
-    tokio::task::spawn_blocking(move || record_paths(&recorded)).await??;
+    let is_dedicated = whole.read_dir().ok().is_none_or(|mut entries| entries.next().is_none());
+    write(&layout, Setup { core, config, first_user, hosts: &hosts, plugins: &plugins, is_dedicated })
+        .await?;
     let url = urls.into_iter().next().unwrap_or_else(|| format!("http://127.0.0.1:{port}"));
     let [core, agent, ca] = ["core.toml", "agent.toml", "tls.pem"].map(|name| directory.join(name));
     let agent = (!plugins.is_empty()).then_some(agent);
@@ -152,14 +158,22 @@ fn url(host: &str, port: u16) -> Result<String, Failure> {
 }
 
 async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
-    let Setup { core, config, administrator, hosts, plugins } = setup;
+    let directory = layout.directory.clone();
+    write_files(layout, setup).await.with_context(|| format!("cannot write into {}", directory.display()))?;
+    logging::start("warn");
+    tokio::task::spawn_blocking(move || record_paths(&directory)).await?
+}
+
+async fn write_files(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
+    let Setup { core, config, first_user, hosts, plugins, is_dedicated } = setup;
     let directory = &layout.directory;
     layout.create()?;
-    let is_dedicated = directory.read_dir()?.next().is_none();
-    AccountsFile::new(layout.accounts()).update(|accounts| {
-        accounts.put(administrator.clone());
-        anyhow::Ok(())
-    })?;
+    if let FirstUser::Chosen(account) = first_user {
+        AccountsFile::new(layout.accounts()).update(|accounts| {
+            accounts.put(account.clone());
+            anyhow::Ok(())
+        })?;
+    }
     if !hosts.is_empty() {
         let hosts = [hosts, &["localhost".to_owned(), "127.0.0.1".to_owned()]].concat();
         write_self_signed(&hosts, &layout.certificate(), &layout.key())?;
@@ -178,18 +192,14 @@ async fn write(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
 
 /// It also spells out three of the safe defaults, as do the plugins' manifests. The core may join or restore a registry
 /// of 0.3.0, which had them only from such files.
-fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -> String {
+fn core(layout: &Layout, mesh: &str, user: &FirstUser, port: u16, reach: &Reach) -> String {
     let is_public = !matches!(reach, Reach::Local);
     let advertise = match reach {
         Reach::Named(address) => format!("advertise = \"{address}\"\n"),
         Reach::Local | Reach::Routed => String::new(),
     };
-    let [data, accounts, certificate, key] =
-        [layout.core_data(), layout.accounts(), layout.certificate(), layout.key()]
-            .map(|path| toml::Value::from(path.display().to_string()));
-    let hash = user.hash.as_str();
-    let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or_default();
-    let [mesh, user, hash_end] = [mesh, user.name.as_str(), hash_end].map(toml::Value::from);
+    let [data, certificate, key] = [layout.core_data(), layout.certificate(), layout.key()].map(quoted);
+    let (mesh, access) = (toml::Value::from(mesh), access(layout, user));
     let ip = if is_public { "0.0.0.0" } else { "127.0.0.1" };
     let [for_clients, for_plugins, for_gossip] = [0, 1, 2].map(|next| format!("\"{ip}:{}\"", port + next));
     let tls = if is_public {
@@ -205,8 +215,25 @@ fn core(layout: &Layout, mesh: &str, user: &Account, port: u16, reach: &Reach) -
          [retention]\n# Limits of the event log. An event stays until every plugin and webhook has it.\n\
          events = 1_000_000\nbytes = 1_073_741_824\n\n\
          [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
-         # If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
-         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\nupdate_includes_configure = false\n\
+         update_includes_configure = false\n{access}"
+    )
+}
+
+fn access(layout: &Layout, user: &FirstUser) -> String {
+    let FirstUser::Chosen(user) = user else {
+        return format!("first_password_file = {}\n", quoted(layout.first_password()));
+    };
+    let hash = user.hash.as_str();
+    let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or_default();
+    let [user, hash_end] = [user.name.as_str(), hash_end].map(toml::Value::from);
+    let accounts = quoted(layout.accounts());
+    format!(
+        "# If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
+         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )
+}
+
+fn quoted(path: PathBuf) -> toml::Value {
+    path.display().to_string().into()
 }

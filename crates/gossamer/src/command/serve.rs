@@ -1,18 +1,22 @@
 //! `gossamer serve`: runs the core and the agent of one directory, each in a process of its own.
 
+mod ready;
+
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::select_all;
-use gossamer_node::{FOLLOW_PARENT, signals};
+use gossamer_node::{Address, FOLLOW_PARENT, signals};
+use gossamer_server::ConfigFile;
 use rustix::process::{Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 
-use crate::cli::Output;
+use super::init::first_start::{self, Prepared};
+use crate::cli::{Output, Serve};
 use crate::exit::{Class, Failure};
 use crate::instance;
 
@@ -25,14 +29,16 @@ struct Node {
     output: JoinSet<()>,
 }
 
-pub(super) async fn run(directory: &Path, output: Output) -> anyhow::Result<()> {
-    core_config(directory)?;
+pub(super) async fn run(Serve { directory, init, hosts }: Serve, output: Output) -> anyhow::Result<()> {
+    // As a container's first process, it would otherwise ignore a signal during the set-up.
     let stopped = signals::stop()?;
+    let prepared = if init { Some(first_start::prepare(&directory, hosts).await?) } else { None };
+    core_config(&directory)?;
     let mut nodes = Vec::new();
     let mut result = tokio::select! {
         biased;
         () = stopped => Ok(()),
-        failed = supervise(directory, output, &mut nodes) => failed,
+        failed = supervise(&directory, prepared, output, &mut nodes) => failed,
     };
     // Plugins need the core to finish their requests. Each node limits the time of its own stop.
     while let Some(mut node) = nodes.pop() {
@@ -45,13 +51,19 @@ pub(super) async fn run(directory: &Path, output: Output) -> anyhow::Result<()> 
 pub(super) fn core_config(directory: &Path) -> Result<PathBuf, Failure> {
     Some(directory.join("core.toml")).filter(|file| file.is_file()).ok_or_else(|| {
         Failure::new(Class::NotFound, format!("{} has no core.toml", directory.display()))
-            .advise("Name the directory that `gossamer init` has written.")
+            .advise("Name the directory that `gossamer init` has written, or add --init.")
     })
 }
 
 /// Returns only if a node has ended.
-async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> anyhow::Result<()> {
+async fn supervise(
+    directory: &Path,
+    prepared: Option<Prepared>,
+    output: Output,
+    nodes: &mut Vec<Node>,
+) -> anyhow::Result<()> {
     let mut reloads = signals::reloads()?;
+    let url = url(directory, prepared.as_ref());
     for role in ["core", "agent"] {
         let config = directory.join(format!("{role}.toml"));
         if !config.exists() {
@@ -62,6 +74,7 @@ async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> a
         let node = nodes.push_mut(node);
         let ready = lines.next_line().await?;
         println!("{}", ready.with_context(|| format!("the {role} has not started; its reason is above"))?);
+        prepared.iter().try_for_each(|prepared| prepared.show_password(&url, output))?;
         node.output.spawn(async move {
             while let Ok(Some(line)) = lines.next_line().await {
                 gossamer_node::log::Stream::Stdout.print(line + "\n");
@@ -69,6 +82,8 @@ async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> a
         });
     }
     gossamer_sdk::tell_ready();
+    let mut announcing = JoinSet::new();
+    announcing.spawn(ready::announce(directory.to_owned(), url, output));
     loop {
         let ends = async { select_all(nodes.iter_mut().map(|node| Box::pin(node.wait()))).await.0 };
         tokio::select! {
@@ -79,6 +94,19 @@ async fn supervise(directory: &Path, output: Output, nodes: &mut Vec<Node>) -> a
             }
             _ = reloads.recv() => nodes.iter().for_each(|node| node.signal(Signal::HUP)),
         }
+    }
+}
+
+/// Empty for a file with a mistake, which the core is about to name.
+fn url(directory: &Path, prepared: Option<&Prepared>) -> String {
+    let Ok(ConfigFile { config, .. }) = ConfigFile::read(&directory.join("core.toml")) else {
+        return String::new();
+    };
+    let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
+    match prepared.and_then(|prepared| Address::with_default_port(&prepared.host, config.listen.port()).ok())
+    {
+        Some(address) => format!("{scheme}://{address}"),
+        None => format!("{scheme}://{}", config.listen),
     }
 }
 

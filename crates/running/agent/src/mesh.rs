@@ -21,7 +21,7 @@ use gossamer_wire::rollout::{self, Rollouts};
 use gossamer_wire::{EnrolRequest, EnrolResponse, Role, method};
 use time::OffsetDateTime;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 use crate::workload::PluginClaim;
@@ -29,6 +29,10 @@ pub(crate) use requests::RequestHandler;
 
 /// Time limit for all cores together to issue one token. A process that gets none is tried again.
 const TOKEN_MAX: Duration = Duration::from_secs(5);
+
+/// How long a process that needs a token waits for the agent to join, before it is tried again later.
+const JOINING_MAX: Duration = Duration::from_secs(3);
+const JOINING_PAUSE: Duration = Duration::from_millis(20);
 
 /// How often a core is told that a process is gone. The next run of the process waits for this.
 const FAREWELLS_MAX: u32 = 3;
@@ -115,7 +119,16 @@ impl Mesh {
         }
     }
 
+    /// The first processes are launched while the agent joins, which is no reason for a warning.
+    async fn until_core_is_visible(&self) {
+        let is_visible = || self.cluster().is_some_and(|it| it.view().having(&Role::Core).next().is_some());
+        while !is_visible() && self.failure.borrow().is_none() {
+            sleep(JOINING_PAUSE).await;
+        }
+    }
+
     async fn enrol(&self, claim: &PluginClaim) -> Result<Secret, String> {
+        drop(timeout(JOINING_MAX, self.until_core_is_visible()).await);
         let Some(cluster) = self.cluster() else {
             let failure = self.failure.borrow().clone();
             return Err(failure.unwrap_or_else(|| "waits for the agent to join the mesh".to_owned()));

@@ -80,8 +80,10 @@ impl RemoteRegistry {
 }
 
 async fn trial(attempt: BoxFuture<'_, Result<Response, SendError>>) -> Trial {
-    let answered =
-        |host: &str, status: &Status| Trial { failure: of_status(host, status), status: Some(status.code().as_u16()) };
+    let answered = |host: &str, status: &Status| Trial {
+        failure: of_status(host, status),
+        status: Some(status.code().as_u16()),
+    };
     let failed = |failure| Trial { failure: Some(failure), status: None };
     match timeout(ANSWER_MAX, attempt).await {
         Ok(Ok(answer)) => answered(answer.url().host_str().unwrap_or_default(), &Status::of(&answer)),

@@ -83,7 +83,8 @@ fn world(kind: &str) -> Option<World> {
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --dry-run"), "--credentials-file");
     world.refuses(&format!("gossamer import {SOURCE} --from {kind} --credentials-file login --dry-run --mounts-file mounts.toml"), "cannot reach");
     let mounts = format!("also_listen = ['127.0.0.1:8082']\n{}", world.read("mounts.toml"));
-    let world = world.with_packages(&mounts, &["apt", "cargo", "go", "maven", "npm", "pypi", "static", "yum"]);
+    let world =
+        world.with_packages(&mounts, &["apt", "cargo", "go", "maven", "npm", "pypi", "static", "yum"]);
     world.sh("echo export GOSSAMER_TOKEN_FILE=$HOME/admin.token >>env");
     Some(world)
 }

@@ -36,6 +36,11 @@ pub struct Settings {
     /// catalog, so `init` can be run for each of several cores. Example: `"b2R5IGlz"`.
     #[doc(hidden)]
     pub first_hash_end: Option<String>,
+    /// A core that starts on a registry without users adds the user `admin`, and a rule that allows the group `admins`
+    /// everything. The user's temporary password is in this file, which the core creates if it is missing. Example:
+    /// `"/var/lib/gossamer/admin.password"`.
+    #[doc(hidden)]
+    pub first_password_file: Option<PathBuf>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
     /// takes the right `configure`. A team's role never gets settings through `update`. Without this key, it is `false`
     /// in a registry that has the safe default `configure`, and `true` in any other. Example: `false`.

@@ -38,7 +38,8 @@ impl Proxied {
 
     /// Deleting a tag and pushing it again moves it too.
     pub(super) async fn is_back_too_early(&self, reference: &Reference, new: &Digest) -> bool {
-        let had_other = self.stored(reference).await.is_ok_and(|old| old.is_some_and(|old| old.digest != *new));
+        let had_other =
+            self.stored(reference).await.is_ok_and(|old| old.is_some_and(|old| old.digest != *new));
         had_other && self.is_too_young(reference, new).await
     }
 

@@ -11,7 +11,8 @@ use super::Proxied;
 impl Proxied {
     fn other_spelling(&self) -> Option<Self> {
         let config = &self.cache.config;
-        let short = self.remote.strip_prefix(config.default_namespace.as_ref()?.as_str())?.strip_prefix('/')?;
+        let short =
+            self.remote.strip_prefix(config.default_namespace.as_ref()?.as_str())?.strip_prefix('/')?;
         let name = if config.below(&self.local)? == short { &self.remote } else { short };
         let other = self.cache.proxied(&format!("{}/{name}", config.prefix).parse().ok()?)?;
         Some(other).filter(|other| other.remote == self.remote)

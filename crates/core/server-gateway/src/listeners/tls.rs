@@ -10,7 +10,7 @@ use gossamer_identity::Validity;
 use gossamer_server_access::access::{Principal, Refusal, User, UserKind};
 use serde::Deserialize;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
@@ -19,6 +19,7 @@ use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier}
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, version};
 
 use super::connection::{Connection, Ended, Origin};
+use super::redirect;
 
 /// The `[tls]` table of the configuration. Without a certificate, clients connect over plain HTTP.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -162,7 +163,11 @@ pub(super) async fn serve(stream: TcpStream, connection: Connection, tls: &Tls) 
         Refusal::wrong("certificate", format_args!("the client certificate is refused: {error}"))
             .log(Some(client));
     };
-    let accepted = timeout(connection.config.header_timeout(), acceptor.accept(stream)).await?;
+    let deadline = Instant::now() + connection.config.header_timeout();
+    if timeout_at(deadline, redirect::is_plain(&stream)).await?? {
+        return timeout_at(deadline, Box::pin(redirect::serve(stream))).await?;
+    }
+    let accepted = timeout_at(deadline, acceptor.accept(stream)).await?;
     let stream = accepted.inspect_err(|error| {
         let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
         if matches!(cause, Some(tokio_rustls::rustls::Error::InvalidCertificate(_))) {

@@ -195,7 +195,7 @@ impl Resources {
         Err(Error::contended())
     }
 
-    async fn hash(&self, password: String) -> Result<HashedPassword, Error> {
+    pub(super) async fn hash(&self, password: String) -> Result<HashedPassword, Error> {
         let _alone = self.hashing.lock().await;
         let hashed = spawn_blocking(move || HashedPassword::of(&password, Scheme::Argon2id)).await;
         hashed.map_err(|_| Error::Stopping)?.map_err(Error::invalid)

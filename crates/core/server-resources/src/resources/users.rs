@@ -279,6 +279,16 @@ impl Draft<'_> {
         }
     }
 
+    /// `enabled_at` keeps the record after a deletion, so that the user is not added a second time.
+    pub(super) fn add_first_user(&mut self, name: &str, group: &str, hash: &HashedPassword) {
+        let password_hash = Some(hash.as_str().to_owned());
+        let groups = vec![group.to_owned()];
+        self.store_user(
+            name,
+            User { password_hash, is_temporary: true, groups, enabled_at: Some(0), ..User::default() },
+        );
+    }
+
     /// Takes the user of a line over. The hash stays, and with it the user's sessions and tokens.
     pub(super) fn import_user(&mut self, given: &Account, is_required: bool) {
         let name = given.name.as_str();

@@ -55,6 +55,9 @@ impl Settings {
         paths.hidden.extend(hidden);
         paths
             .hidden
+            .extend(self.access.first_password_file.clone().filter(|file| !file.starts_with(&self.data)));
+        paths
+            .hidden
             .extend(self.program.file.iter().chain([&self.data]).chain(&self.decisions.log.file).cloned());
         paths
     }
@@ -64,6 +67,13 @@ impl Settings {
         let files = [&self.access.accounts, &self.tls.key].into_iter().flatten();
         let names = files.filter_map(|file| file.strip_prefix(&self.data).ok());
         names.filter(|name| name.iter().all(|part| part != "..")).map(Path::to_owned).collect()
+    }
+
+    /// The files that the settings name, unless every backup has them.
+    #[doc(hidden)]
+    pub fn files_outside_data(&self) -> Vec<PathBuf> {
+        let in_data: Vec<_> = self.files_in_data().iter().map(|name| self.data.join(name)).collect();
+        self.files_in_use().into_iter().map(|(_, file)| file).filter(|file| !in_data.contains(file)).collect()
     }
 
     /// Except the join token, which is needed only once.

@@ -41,7 +41,7 @@ fn logged_warning(line: &str) -> Option<String> {
 }
 
 /// Errors quote nothing, because any line may hold a secret.
-fn parse(text: &str) -> anyhow::Result<Vec<(String, String)>> {
+pub(in crate::command) fn parse(text: &str) -> anyhow::Result<Vec<(String, String)>> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut variables = Vec::new();
     let mut lines = (1_usize..).zip(text.lines());

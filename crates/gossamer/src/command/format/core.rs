@@ -1,6 +1,6 @@
 //! The core of a directory. Whoever can read its data needs no login.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -23,25 +23,35 @@ pub(super) struct Core {
     api: Option<Api>,
 }
 
+fn own_address(config: &Config) -> SocketAddr {
+    let mut listen = config.listen;
+    if listen.ip().is_unspecified() {
+        listen.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    listen
+}
+
+/// With the administrator's token from the core's data. None if the core does not answer to that.
+pub(in crate::command) async fn own_api(config: &Config) -> anyhow::Result<Option<Api>> {
+    let read = |file: &PathBuf| {
+        gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))
+    };
+    let ca = config.tls.certificate.as_ref().map(read).transpose()?;
+    let own = format!("{}://{}", if ca.is_some() { "https" } else { "http" }, own_address(config));
+    let token = read(&config.data.join("admin.token")).ok().map(|token| token.trim().to_owned());
+    let own = Api::with(&own, Login { token, ca, is_session: false })?;
+    Ok(own.get("/api/v1/ca").await.is_ok().then_some(own))
+}
+
 impl Core {
     /// `address` is for a core whose certificate does not name this machine's own address.
     pub(super) async fn of(directory: &Path, address: &str) -> anyhow::Result<Self> {
         let config = ConfigFile::read(&core_config(directory)?)?.config;
-        let mut listen = config.listen;
-        if listen.ip().is_unspecified() {
-            listen.set_ip(Ipv4Addr::LOCALHOST.into());
-        }
+        let listen = own_address(&config);
         if listen.port() != 0 && tokio::net::TcpStream::connect(listen).await.is_err() {
             return Ok(Self { config, api: None });
         }
-        let read = |file: &PathBuf| {
-            gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))
-        };
-        let ca = config.tls.certificate.as_ref().map(read).transpose()?;
-        let own = format!("{}://{listen}", if ca.is_some() { "https" } else { "http" });
-        let token = read(&config.data.join("admin.token")).ok().map(|token| token.trim().to_owned());
-        let own = Api::with(&own, Login { token, ca, is_session: false })?;
-        if own.get("/api/v1/ca").await.is_ok() {
+        if let Some(own) = own_api(&config).await? {
             return Ok(Self { config, api: Some(own) });
         }
         let api = Api::new(address)?;

@@ -97,6 +97,10 @@ impl Layout {
         self.secrets().join("accounts")
     }
 
+    pub(super) fn first_password(&self) -> PathBuf {
+        self.core_data().join("admin.password")
+    }
+
     /// A dynamic user can own files only in its state directory.
     fn secrets(&self) -> &Path {
         if self.is_for_units { Path::new(CORE_DATA) } else { &self.directory }

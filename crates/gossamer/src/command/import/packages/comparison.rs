@@ -110,7 +110,9 @@ async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Re
         let tried = answer.context("it could not be tried")?.typed;
         return Ok(Trial { failure: tried.failure, status: tried.status });
     }
-    let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else { return Ok(Trial::default()) };
+    let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else {
+        return Ok(Trial::default());
+    };
     let (client, url) = (source.server()?.client(), upstream.parse()?);
     if proxy.format == Some(Format::Images) {
         let failure = RemoteRegistry::new(client.clone(), url, None).try_upstream().await;

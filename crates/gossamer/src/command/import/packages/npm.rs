@@ -75,11 +75,7 @@ pub(super) async fn list(source: &Source, asked: &[String], inventory: &mut Inve
     Ok(())
 }
 
-async fn list_package(
-    source: &Source,
-    package: &str,
-    inventory: &mut Inventory,
-) -> anyhow::Result<()> {
+async fn list_package(source: &Source, package: &str, inventory: &mut Inventory) -> anyhow::Result<()> {
     let packument: Packument = source.json(&format!("./{}", packument_path(package))).await?;
     for (version, object) in packument.versions {
         let dist = object.get("dist").unwrap_or(&Value::Null);

@@ -144,9 +144,7 @@ fn of_proxy(repository: &Repository, upstream: &str) -> anyhow::Result<Vec<(&'st
     let url = gossamer_format::rules::upstream_url(upstream).map_err(anyhow::Error::msg)?;
     let mut settings = vec![("upstream", json!(if is_of_images { upstream } else { url.as_str() }))];
     settings.extend(repository.is_offline.then_some(("offline", json!(true))));
-    settings.extend(
-        (is_of_images && repository.is_of_docker_hub).then(|| (NAMESPACE, json!("library"))),
-    );
+    settings.extend((is_of_images && repository.is_of_docker_hub).then(|| (NAMESPACE, json!("library"))));
     Ok(settings)
 }
 

@@ -233,7 +233,9 @@ impl<'a> Asking<'a> {
         let (target, member) = (group.target(), publisher.target());
         let lacks = format!("{target} does not list {name} {versions} of {member}");
         if group.format != Some(Format::Images) {
-            return Some(format!("{lacks}: `gossamer repo set {target} --assign {member}={name}` takes it from there"));
+            return Some(format!(
+                "{lacks}: `gossamer repo set {target} --assign {member}={name}` takes it from there"
+            ));
         }
         let is_chosen = self.assigned.iter().any(|it| is_reserved(&it.names, name));
         (!is_chosen).then(|| format!(

@@ -1,0 +1,63 @@
+//! `access.first_password_file`: gives a registry without users an administrator who can log in.
+
+use std::io;
+use std::path::Path;
+
+use gossamer_disk::Readers;
+use gossamer_server_access::access::Principal;
+use gossamer_server_api::api;
+use gossamer_server_base::info;
+
+use super::view::View;
+use super::{Error, Kind, Request, Resources};
+
+const USER: &str = "admin";
+/// The name of the group, and of its rule.
+const GROUP: &str = "admins";
+const PASSWORD_BYTES: usize = 12;
+
+impl Resources {
+    pub(super) async fn add_first_administrator(&self) -> Result<(), Error> {
+        let Some(file) = self.access.settings().first_password_file.clone() else { return Ok(()) };
+        if !self.read(|view| is_without_users(&view)).await? {
+            return Ok(());
+        }
+        let password =
+            password(&file).map_err(|error| Error::invalid(format!("{}: {error}", file.display())))?;
+        let hash = self.hash(password).await?;
+        let mut rule = api::RuleResource::default();
+        rule.name = GROUP.to_owned();
+        rule.principals = vec![format!("group/{GROUP}")];
+        rule.repositories = vec!["**".to_owned()];
+        rule.actions = ["*", "administer", "deploy"].map(str::to_owned).into();
+        self.change(Request::of(&Principal::Core), &|draft, _| {
+            // Another core may have been quicker.
+            if is_without_users(&draft.view()) {
+                draft.add_first_user(USER, GROUP, &hash);
+                draft.put_rule(&rule)?;
+            }
+            Ok(())
+        })
+        .await?;
+        info!(user = USER, file = %file.display(), "Created the first user, whose temporary password is in this file");
+        Ok(())
+    }
+}
+
+/// Also without one who was deleted.
+fn is_without_users(view: &View<'_>) -> bool {
+    view.files.accounts.is_empty()
+        && view.state.of_kind(Kind::User).next().is_none()
+        && view.state.entry(Kind::Rule, GROUP).is_none()
+}
+
+fn password(file: &Path) -> io::Result<String> {
+    match gossamer_disk::text::read_value(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        read => return read,
+    }
+    let password =
+        gossamer_server_base::random::hex(PASSWORD_BYTES).ok_or(io::Error::other("no random numbers"))?;
+    gossamer_disk::replace(file, format!("{password}\n").as_bytes(), Readers::Owner)?;
+    Ok(password)
+}

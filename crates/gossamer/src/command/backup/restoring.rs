@@ -1,0 +1,122 @@
+//! `gossamer restore`: brings a whole registry back, with its configuration if the snapshot has that.
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use gossamer_server::Settings;
+use gossamer_server::backup::{Attachments, ENCRYPTED, RestoreReport, Scope, Target};
+use serde::Serialize;
+
+use super::configuration::PutBack;
+use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, encrypted, repository, unless_damaged, with_progress};
+use crate::cli::{Output, Restore};
+use crate::command::init::plugins::readmit_agent;
+use crate::print;
+
+#[derive(Serialize)]
+struct Report {
+    #[serde(flatten)]
+    restore: RestoreReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    configuration: Option<PutBack>,
+    #[serde(skip)]
+    has_identity: bool,
+}
+
+pub(in crate::command) async fn restore(
+    options: Restore,
+    address: &str,
+    output: Output,
+) -> anyhow::Result<()> {
+    let target = Target::parse(&options.directory, options.options_file.as_deref())?;
+    if let Some(name) = options.repository.clone() {
+        return repository::restore(target, name, options, address, output).await;
+    }
+    let Restore { config, snapshot, age_key, reuse_store, identity_only, .. } = options;
+    let path = config.context("name the core's configuration with --config")?;
+    let scope = match (identity_only, reuse_store) {
+        (true, _) => Scope::Identity,
+        (false, true) => Scope::ReusingStore,
+        (false, false) => Scope::All,
+    };
+    let config = path.clone();
+    let report = with_progress(move |progress| {
+        // A mistake in the file is named before the catalog is fetched.
+        config.exists().then(|| Settings::read(&config)).transpose()?;
+        let snapshot = target.open(snapshot)?;
+        let mut files = snapshot.attachments()?;
+        let configuration = decrypt(&mut files, age_key.as_deref(), &config)?;
+        let settings = Settings::read(&config)?;
+        let private = settings.private_paths();
+        let has_identity = !files.is_empty();
+        let restore = settings.restore_with(snapshot, files, scope, progress);
+        private.record(settings.data());
+        Ok(Report { restore: restore?, configuration, has_identity })
+    });
+    let report = report.await.context("the restore did not finish")?;
+    if report.configuration.is_some() {
+        readmit_agent(&path).await.context("the registry is restored, but its agent has no new token")?;
+    }
+    match output {
+        Output::Json => print::json(&report)?,
+        Output::Text => print_text(&report, &path),
+    }
+    let damaged = report.restore.registry.map_or(0, |registry| registry.damaged.len());
+    unless_damaged(damaged, "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)
+}
+
+/// Puts the core's files in place of the encrypted ones, and the configuration back.
+fn decrypt(files: &mut Attachments, key: Option<&Path>, config: &Path) -> anyhow::Result<Option<PutBack>> {
+    let Some(key) = key else {
+        ensure!(
+            config.exists() || !files.contains_key(ENCRYPTED),
+            "{} does not exist. The snapshot has it, encrypted: name the file with the secret key in --age-key",
+            config.display()
+        );
+        return Ok(None);
+    };
+    let content = files.remove(ENCRYPTED);
+    let content = content
+        .context("nothing in this snapshot is encrypted, and it has no configuration: leave out --age-key")?;
+    let (identity, configuration) = encrypted::decrypt(&content, key)?;
+    for (name, content) in identity {
+        files.entry(name).or_insert(content);
+    }
+    configuration.put_back(config).map(Some)
+}
+
+fn print_text(Report { restore, configuration, has_identity }: &Report, config: &Path) {
+    if let Some(registry) = &restore.registry {
+        println!("Restored {} to {}.", describe(&restore.snapshot), registry.place);
+        println!(
+            "Access tokens that were revoked after that time work again: revoke them once the core runs."
+        );
+        registry.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
+    }
+    if *has_identity {
+        let identity = if restore.identity { "Restored" } else { "Kept" };
+        println!("{identity} the core's identity and certificate authority.");
+    } else {
+        println!("The snapshot has no identity: each core makes its own from the root in `ca`.");
+    }
+    for file in configuration.iter().flat_map(|it| &it.written) {
+        println!("Put back {}.", file.display());
+    }
+    for file in &restore.missing {
+        println!("The configuration names {}, which is not in the backup: put it back.", file.display());
+    }
+    for file in restore.kept.iter().chain(configuration.iter().flat_map(|it| &it.kept)) {
+        println!("Kept {}, which differs from the file in the snapshot.", file.display());
+    }
+    if restore.lacks_root_key {
+        println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
+    }
+    match config.parent().filter(|directory| configuration.is_some() && directory.join("agent.toml").exists())
+    {
+        Some(directory) => println!(
+            "Start it with `gossamer serve {}`, or its units.",
+            Path::new(".").join(directory).display()
+        ),
+        None => println!("Start the core with `gossamer core --config {}`.", config.display()),
+    }
+}
