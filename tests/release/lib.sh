@@ -40,6 +40,7 @@ show_logs() {
 }
 trap show_logs EXIT
 
+echo {} >auth.json
 ip link set lo up
 mount -t tmpfs none /run
 mount -t tmpfs none /dev/shm
@@ -50,7 +51,6 @@ mount --bind resolv.conf "$(realpath /etc/resolv.conf)"
 # crun refuses machines with control groups of both versions, and podman's default limits are too high for some.
 cat >containers.conf <<END
 [containers]
-cgroups = "disabled"
 default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
 log_driver = "k8s-file"
 [engine]

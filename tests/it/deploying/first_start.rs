@@ -50,7 +50,7 @@ fn an_empty_directory_is_set_up_once_and_no_other() {
 
 #[test]
 fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
-    let Some(site) = site(&[HOST], &["age-keygen", "gpg", "faketime"]) else { return };
+    let Some(site) = site(&[HOST], &["age-keygen", "gpg"]) else { return };
     site.sh("echo a-long-password >password; mkdir keys; age-keygen -o key; age-keygen -o other
         gossamer init depot --host localhost --password-file password --plugins static,apt
         gpg -q --batch --passphrase '' --quick-gen-key apt@example.org ed25519 sign never; gpg -a --export-secret-keys >keys/shop.asc
@@ -68,17 +68,15 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
         ! grep -rFf secrets saved; ! grep -r 'PRIVATE KEY' saved");
     assert!(serving.stop().success());
 
-    site.sh("cp depot/core.toml .; rm -r depot keys");
+    site.sh("cp depot/core.toml .; cp depot/agent.token spent.token; rm -r depot keys");
     site.refuses("gossamer restore saved --config core.toml", "--age-key");
     let restore = "gossamer restore saved --config moved/core.toml";
     site.refuses(&format!("rm -rf depot; {restore}"), "--age-key");
     site.refuses(&format!("{restore} --age-key other"), "has no key for the recipients");
-    // By then, the agent's certificate has long expired.
-    site.sh(&format!(
-        "test ! -e moved; faketime -f +30d {restore} --age-key key; cmp signing.asc keys/shop.asc"
-    ));
+    site.sh(&format!("test ! -e moved; {restore} --age-key key; cmp signing.asc keys/shop.asc"));
+    assert_ne!(site.read("moved/agent.token"), site.read("spent.token"));
     assert_eq!(site.sh("stat -c %a moved/tls.key"), "600");
-    let _serving = serve(&site, "faketime -f +30d gossamer serve moved");
+    let _serving = serve(&site, "gossamer serve moved");
     site.sh(&format!("{CURL} --cacert tls.pem -T key https://localhost:5000/artifacts/static/docs/file/new
         {CURL} --cacert tls.pem https://localhost:5000/artifacts/static/docs/file/password | cmp - password; test ! -e depot"));
 }

@@ -2,13 +2,14 @@
 
 mod ready;
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::select_all;
-use gossamer_node::{Address, FOLLOW_PARENT, signals};
+use gossamer_node::{Address, FOLLOW_PARENT, Network, signals};
 use gossamer_server::ConfigFile;
 use rustix::process::{Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -20,6 +21,7 @@ use crate::cli::{Output, Serve};
 use crate::exit::{Class, Failure};
 use crate::instance;
 
+const CORES: &str = "GOSSAMER_CORES";
 const LAST_LINES_MAX: Duration = Duration::from_secs(1);
 
 struct Node {
@@ -69,7 +71,8 @@ async fn supervise(
         if !config.exists() {
             continue; // a registry for images alone has no agent
         }
-        let mut node = Node::start(role, &config, output)?;
+        let core = if role == "agent" { moving_core(directory).await } else { None };
+        let mut node = Node::start(role, &config, core, output)?;
         let mut lines = BufReader::new(node.child.stdout.take().context("it has no output")?).lines();
         let node = nodes.push_mut(node);
         let ready = lines.next_line().await?;
@@ -110,14 +113,40 @@ fn url(directory: &Path, prepared: Option<&Prepared>) -> String {
     }
 }
 
+/// Where the core is now, if it has the machine's address and no name. The agent and its plugins remember only where it
+/// was, and each new container may get another address.
+async fn moving_core(directory: &Path) -> Option<SocketAddr> {
+    let file = ConfigFile::read(&directory.join("core.toml")).ok()?;
+    let (cluster, names) = (&file.config.cluster, &file.additions.names);
+    let has_name =
+        names.cluster_advertise.is_some() || names.cluster_listen.is_some() || !names.seeds.is_empty();
+    if has_name
+        || cluster.advertise.is_some()
+        || !cluster.seeds.is_empty()
+        || !cluster.listen.ip().is_unspecified()
+    {
+        return None;
+    }
+    let network = Network { is_core: true, bind: Some(cluster.listen), ..Network::default() };
+    let ip = network.locate(Duration::ZERO).await.ok()?.ip;
+    Some(SocketAddr::new(ip, cluster.listen.port())).filter(|address| address.port() != 0)
+}
+
 impl Node {
-    fn start(role: &'static str, config: &Path, output: Output) -> anyhow::Result<Self> {
+    fn start(
+        role: &'static str,
+        config: &Path,
+        core: Option<SocketAddr>,
+        output: Output,
+    ) -> anyhow::Result<Self> {
         let mut command =
             Command::new(std::env::current_exe().context("cannot find this program's own file")?);
         command
             .args([role, "--output", if output == Output::Json { "json" } else { "text" }, "--config"])
             .arg(config);
         command.env(FOLLOW_PARENT, std::process::id().to_string()).env_remove("NOTIFY_SOCKET");
+        command
+            .envs(core.filter(|_| std::env::var_os(CORES).is_none()).map(|core| (CORES, core.to_string())));
         // In a group of its own, so that Ctrl-C reaches only this process.
         command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped());
         Ok(Self {

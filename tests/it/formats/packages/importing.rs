@@ -150,6 +150,7 @@ fn assert_old_urls_work(world: &World, [registry, tarball, wheel, root]: [&str; 
 #[test]
 fn the_guide_moves_a_team_from_nexus() {
     let Some(world) = world("nexus") else { return };
+    world.sh("gossamer repo set hub --upstream https://mirror.example.org/ --upstream-allow 127.0.0.1");
     let said =
         world.sh(&blocks("guides/moving-from-nexus", "sh").replace("https://nexus.example.org", SOURCE));
     assert!(said.contains("users, rights") && said.contains("Copied 14 files or tags; 0 were"), "{said}");
@@ -205,7 +206,9 @@ fn an_import_from_artifactory_fails_until_all_is_here_and_then_continues() {
     );
     world.write("old/files/a b#1.txt", "changed");
     world.refuses(&format!("{import} files"), "has other content here");
-    world.sh(&format!("{import} --exclude 'conan-*' --exclude 'files/*.txt'; {import} files --overwrite"));
+    world.sh(&format!(
+        "{import} --exclude 'conan-*' --exclude hub --exclude 'files/*.txt'; {import} files --overwrite"
+    ));
     assert_eq!(world.get("/artifactory/files/a%20b%231.txt"), "changed");
 
     let inner = json!({ "name": "inner", "format": "npm", "type": "proxy", "proxy": { "remoteUrl": "http://192.168.77.1/" } });

@@ -54,8 +54,11 @@ pub(in crate::command) async fn restore(
         Ok(Report { restore: restore?, configuration, has_identity })
     });
     let report = report.await.context("the restore did not finish")?;
-    if report.configuration.is_some() {
-        readmit_agent(&path).await.context("the registry is restored, but its agent has no new token")?;
+    if report.configuration.is_some() && report.restore.identity {
+        // Its certificate may have expired, and the core may have another address.
+        readmit_agent(&path, |_| true)
+            .await
+            .context("the registry is restored, but its agent has no new token")?;
     }
     match output {
         Output::Json => print::json(&report)?,

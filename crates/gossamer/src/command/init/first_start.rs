@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use gossamer_identity::{renew_self_signed, self_signed_hosts};
 use gossamer_server::ConfigFile;
 use serde_json::json;
+use time::OffsetDateTime;
 
 use super::layout::Layout;
 use super::{FirstUser, NAMES, Reach, Setup, plugins};
@@ -45,7 +46,8 @@ pub(in crate::command) async fn prepare(directory: &Path, given: Vec<String>) ->
     let config = directory.join("core.toml");
     if config.exists() {
         name_hosts(&config, &hosts)?;
-        plugins::readmit_agent(&config).await?;
+        // After a long stop.
+        plugins::readmit_agent(&config, |it| it.validity().not_after < OffsetDateTime::now_utc()).await?;
     } else {
         set_up(&layout, &hosts).await?;
     }

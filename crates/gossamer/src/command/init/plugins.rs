@@ -7,7 +7,6 @@ use gossamer_disk::{Readers, ReplaceOptions};
 use gossamer_identity::{GrantPattern, Identity};
 use gossamer_server::ConfigFile;
 use serde_json::json;
-use time::OffsetDateTime;
 
 use super::layout::Layout;
 use crate::bundled::Bundled;
@@ -25,15 +24,17 @@ pub(in crate::command) fn grant_of_all() -> Vec<GrantPattern> {
     GrantPattern::of_plugin("*").into_iter().collect()
 }
 
-/// Gives the agent beside a core's configuration a token if its certificate has expired, as after a long stop or in an
-/// old backup. The core must not run.
-pub(in crate::command) async fn readmit_agent(core_config: &Path) -> anyhow::Result<()> {
+/// Gives the agent beside a core's configuration a token for what it may run already, if its certificate `is_due`. The
+/// core must not run.
+pub(in crate::command) async fn readmit_agent(
+    core_config: &Path,
+    is_due: fn(&Identity) -> bool,
+) -> anyhow::Result<()> {
     let Ok(agent) = gossamer_agent::Config::read(&core_config.with_file_name("agent.toml")) else {
         return Ok(());
     };
     let identity = Identity::load(&agent.data.join("mesh/identity")).ok().flatten();
-    let expired = identity.filter(|identity| identity.validity().not_after < OffsetDateTime::now_utc());
-    let Some((identity, file)) = expired.zip(agent.join_file) else { return Ok(()) };
+    let Some((identity, file)) = identity.filter(is_due).zip(agent.join_file) else { return Ok(()) };
     let token = ConfigFile::read(core_config)?.config.found(identity.peer().grant.clone()).await?;
     Ok(ReplaceOptions::new(Readers::Owner).keep_owner().replace(&file, token.reveal().as_bytes())?)
 }
