@@ -33,8 +33,8 @@ services:
     volumes: ["core:/var/lib/gossamer"]
     healthcheck: { test: [CMD, gossamer, mesh, members], interval: 2s, start_period: 60s }
 
-  # Creates one token for all instances of each plugin, and one for the agent, unless it has one. Delete the volume `tokens` for new ones.
-  tokens:
+  # Creates one token for all instances of each plugin, unless it has one. Delete the volume `tokens` for new ones.
+  tokens: &tokens
     image: gossamer:0.4.0
     pull_policy: never
     depends_on:
@@ -49,7 +49,12 @@ services:
         for plugin in static yum pypi; do
           [ -s $$plugin.token ] || gossamer token create --plugin $$plugin --uses unlimited --ttl 366d >$$plugin.token
         done
-        [ -s agent.token ] || gossamer token create --agent '*' --uses unlimited --ttl 366d >agent.token
+
+  # This token admits any plugin, so it is on the agent's own volume.
+  agent-token:
+    <<: *tokens
+    volumes: ["core:/core:ro", "agent:/var/lib/gossamer"]
+    command: ["[ -s agent.token ] || gossamer token create --agent '*' --uses unlimited --ttl 366d >agent.token"]
 
   agent:
     image: gossamer:0.4.0
@@ -58,9 +63,9 @@ services:
     restart: unless-stopped
     stop_grace_period: 40s
     depends_on:
-      tokens: { condition: service_completed_successfully }
+      agent-token: { condition: service_completed_successfully }
     configs: [{ source: agent, target: /etc/gossamer/agent.toml }]
-    volumes: ["tokens:/run/gossamer:ro", "agent:/var/lib/gossamer"]
+    volumes: ["agent:/var/lib/gossamer"]
 
   static:
     <<: *plugin
@@ -84,7 +89,7 @@ configs:
   agent:
     content: |
       data = "/var/lib/gossamer/agent"
-      join_file = "/run/gossamer/agent.token"
+      join_file = "/var/lib/gossamer/agent.token"
       catalog_plugins = true
       share_proxy = true
       confine = true

@@ -13,6 +13,11 @@
 {{- range $backup.env }}{{ $_ := set $own .name true }}{{ end }}
 {{- $env := list }}
 {{- range $core.env }}{{ if not (hasKey $own .name) }}{{ $env = append $env . }}{{ end }}{{ end }}
+{{- /* The values as if the cores had the mounts of the backup too. */}}
+{{- $mounts := concat ($core.volumeMounts | default list) ($backup.volumeMounts | default list) }}
+{{- $values := deepCopy .Values }}
+{{- $_ := set $values.core "volumeMounts" $mounts }}
+{{- $withMounts := dict "Release" .Release "Values" $values }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: { name: {{ .Release.Name }}-backup, labels: {{ $labels }} }
@@ -47,13 +52,12 @@ spec:
               resources: {{ dig "resources" (dict) $backup | toJson }}
               {{ include "gossamer.container" . }}
               volumeMounts:
-                {{- include "gossamer.coreMounts" . | nindent 16 }}
-                {{- include "gossamer.items" $backup.volumeMounts | indent 16 | trimAll " " }}
+                {{- include "gossamer.coreMounts" $withMounts | nindent 16 }}
                 {{- if $backup.claim }}
                 - { name: backup, mountPath: /backup }
                 {{- end }}
           volumes:
-            {{- include "gossamer.coreVolumes" . | nindent 12 }}
+            {{- include "gossamer.coreVolumes" $withMounts | nindent 12 }}
             {{- include "gossamer.items" $backup.volumes | indent 12 | trimAll " " }}
             - { name: data, emptyDir: {} }
             {{- with $backup.claim }}

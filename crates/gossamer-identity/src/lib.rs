@@ -43,7 +43,7 @@ pub use ledger::{Ledger, LedgerFile, LedgerFileError, LedgerFull, OpenToken, Tok
 pub use peer::Peer;
 pub use pin::{InvalidPin, Pin};
 pub use roots::UntrustedRoot;
-pub use self_signed::{renew_self_signed, self_signed_hosts, write_self_signed};
+pub use self_signed::{read_self_signed, renew_self_signed, write_self_signed};
 pub use signing_request::{InvalidSigningRequest, SigningRequest};
 pub use spiffe::{InvalidSpiffeId, SpiffeId};
 pub use statement::{NotVouched, SignError, Signer};

@@ -28,7 +28,7 @@ pub fn write_self_signed(hosts: &[String], certificate: &Path, key: &Path) -> io
 /// so that a core never finds two files that do not match.
 #[doc(hidden)]
 pub fn renew_self_signed(more: &[String], certificate: &Path, key: &Path) -> io::Result<Vec<String>> {
-    let (pair, mut hosts) = read(certificate, key)?;
+    let (pair, mut hosts, _) = read(certificate, key)?;
     hosts.extend_from_slice(more);
     hosts.sort();
     hosts.dedup();
@@ -36,13 +36,13 @@ pub fn renew_self_signed(more: &[String], certificate: &Path, key: &Path) -> io:
     Ok(hosts)
 }
 
-/// Those in a certificate of [`write_self_signed`]. Fails for any other.
+/// The hosts in a certificate of [`write_self_signed`], and when it expires. Fails for any other.
 #[doc(hidden)]
-pub fn self_signed_hosts(certificate: &Path, key: &Path) -> io::Result<Vec<String>> {
-    Ok(read(certificate, key)?.1)
+pub fn read_self_signed(certificate: &Path, key: &Path) -> io::Result<(Vec<String>, OffsetDateTime)> {
+    read(certificate, key).map(|(_, hosts, end)| (hosts, end))
 }
 
-fn read(certificate: &Path, key: &Path) -> io::Result<(KeyPair, Vec<String>)> {
+fn read(certificate: &Path, key: &Path) -> io::Result<(KeyPair, Vec<String>, OffsetDateTime)> {
     let foreign = || io::Error::other("`gossamer init` has not made it; ask its issuer for the next one");
     let pair = KeyPair::from_pem(&gossamer_disk::text::read(key)?).map_err(|_| foreign())?;
     let text = gossamer_disk::text::read(certificate)?;
@@ -52,7 +52,8 @@ fn read(certificate: &Path, key: &Path) -> io::Result<(KeyPair, Vec<String>)> {
         return Err(foreign());
     }
     let names = old.subject_alternative_name().ok().flatten().ok_or_else(foreign)?;
-    Ok((pair, names.value.general_names.iter().filter_map(host).collect()))
+    let hosts = names.value.general_names.iter().filter_map(host).collect();
+    Ok((pair, hosts, old.validity().not_after.to_datetime()))
 }
 
 fn host(name: &GeneralName<'_>) -> Option<String> {

@@ -23,6 +23,9 @@ fn an_empty_directory_is_set_up_once_and_no_other() {
     site.refuses("GOSSAMER_HOST=depot.test:443 gossamer serve depot --init", "without a port");
     assert_eq!(site.sh("find old; test ! -e depot"), "old\nold/data\nold/data/identity");
 
+    site.refuses("touch old/init.unfinished; gossamer serve old --init", "the data of a core");
+    site.sh("test -d old/data/identity");
+
     // A set-up that was interrupted, on a new file system.
     site.sh("mkdir -p depot/lost+found depot/data/core; touch depot/init.unfinished depot/tls.key");
     let mut serving = serve(&site, "gossamer serve depot --init");
@@ -62,7 +65,12 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     let backup = "gossamer backup saved --config depot/core.toml --age-recipient";
     let said = site.fails(HOST, &format!("{backup} $(grep SECRET key)"));
     assert!(said.contains("public key") && !said.contains("SECRET"), "{said}");
-    site.refuses(&format!("mv keys away; {backup} $(age-keygen -y key)"), "left out: cannot read");
+    site.sh(&format!("chmod 700 keys; {backup} $(age-keygen -y key)"));
+    site.refuses(&format!("mv keys away; {backup} $(age-keygen -y key) --keep 1"), "left out: cannot read");
+    assert_eq!(site.sh("gossamer backup saved --list --output json | jq '.snapshots | length'"), "2");
+    site.sh(
+        r#"jq '.command[0] = "/of/another/machine"' depot/static.json >edited; mv edited depot/static.json"#,
+    );
     site.sh(&format!("mv away keys; {backup} $(age-keygen -y key); gossamer verify saved"));
     site.sh("sed -n 2p depot/data/core/identity/ca.key | cat - depot/data/core/admin.token | grep . >secrets
         ! grep -rFf secrets saved; ! grep -r 'PRIVATE KEY' saved");
@@ -73,9 +81,12 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     let restore = "gossamer restore saved --config moved/core.toml";
     site.refuses(&format!("rm -rf depot; {restore}"), "--age-key");
     site.refuses(&format!("{restore} --age-key other"), "has no key for the recipients");
+    site.sh("gossamer init foreign --password-file password --plugins static; ls foreign >before");
+    site.refuses("gossamer restore saved --config foreign/core.toml --age-key key", "another core");
+    site.sh("ls foreign | cmp - before; test ! -e keys");
     site.sh(&format!("test ! -e moved; {restore} --age-key key; cmp signing.asc keys/shop.asc"));
     assert_ne!(site.read("moved/agent.token"), site.read("spent.token"));
-    assert_eq!(site.sh("stat -c %a moved/tls.key"), "600");
+    assert_eq!(site.sh("stat -c %a moved/tls.key keys"), "600\n700");
     let _serving = serve(&site, "gossamer serve moved");
     site.sh(&format!("{CURL} --cacert tls.pem -T key https://localhost:5000/artifacts/static/docs/file/new
         {CURL} --cacert tls.pem https://localhost:5000/artifacts/static/docs/file/password | cmp - password; test ! -e depot"));

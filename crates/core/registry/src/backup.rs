@@ -91,6 +91,7 @@ impl Config {
             name: core,
             attachments,
             lacks_root: false,
+            lacks_files: false,
             is_of_identity: &|_| true,
             is_outdated: &|_| false,
         };

@@ -31,9 +31,17 @@ const READS_MAX: usize = 50;
 #[doc(hidden)]
 pub const ENCRYPTED: &str = "/encrypted.age";
 
-/// Makes the content of [`ENCRYPTED`] from the core's files.
+/// Beside [`ENCRYPTED`], the certificates in it. Another core that takes both over can then tell when they are outdated.
+const CERTIFICATES: &str = "/certificates.crt";
+
+/// How the content of [`ENCRYPTED`] is made.
 #[doc(hidden)]
-pub type Encrypt<'a> = &'a dyn Fn(Attachments) -> io::Result<Vec<u8>>;
+pub struct Encryption<'a> {
+    /// Takes the core's files.
+    pub encrypt: Box<dyn Fn(Attachments) -> io::Result<Vec<u8>> + 'a>,
+    /// Whether a file that it should add could not be read. No snapshot is removed then.
+    pub lacks_files: bool,
+}
 
 /// What a restore brings back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +130,7 @@ impl Settings {
         &self,
         target: &Target,
         keep: Option<NonZeroUsize>,
-        encrypt: Option<Encrypt<'_>>,
+        encryption: Option<&Encryption<'_>>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
@@ -138,19 +146,18 @@ impl Settings {
         };
         let authority = self.authority(&layout.identity()).ok().flatten();
         let lacks_root = self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root);
-        match encrypt {
+        match encryption {
             Some(_) if lacks_root => return Err(Error::NoRootKey),
-            Some(encrypt) => {
-                attachments = [(ENCRYPTED.to_owned(), encrypt(attachments).map_err(Error::Encrypt)?)].into()
-            }
+            Some(encryption) => attachments = encryption.apply(attachments, &layout)?,
             None => {}
         }
         let core = CoreState {
             name: &name,
             attachments: &attachments,
             lacks_root,
+            lacks_files: encryption.is_some_and(|encryption| encryption.lacks_files),
             is_of_identity: &|name| {
-                name == ENCRYPTED
+                [ENCRYPTED, CERTIFICATES].contains(&name)
                     || layout
                         .state()
                         .into_iter()
@@ -195,6 +202,7 @@ impl Settings {
             return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
         }
         let is_encrypted = files.remove(ENCRYPTED).is_some();
+        files.remove(CERTIFICATES);
         if files.is_empty() && !is_encrypted && (self.ca.is_none() || scope == Scope::Identity) {
             return Err(Error::NoIdentity);
         }
@@ -254,6 +262,19 @@ impl Settings {
     /// The mesh and the node id of the core in this data directory.
     fn core(&self, layout: &Layout) -> Result<Option<String>, KeyError> {
         Ok(NodeKey::load(&layout.identity())?.map(|key| format!("{}/{}", self.mesh, key.node())))
+    }
+}
+
+impl Encryption<'_> {
+    fn apply(&self, files: Attachments, layout: &Layout) -> Result<Attachments, Error> {
+        let mut certificates = Vec::new();
+        for (name, content) in &files {
+            if name.ends_with(".crt") && layout.root().join(name).starts_with(layout.identity()) {
+                certificates.extend_from_slice(content);
+            }
+        }
+        let encrypted = (self.encrypt)(files).map_err(Error::Encrypt)?;
+        Ok([(ENCRYPTED.to_owned(), encrypted), (CERTIFICATES.to_owned(), certificates)].into())
     }
 }
 

@@ -106,8 +106,8 @@ fn url(directory: &Path, prepared: Option<&Prepared>) -> String {
         return String::new();
     };
     let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
-    match prepared.and_then(|prepared| Address::with_default_port(&prepared.host, config.listen.port()).ok())
-    {
+    let host = prepared.and_then(|prepared| prepared.host.as_ref());
+    match host.and_then(|host| Address::with_default_port(host, config.listen.port()).ok()) {
         Some(address) => format!("{scheme}://{address}"),
         None => format!("{scheme}://{}", config.listen),
     }

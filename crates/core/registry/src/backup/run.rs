@@ -26,6 +26,8 @@ pub struct CoreState<'a> {
     /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
     /// would in time remove the last copy of that key.
     pub lacks_root: bool,
+    /// Whether a file could not be read, of which only an earlier snapshot may have a copy.
+    pub lacks_files: bool,
     /// Whether a file is one of those. The others, such as the accounts, are always this core's.
     pub is_of_identity: &'a dyn Fn(&str) -> bool,
     /// Whether such files are from before the last rotation of the root.
@@ -61,6 +63,7 @@ impl Target {
         let registry = registry_id(config)?;
         self.check_apart(&run.from)?;
         let mut backups = Directory::create(self, core.name, &registry)?;
+        let keep = keep.filter(|_| !core.lacks_files);
         let mut report = match (run.take(&mut backups), keep) {
             // These would go anyway. As many as were asked for stay, even if the second attempt fails too.
             (Err(error), Some(keep)) if error.is_full() && self.numbers()?.len() > keep.get() => {
@@ -74,6 +77,7 @@ impl Target {
             (taken, _) => taken?,
         };
         if report.damaged.is_empty()
+            && !core.lacks_files
             && let Err(error) = super::record::write(config)
         {
             warn!(

@@ -1,18 +1,21 @@
 //! The files of a registry outside its data: the core's configuration, the agent's beside it, and what they name.
 
+mod put_back;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
-use gossamer_disk::Readers;
+use anyhow::ensure;
 use gossamer_drivers::Manifest;
 use gossamer_server::Settings;
 use serde::{Deserialize, Serialize};
 
 use crate::command::config::environment;
+use crate::command::driver;
+pub(super) use put_back::PutBack;
 
 /// A directory of signing keys has one for each repository. Beyond these, a variable names the wrong directory.
 const FILES_MAX: usize = 10_000;
@@ -36,15 +39,9 @@ pub(super) struct Configuration {
 #[derive(Serialize, Deserialize)]
 struct File {
     mode: u32,
+    /// Those of the directories above it, the nearest first. A key may be private only by one of them.
+    directory_modes: Vec<u32>,
     content: super::encrypted::Content,
-}
-
-/// What a restore has done with the files.
-#[derive(Default, Serialize)]
-pub(super) struct PutBack {
-    pub(super) written: Vec<PathBuf>,
-    /// They exist with other content.
-    pub(super) kept: Vec<PathBuf>,
 }
 
 impl Configuration {
@@ -56,12 +53,9 @@ impl Configuration {
         let mut paths = BTreeSet::from([core]);
         paths.extend(settings.files_outside_data());
         paths.extend(named_by(std::env::vars_os().filter_map(as_text), Path::new("")));
-        for file in children(&directory).filter(|file| file.extension().is_some_and(|it| it == "env")) {
-            let text = gossamer_disk::text::read(&file).unwrap_or_default();
-            // The directory may be somebody's home.
-            if text.contains("GOSSAMER_") {
-                paths.extend(named_by(environment::parse(&text).unwrap_or_default(), &directory));
-                paths.insert(file);
+        for file in all.children(&directory) {
+            if has_extension(&file, "env") && file.is_file() {
+                paths.extend(all.of_environment(file, &directory));
             }
         }
         let agent = directory.join("agent.toml");
@@ -78,6 +72,30 @@ impl Configuration {
         self.files.keys().cloned().collect()
     }
 
+    fn of_environment(&mut self, file: PathBuf, directory: &Path) -> Vec<PathBuf> {
+        let text = self.note(&file, gossamer_disk::text::read(&file));
+        // The directory may be somebody's home.
+        let Some(text) = text.filter(|text| text.contains("GOSSAMER_")) else { return Vec::new() };
+        let variables = self.note(&file, environment::parse(&text)).unwrap_or_default();
+        [named_by(variables, directory), vec![file]].concat()
+    }
+
+    fn of_manifest(&mut self, file: &Path) -> Vec<PathBuf> {
+        let Some(text) = self.note(file, gossamer_disk::text::read(file)) else { return Vec::new() };
+        if !VARIABLE_ENDS.iter().any(|end| text.contains(end)) {
+            return Vec::new();
+        }
+        let read = Manifest::from_json(&text).or_else(|_| Manifest::from_yaml(&text));
+        let Some(read) = self.note(file, read) else { return Vec::new() };
+        let variables = read.manifest.environment.into_iter().map(|it| (it.name.to_string(), it.value));
+        named_by(variables, file.parent().unwrap_or(file))
+    }
+
+    fn of_drivers(&mut self, file: &Path) -> Vec<PathBuf> {
+        let drivers = self.note(file, driver::read(Some(file)));
+        drivers.map(|drivers| drivers.secret_files().collect()).unwrap_or_default()
+    }
+
     fn of_agent(&mut self, file: &Path) -> Vec<PathBuf> {
         let mut paths = vec![file.to_owned()];
         let agent = match gossamer_agent::Config::read(file) {
@@ -90,15 +108,16 @@ impl Configuration {
         let own = agent.processes.iter().filter(|it| it.installed.is_none()).map(|it| it.manifest.clone());
         let own: Vec<_> = own.collect();
         // The agent has made these from the catalog, and makes them again.
-        let added =
-            children(&agent.data.join("catalog")).flat_map(|it| children(&it)).flat_map(|it| children(&it));
-        for manifest in added.filter(|it| it.extension().is_some_and(|it| it == "json")).chain(own.clone()) {
-            let text = gossamer_disk::text::read(&manifest).unwrap_or_default();
-            let Ok(read) = Manifest::from_json(&text).or_else(|_| Manifest::from_yaml(&text)) else {
-                continue;
-            };
-            let variables = read.manifest.environment.into_iter().map(|it| (it.name.to_string(), it.value));
-            paths.extend(named_by(variables, manifest.parent().unwrap_or(file)));
+        let mut added = vec![agent.data.join("catalog")];
+        for _ in ["plugins", "versions", "files"] {
+            added = added.iter().flat_map(|directory| self.children(directory)).collect();
+        }
+        added.retain(|file| has_extension(file, "json"));
+        for manifest in added.iter().chain(&own) {
+            paths.extend(self.of_manifest(manifest));
+        }
+        if let Some(drivers) = &agent.drivers {
+            paths.extend(self.of_drivers(drivers));
         }
         let is_absent = |path: &PathBuf| path.try_exists().is_ok_and(|exists| !exists);
         let optional = [agent.join_file, Some(agent.data.join("mesh/identity"))];
@@ -112,12 +131,12 @@ impl Configuration {
         let found = match fs::metadata(path) {
             Ok(found) if found.is_dir() => {
                 ensure!(depth < DEPTH_MAX, too_much());
-                let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-                let Some(entries) = self.note(path, entries) else { return Ok(()) };
                 // Kubernetes has each file of a Secret a second time, below such a name.
-                let mut own =
-                    entries.iter().filter(|it| !it.file_name().as_encoded_bytes().starts_with(b".."));
-                return own.try_for_each(|entry| self.add(&entry.path(), depth + 1));
+                let is_copy = |path: &Path| {
+                    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".."))
+                };
+                let mut own = self.children(path).into_iter().filter(|it| !is_copy(it));
+                return own.try_for_each(|entry| self.add(&entry, depth + 1));
             }
             Ok(found) if !found.is_file() => return Ok(()),
             found => found,
@@ -126,49 +145,37 @@ impl Configuration {
         let bytes: u64 = self.files.values().map(|file| file.content.0.len() as u64).sum();
         ensure!(self.files.len() < FILES_MAX && bytes + found.len() <= BYTES_MAX, too_much());
         if let Some(content) = self.note(path, fs::read(path)) {
-            let file = File { mode: found.permissions().mode() & 0o777, content: content.into() };
+            let above = path.ancestors().skip(1).map(fs::metadata);
+            let directory_modes = above.map(|found| found.map_or(0o700, |found| mode(&found))).collect();
+            let file = File { mode: mode(&found), directory_modes, content: content.into() };
             self.files.insert(path.to_owned(), file);
         }
         Ok(())
     }
 
-    fn note<T>(&mut self, path: &Path, read: io::Result<T>) -> Option<T> {
-        read.map_err(|error| self.unreadable.push(format!("cannot read {}: {error}", path.display()))).ok()
-    }
-
-    /// Writes the files that are missing. What was in the directory of the core's configuration goes to that of `config`.
-    pub(super) fn put_back(self, config: &Path) -> anyhow::Result<PutBack> {
-        let config = std::path::absolute(config)?;
-        let [old, new] = [&self.core, &config].map(|file| file.parent().unwrap_or(file));
-        let mut done = PutBack::default();
-        for (path, File { mode, content }) in self.files {
-            let content = with_directory(content.0, old, new);
-            let path = match path.strip_prefix(old) {
-                _ if path == self.core => config.clone(),
-                Ok(below) => new.join(below),
-                Err(_) => path,
-            };
-            if path.exists() {
-                done.kept.extend((fs::read(&path).ok() != Some(content)).then_some(path));
-                continue;
-            }
-            let written = fs::create_dir_all(path.parent().unwrap_or(new))
-                .and_then(|()| gossamer_disk::replace(&path, &content, Readers::Owner))
-                .and_then(|()| fs::set_permissions(&path, Permissions::from_mode(mode & 0o777)));
-            written.with_context(|| format!("cannot write {}", path.display()))?;
-            done.written.push(path);
+    /// Empty for what is no directory.
+    fn children(&mut self, directory: &Path) -> Vec<PathBuf> {
+        let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        let is_none = |error: &io::Error| {
+            matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+        };
+        if entries.as_ref().is_err_and(is_none) {
+            return Vec::new();
         }
-        Ok(done)
+        self.note(directory, entries).iter().flatten().map(fs::DirEntry::path).collect()
     }
-}
 
-/// `init` writes absolute paths. Each begins a quoted string, or the value of a variable.
-fn with_directory(content: Vec<u8>, old: &Path, new: &Path) -> Vec<u8> {
-    let Ok(text) = str::from_utf8(&content) else { return content };
-    let moved = |text: String, before: &str| {
-        text.replace(&format!("{before}{}/", old.display()), &format!("{before}{}/", new.display()))
-    };
-    ["\"", "'", "="].into_iter().fold(text.to_owned(), moved).into_bytes()
+    fn note<T>(&mut self, path: &Path, read: Result<T, impl std::fmt::Display>) -> Option<T> {
+        let sentence = |error| format!("cannot read {}: {error}", path.display());
+        let error = match read {
+            Ok(read) => return Some(read),
+            Err(error) => sentence(error),
+        };
+        if !self.unreadable.contains(&error) {
+            self.unreadable.push(error);
+        }
+        None
+    }
 }
 
 fn named_by(variables: impl IntoIterator<Item = (String, String)>, directory: &Path) -> Vec<PathBuf> {
@@ -182,6 +189,10 @@ fn as_text((name, value): (std::ffi::OsString, std::ffi::OsString)) -> Option<(S
     name.into_string().ok().zip(value.into_string().ok())
 }
 
-fn children(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
+fn has_extension(file: &Path, extension: &str) -> bool {
+    file.extension().is_some_and(|it| it == extension)
+}
+
+fn mode(found: &fs::Metadata) -> u32 {
+    found.permissions().mode() & 0o777
 }

@@ -49,6 +49,7 @@ impl TryFrom<String> for Content {
 
 impl Recipients {
     /// None for none. An error quotes nothing, since the secret key is easily given by mistake.
+    #[expect(deprecated, reason = "`age-keygen` of today's distributions makes only such keys")]
     pub(super) fn parse(given: &[String]) -> anyhow::Result<Option<Self>> {
         let parse = |text: &String| -> Option<Box<dyn Recipient + Send>> {
             match text.trim().parse::<age::x25519::Recipient>() {

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::Settings;
-use gossamer_server::backup::{Attachments, ENCRYPTED, RestoreReport, Scope, Target};
+use gossamer_server::backup::{Attachments, ENCRYPTED, Error, RestoreReport, Scope, Target};
 use serde::Serialize;
 
 use super::configuration::PutBack;
 use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, encrypted, repository, unless_damaged, with_progress};
 use crate::cli::{Output, Restore};
-use crate::command::init::plugins::readmit_agent;
+use crate::command::init::plugins::{has_expired, readmit_agent};
 use crate::print;
 
 #[derive(Serialize)]
@@ -20,7 +20,16 @@ struct Report {
     #[serde(skip_serializing_if = "Option::is_none")]
     configuration: Option<PutBack>,
     #[serde(skip)]
-    has_identity: bool,
+    identity: SavedIdentity,
+}
+
+/// What the snapshot has of the core's own files.
+#[derive(Clone, Copy)]
+enum SavedIdentity {
+    Absent,
+    /// And no key was given.
+    Encrypted,
+    Readable,
 }
 
 pub(in crate::command) async fn restore(
@@ -48,17 +57,20 @@ pub(in crate::command) async fn restore(
         let configuration = decrypt(&mut files, age_key.as_deref(), &config)?;
         let settings = Settings::read(&config)?;
         let private = settings.private_paths();
-        let has_identity = !files.is_empty();
+        let identity = SavedIdentity::of(&files);
         let restore = settings.restore_with(snapshot, files, scope, progress);
         private.record(settings.data());
-        Ok(Report { restore: restore?, configuration, has_identity })
+        if matches!(restore, Err(Error::OtherMesh { .. } | Error::OtherCore(_) | Error::Occupied)) {
+            configuration.iter().for_each(PutBack::take_back);
+        }
+        Ok(Report { restore: restore?, configuration, identity })
     });
     let report = report.await.context("the restore did not finish")?;
-    if report.configuration.is_some() && report.restore.identity {
-        // Its certificate may have expired, and the core may have another address.
-        readmit_agent(&path, |_| true)
-            .await
-            .context("the registry is restored, but its agent has no new token")?;
+    if report.configuration.is_some() {
+        // A core that is put back may have another address.
+        readmit_agent(&path, |agent| report.restore.identity || has_expired(agent)).await.context(
+            "the registry is restored, but its agent has no new token; `gossamer serve --init` makes one if it needs it",
+        )?;
     }
     match output {
         Output::Json => print::json(&report)?,
@@ -66,6 +78,18 @@ pub(in crate::command) async fn restore(
     }
     let damaged = report.restore.registry.map_or(0, |registry| registry.damaged.len());
     unless_damaged(damaged, "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)
+}
+
+impl SavedIdentity {
+    fn of(files: &Attachments) -> Self {
+        if files.contains_key(ENCRYPTED) {
+            Self::Encrypted
+        } else if files.keys().all(|name| name.starts_with('/')) {
+            Self::Absent
+        } else {
+            Self::Readable
+        }
+    }
 }
 
 /// Puts the core's files in place of the encrypted ones, and the configuration back.
@@ -88,7 +112,7 @@ fn decrypt(files: &mut Attachments, key: Option<&Path>, config: &Path) -> anyhow
     configuration.put_back(config).map(Some)
 }
 
-fn print_text(Report { restore, configuration, has_identity }: &Report, config: &Path) {
+fn print_text(Report { restore, configuration, identity }: &Report, config: &Path) {
     if let Some(registry) = &restore.registry {
         println!("Restored {} to {}.", describe(&restore.snapshot), registry.place);
         println!(
@@ -96,12 +120,19 @@ fn print_text(Report { restore, configuration, has_identity }: &Report, config: 
         );
         registry.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
     }
-    if *has_identity {
-        let identity = if restore.identity { "Restored" } else { "Kept" };
-        println!("{identity} the core's identity and certificate authority.");
-    } else {
-        println!("The snapshot has no identity: each core makes its own from the root in `ca`.");
-    }
+    let sentence = match identity {
+        SavedIdentity::Readable if restore.identity => {
+            "Restored the core's identity and certificate authority."
+        }
+        SavedIdentity::Readable => "Kept the core's identity and certificate authority.",
+        SavedIdentity::Encrypted => {
+            "The core's keys and the configuration in the snapshot are encrypted, and were not restored. That takes --age-key."
+        }
+        SavedIdentity::Absent => {
+            "The snapshot has no identity: each core makes its own from the root in `ca`."
+        }
+    };
+    println!("{sentence}");
     for file in configuration.iter().flat_map(|it| &it.written) {
         println!("Put back {}.", file.display());
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::Settings;
-use gossamer_server::backup::{BackupReport, Encrypt, Target};
+use gossamer_server::backup::{BackupReport, Encryption, Target};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
@@ -42,11 +42,13 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
             Some(_) => Configuration::read(&config, &settings)?,
             None => Configuration::default(),
         };
-        let encrypt = recipients.as_ref().map(|them| |identity| them.encrypt(identity, &configuration));
-        let encrypt = encrypt.as_ref().map(|encrypt| encrypt as Encrypt<'_>);
-        let take = || Ok(settings.back_up_to(&target, keep, encrypt, &progress)?);
+        let encryption = recipients.as_ref().map(|recipients| Encryption {
+            encrypt: Box::new(|identity| recipients.encrypt(identity, &configuration)),
+            lacks_files: !configuration.unreadable.is_empty(),
+        });
+        let take = || Ok(settings.back_up_to(&target, keep, encryption.as_ref(), &progress)?);
         let backup = if target.directory().is_some() { hidden(&directory, &target, take) } else { take() }?;
-        Ok(Report { backup, encrypted: configuration.paths(), unreadable: configuration.unreadable })
+        Ok(Report { backup, encrypted: configuration.paths(), unreadable: configuration.unreadable.clone() })
     });
     let report = report.await.context("the backup did not finish")?;
     match output {
@@ -58,7 +60,7 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
     unless_damaged(
         report.unreadable.len(),
         "the snapshot lacks files of the configuration",
-        "Run the command as a user who can read them.",
+        "No snapshot was removed. Run the command as a user who can read them.",
     )?;
     ensure!(
         !report.backup.identity_is_outdated,

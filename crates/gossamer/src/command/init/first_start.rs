@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use gossamer_identity::{renew_self_signed, self_signed_hosts};
+use gossamer_identity::{read_self_signed, renew_self_signed};
 use gossamer_server::ConfigFile;
 use serde_json::json;
 use time::OffsetDateTime;
@@ -21,14 +21,15 @@ const FORMATS: [&str; 11] =
     ["apt", "cargo", "gems", "go", "helm", "maven", "npm", "nuget", "pypi", "static", "yum"];
 const MESH: &str = "gossamer";
 const PORT: u16 = 5000;
+const LOCALHOST: &str = "localhost";
 
 /// Exists until `core.toml` does, so that an interrupted set-up is told from somebody's data.
 const UNFINISHED: &str = "init.unfinished";
 
 /// A directory that is ready for `serve`.
 pub(in crate::command) struct Prepared {
-    /// The first of its names.
-    pub(in crate::command) host: String,
+    /// The first of its names. None if it cannot be reached by that.
+    pub(in crate::command) host: Option<String>,
     /// The core writes it. It exists until the password has been shown.
     password_file: PathBuf,
 }
@@ -45,15 +46,26 @@ pub(in crate::command) async fn prepare(directory: &Path, given: Vec<String>) ->
     lock.lock().map_err(unwritable)?;
     let config = directory.join("core.toml");
     if config.exists() {
-        name_hosts(&config, &hosts)?;
+        renew_certificate(&config, &hosts)?;
         // After a long stop.
-        plugins::readmit_agent(&config, |it| it.validity().not_after < OffsetDateTime::now_utc()).await?;
+        plugins::readmit_agent(&config, plugins::has_expired).await?;
     } else {
         set_up(&layout, &hosts).await?;
     }
     remove(&directory.join(UNFINISHED)).map_err(unwritable)?;
-    let host = hosts.into_iter().next().unwrap_or_default();
-    Ok(Prepared { host, password_file: layout.first_password() })
+    Ok(Prepared { host: reachable_host(&config, hosts)?, password_file: layout.first_password() })
+}
+
+fn reachable_host(config: &Path, hosts: Vec<String>) -> anyhow::Result<Option<String>> {
+    let listen = ConfigFile::read(config)?.config.listen;
+    match hosts.into_iter().next() {
+        Some(host) if listen.ip().is_loopback() && host != LOCALHOST && host != listen.ip().to_string() => {
+            let config = config.display();
+            eprintln!("Warning: nobody reaches it as {host}, because `listen` in {config} is {listen}.");
+            Ok(None)
+        }
+        host => Ok(host),
+    }
 }
 
 fn hosts(given: Vec<String>) -> Vec<String> {
@@ -61,17 +73,17 @@ fn hosts(given: Vec<String>) -> Vec<String> {
     // reach the registry, separated by commas. Default: `localhost`.
     let variable = std::env::var("GOSSAMER_HOST").unwrap_or_default();
     let named = variable.split(',').map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned);
-    [given, named.collect()]
-        .into_iter()
-        .find(|hosts| !hosts.is_empty())
-        .unwrap_or(vec!["localhost".to_owned()])
+    [given, named.collect()].into_iter().find(|hosts| !hosts.is_empty()).unwrap_or(vec![LOCALHOST.to_owned()])
 }
 
 async fn set_up(layout: &Layout, hosts: &[String]) -> anyhow::Result<()> {
     let directory = &layout.directory;
     let unwritable = |error| unwritable(directory, error);
     let formats: Vec<&Bundled> = FORMATS.into_iter().map(bundled::find).collect::<Result<_, _>>()?;
-    if directory.join(UNFINISHED).exists() {
+    // A core may have run here since, with a configuration that is elsewhere now.
+    let has_served =
+        ["data/identity", "data/core/generation"].iter().any(|name| directory.join(name).exists());
+    if directory.join(UNFINISHED).exists() && !has_served {
         let manifests = formats.iter().map(|format| plugins::manifest(directory, format));
         let mut written = NAMES.iter().map(|name| directory.join(name)).chain(manifests);
         written.try_for_each(|path| remove(&path)).map_err(unwritable)?;
@@ -92,7 +104,7 @@ fn refuse_data(directory: &Path) -> anyhow::Result<()> {
         return Ok(());
     };
     let is_of_core =
-        [directory.to_owned(), directory.join("data")].iter().any(|it| it.join("identity").is_dir());
+        ["identity", "data/identity", "data/core/identity"].iter().any(|name| directory.join(name).is_dir());
     let advice = if is_of_core {
         "Nothing was changed. This is the data of a core: start it with its own configuration, as `core --config FILE` \
          or with its compose file."
@@ -103,16 +115,17 @@ fn refuse_data(directory: &Path) -> anyhow::Result<()> {
     Err(Failure::new(Class::Failed, found).advise(advice).into())
 }
 
-/// The certificate of another issuer is left to that issuer.
-fn name_hosts(config: &Path, hosts: &[String]) -> anyhow::Result<()> {
+/// If it lacks a host or has expired. The certificate of another issuer is left to that issuer.
+fn renew_certificate(config: &Path, hosts: &[String]) -> anyhow::Result<()> {
     let tls = ConfigFile::read(config)?.config.tls;
     let Some((certificate, key)) = tls.certificate.zip(tls.key) else { return Ok(()) };
-    let Ok(named) = self_signed_hosts(&certificate, &key) else { return Ok(()) };
+    let Ok((named, end)) = read_self_signed(&certificate, &key) else { return Ok(()) };
     let is_same = |one: &String, other: &String| {
         one.eq_ignore_ascii_case(other)
             || one.parse::<std::net::IpAddr>().is_ok_and(|ip| other.parse() == Ok(ip))
     };
-    if hosts.iter().all(|host| named.iter().any(|name| is_same(name, host))) {
+    let has_all = hosts.iter().all(|host| named.iter().any(|name| is_same(name, host)));
+    if has_all && OffsetDateTime::now_utc() < end {
         return Ok(());
     }
     let all = renew_self_signed(hosts, &certificate, &key)

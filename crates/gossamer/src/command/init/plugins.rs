@@ -28,7 +28,7 @@ pub(in crate::command) fn grant_of_all() -> Vec<GrantPattern> {
 /// core must not run.
 pub(in crate::command) async fn readmit_agent(
     core_config: &Path,
-    is_due: fn(&Identity) -> bool,
+    is_due: impl FnOnce(&Identity) -> bool,
 ) -> anyhow::Result<()> {
     let Ok(agent) = gossamer_agent::Config::read(&core_config.with_file_name("agent.toml")) else {
         return Ok(());
@@ -37,6 +37,10 @@ pub(in crate::command) async fn readmit_agent(
     let Some((identity, file)) = identity.filter(is_due).zip(agent.join_file) else { return Ok(()) };
     let token = ConfigFile::read(core_config)?.config.found(identity.peer().grant.clone()).await?;
     Ok(ReplaceOptions::new(Readers::Owner).keep_owner().replace(&file, token.reveal().as_bytes())?)
+}
+
+pub(in crate::command) fn has_expired(identity: &Identity) -> bool {
+    identity.validity().not_after < time::OffsetDateTime::now_utc()
 }
 
 pub(in crate::command) fn manifest(directory: &Path, plugin: &Bundled) -> PathBuf {

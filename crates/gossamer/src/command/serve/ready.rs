@@ -30,7 +30,10 @@ struct Processes {
 }
 
 pub(super) async fn announce(directory: PathBuf, url: String, output: Output) {
-    let Ok(ready) = until_ready(&directory).await else { return };
+    let ready = match until_ready(&directory).await {
+        Ok(ready) => ready,
+        Err(error) => return warn_unknown(&error),
+    };
     let names = Vec::from_iter(ready);
     match output {
         Output::Json => drop(print::json_line(&json!({ "address": url, "ready": names }))),
@@ -38,6 +41,10 @@ pub(super) async fn announce(directory: PathBuf, url: String, output: Output) {
             println!("all formats ready on {url}: {}", [vec!["images".to_owned()], names].concat().join(", "))
         }
     }
+}
+
+fn warn_unknown(error: &anyhow::Error) {
+    eprintln!("Warning: cannot tell whether the formats are ready: {error:#}");
 }
 
 async fn until_ready(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
@@ -57,6 +64,7 @@ async fn until_ready(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
                 Vec::from_iter(late).join(", "),
                 file.display()
             ),
+            Err(error) if deadline.take_if(|at| *at < Instant::now()).is_some() => warn_unknown(&error),
             Ok(_) | Err(_) => {}
         }
         sleep(if deadline.is_some() { PAUSE } else { LATE_PAUSE }).await;
