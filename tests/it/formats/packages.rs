@@ -36,7 +36,8 @@ impl World {
             self.with_core(&format!("{}\n{settings}", blocks("operating/reverse-proxy", "toml")), plugins);
         let core = blocks("operating/reverse-proxy", "nginx").replace("server 127.0.0.1:5010", "#");
         let mirror = "server { listen 443 ssl; server_name mirror.example.org; root www; access_log mirror.log;
-            ssl_certificate server.crt; ssl_certificate_key server.key; if (-f $document_root/down) { return 503; } }";
+            ssl_certificate server.crt; ssl_certificate_key server.key; if (-f $document_root/down) { return 503; }
+            location /v2/ { error_page 404 @unknown; } location @unknown { return 404 '{}'; } }";
         world.processes.push(world.nginx(HOST, &format!("{core}\n{mirror}")));
         world.sh(&format!(
             "gossamer access-token create tests --repositories '**' --rights pull,push,delete >token

@@ -33,7 +33,7 @@ fn begin(stage: &str) -> ProgressBar {
         "rows" => "Copying rows",
         "import" => "Importing",
         "recheck" => "Comparing with the source",
-        "compare" => "Comparing a group",
+        "group" => "Comparing a group",
         "snapshots" => "Reading catalogs",
         "prune" => "Removing blobs",
         "tags" => "Comparing tags",

@@ -83,7 +83,7 @@ impl<'a> Comparison<'a> {
         };
         let subjects = self.subjects(tally)?;
         let show = stages::show();
-        let mut progress = Progress { stage: "compare", done: 0, total: subjects.len() as u64 };
+        let mut progress = Progress { stage: "group", done: 0, total: subjects.len() as u64 };
         let verdicts = stream::iter(subjects).map(|subject| asking.judge(subject));
         let mut verdicts = verdicts.buffered(self.importer.options.jobs.into());
         let mut differences = Vec::new();
