@@ -65,11 +65,12 @@ fn a_client_certificate_identifies_its_user() {
     let header = format!("Authorization: Bearer {}", super::stage::ADMIN);
     let both = curl(&stage, &core, &["-H", &header], "/api/v1/members");
     assert_eq!(String::from_utf8_lossy(&both.stdout), "200 2");
-    // TLS 1.2 is accepted; older versions and plain text are refused.
+    // TLS 1.2 is accepted; older versions are refused, and plain text gets only a redirect.
     assert!(curl(&stage, &core, &["--tls-max", "1.2"], "/livez").status.success());
     assert!(!curl(&stage, &core, &["--tls-max", "1.1"], "/livez").status.success());
-    let plain = Command::new("curl").args(["-sS", &core.url("/livez")]).output().unwrap();
-    assert!(!plain.status.success());
+    let plain =
+        Command::new("curl").args(["-sS", "-w", "%{http_code}", &core.url("/livez")]).output().unwrap();
+    assert!(plain.stdout.ends_with(b"307"), "{plain:?}");
 
     // A new certificate from another authority is used without a restart.
     let renewed = Authority::new(&stage.path("ca.pem"));

@@ -39,6 +39,11 @@ fn an_empty_directory_is_set_up_once_and_no_other() {
         ! grep -rFf temporary depot; ! curl -fs --cacert depot/tls.pem -u admin:$(cat temporary) https://localhost:5000/v2/_catalog
         gossamer login https://localhost:5000 --ca depot/tls.pem --user admin --password-file temporary --new-password-file password
         gossamer push static --repo docs password; gossamer repo create npm/shop");
+    site.refuses(
+        "cp depot/tls.pem .; gossamer serve depot --init --host other.test",
+        "another `gossamer serve`",
+    );
+    site.sh("cmp tls.pem depot/tls.pem");
     site.sh("export GOSSAMER_TOKEN_FILE=depot/data/core/admin.token; gossamer user remove admin; gossamer rule delete admins");
     assert!(serving.stop().success());
 
@@ -67,6 +72,8 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     assert!(said.contains("public key") && !said.contains("SECRET"), "{said}");
     site.sh(&format!("chmod 700 keys; {backup} $(age-keygen -y key)"));
     site.refuses(&format!("mv keys away; {backup} $(age-keygen -y key) --keep 1"), "left out: cannot read");
+    site.sh("gossamer backup saved --prune --keep 1");
+    site.refuses("gossamer backup saved --config depot/core.toml", "give `--age-recipient`");
     assert_eq!(site.sh("gossamer backup saved --list --output json | jq '.snapshots | length'"), "2");
     site.sh(
         r#"jq '.command[0] = "/of/another/machine"' depot/static.json >edited; mv edited depot/static.json"#,
@@ -81,6 +88,7 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     let restore = "gossamer restore saved --config moved/core.toml";
     site.refuses(&format!("rm -rf depot; {restore}"), "--age-key");
     site.refuses(&format!("{restore} --age-key other"), "has no key for the recipients");
+    site.refuses("gossamer restore saved --config moved --age-key key", "such as moved/core.toml");
     site.sh("gossamer init foreign --password-file password --plugins static; ls foreign >before");
     site.refuses("gossamer restore saved --config foreign/core.toml --age-key key", "another core");
     site.sh("ls foreign | cmp - before; test ! -e keys");

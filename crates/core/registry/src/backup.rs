@@ -37,6 +37,8 @@ use catalog_copy::CatalogCopy;
 #[doc(hidden)]
 pub use contents::SnapshotEntry;
 use directory::Directory;
+#[doc(hidden)]
+pub use directory::SavedKeys;
 pub use directory::{SnapshotInfo, snapshots};
 pub use error::BackupError;
 #[doc(hidden)]
@@ -91,7 +93,7 @@ impl Config {
             name: core,
             attachments,
             lacks_root: false,
-            lacks_files: false,
+            keys: SavedKeys::Plain,
             is_of_identity: &|_| true,
             is_outdated: &|_| false,
         };

@@ -75,7 +75,7 @@ pub enum Error {
     /// Nothing is written here any longer.
     #[error("the registry was moved to {0}")]
     Moved(String),
-    #[error("a registry is being moved here and is not complete yet")]
+    #[error("a registry is being moved here and is not complete yet; run that `restore` or `migrate` again")]
     Arriving,
     #[error("the registry is closed")]
     Closed,

@@ -10,10 +10,10 @@ use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
 use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
-use gossamer_registry::backup::CoreState;
 #[doc(hidden)]
 pub use gossamer_registry::backup::{Attachments, BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
+use gossamer_registry::backup::{CoreState, SavedKeys};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 #[doc(hidden)]
@@ -39,7 +39,7 @@ const CERTIFICATES: &str = "/certificates.crt";
 pub struct Encryption<'a> {
     /// Takes the core's files.
     pub encrypt: Box<dyn Fn(Attachments) -> io::Result<Vec<u8>> + 'a>,
-    /// Whether a file that it should add could not be read. No snapshot is removed then.
+    /// Whether a file that it should add could not be read.
     pub lacks_files: bool,
 }
 
@@ -155,7 +155,7 @@ impl Settings {
             name: &name,
             attachments: &attachments,
             lacks_root,
-            lacks_files: encryption.is_some_and(|encryption| encryption.lacks_files),
+            keys: encryption.map_or(SavedKeys::Plain, Encryption::keys),
             is_of_identity: &|name| {
                 [ENCRYPTED, CERTIFICATES].contains(&name)
                     || layout
@@ -266,6 +266,10 @@ impl Settings {
 }
 
 impl Encryption<'_> {
+    fn keys(&self) -> SavedKeys {
+        if self.lacks_files { SavedKeys::Incomplete } else { SavedKeys::Encrypted }
+    }
+
     fn apply(&self, files: Attachments, layout: &Layout) -> Result<Attachments, Error> {
         let mut certificates = Vec::new();
         for (name, content) in &files {

@@ -44,7 +44,7 @@ async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Re
         HumanBytes(report.freed_bytes)
     );
     if let Some(number) = report.last_whole {
-        println!("Kept snapshot {number} as well, because all newer ones lack blobs.");
+        println!("Kept snapshot {number} as well, because all newer ones lack blobs or files.");
     }
     Ok(())
 }

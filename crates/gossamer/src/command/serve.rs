@@ -2,6 +2,7 @@
 
 mod ready;
 
+use std::fs::{File, TryLockError};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -36,6 +37,7 @@ pub(super) async fn run(Serve { directory, init, hosts }: Serve, output: Output)
     let stopped = signals::stop()?;
     let prepared = if init { Some(first_start::prepare(&directory, hosts).await?) } else { None };
     core_config(&directory)?;
+    let _lock = if init { None } else { lock(&directory)? };
     let mut nodes = Vec::new();
     let mut result = tokio::select! {
         biased;
@@ -48,6 +50,19 @@ pub(super) async fn run(Serve { directory, init, hosts }: Serve, output: Output)
         result = result.and(node.ended().await);
     }
     result
+}
+
+/// Refuses a second `serve`, before that changes anything. None on a file system without locks.
+pub(super) fn lock(directory: &Path) -> Result<Option<File>, Failure> {
+    let Ok(file) = File::open(directory) else { return Ok(None) };
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::Error(_)) => Ok(None),
+        Err(TryLockError::WouldBlock) => {
+            let running = format!("another `gossamer serve` runs in {}", directory.display());
+            Err(Failure::new(Class::Failed, running).advise("Nothing was changed. Stop that one first."))
+        }
+    }
 }
 
 pub(super) fn core_config(directory: &Path) -> Result<PathBuf, Failure> {
@@ -109,6 +124,9 @@ fn url(directory: &Path, prepared: Option<&Prepared>) -> String {
     let host = prepared.and_then(|prepared| prepared.host.as_ref());
     match host.and_then(|host| Address::with_default_port(host, config.listen.port()).ok()) {
         Some(address) => format!("{scheme}://{address}"),
+        None if config.listen.ip().is_unspecified() => {
+            format!("{scheme}://localhost:{}", config.listen.port())
+        }
         None => format!("{scheme}://{}", config.listen),
     }
 }

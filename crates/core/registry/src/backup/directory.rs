@@ -51,6 +51,20 @@ struct Record {
     info: SnapshotInfo,
     /// The core whose files are attached. Without it, that of the header.
     core: Option<String>,
+    #[serde(default)]
+    keys: SavedKeys,
+}
+
+/// How a snapshot has the keys and the configuration of its core.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SavedKeys {
+    /// Only the core's own keys.
+    #[default]
+    Plain,
+    Encrypted,
+    /// Encrypted, and without a file that could not be read.
+    Incomplete,
 }
 
 /// Never rewritten, since a directory's lock is on this file.
@@ -169,7 +183,7 @@ impl Directory {
     pub(super) fn add(
         &mut self,
         catalog: CatalogCopy,
-        core: &str,
+        (core, keys): (&str, SavedKeys),
         attachments: &Attachments,
     ) -> Result<SnapshotInfo, BackupError> {
         let target = self.target.clone();
@@ -180,7 +194,7 @@ impl Directory {
         let file = catalog.finish(attachments)?;
         let added = target.upload(&name(number, "db"), &file, || self.confirm()).and_then(|catalog| {
             let info = SnapshotInfo { number, time, head, blobs, bytes, catalog };
-            let record = Record { info, core: Some(core.to_owned()) };
+            let record = Record { info, core: Some(core.to_owned()), keys };
             self.confirm()?;
             target.write_json(&name(number, "json"), &record).map(|()| record.info)
         });
@@ -201,6 +215,10 @@ impl Directory {
     /// The core whose files a snapshot has.
     pub(super) fn core(&self, number: u64) -> Result<String, BackupError> {
         Ok(self.target.record(number)?.core.unwrap_or_else(|| self.header.core.clone()))
+    }
+
+    pub(super) fn keys(&self, number: u64) -> Result<SavedKeys, BackupError> {
+        Ok(self.target.record(number)?.keys)
     }
 
     /// A snapshot, with a verified copy of its catalog on the disk of `TMPDIR`.

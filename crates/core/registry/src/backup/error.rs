@@ -21,6 +21,8 @@ pub enum BackupError {
         "{directory} has the backups of another core's registry ({core}); give each registry a place of its own"
     )]
     OtherCore { directory: PathBuf, core: String },
+    #[error("the keys in {0} are encrypted so far; give `--age-recipient`, or back up to another place")]
+    Encrypted(PathBuf),
     #[error("there is no such snapshot in {0}; `gossamer backup --list` shows what there is")]
     NoSnapshot(PathBuf),
     #[error("the catalog of snapshot {0} is damaged; choose another snapshot with `--snapshot`")]

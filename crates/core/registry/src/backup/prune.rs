@@ -7,7 +7,7 @@ use gossamer_oci::Digest;
 use serde::Serialize;
 
 use super::access::Access;
-use super::{BackupError, Directory, Target, failing};
+use super::{BackupError, Directory, SavedKeys, Target, failing};
 use crate::blobs::files;
 use crate::{Progress, ProgressCallback};
 
@@ -21,7 +21,7 @@ pub struct PruneReport {
     pub removed: Vec<u64>,
     /// The bytes of the blobs that no remaining snapshot has.
     pub freed_bytes: u64,
-    /// An older snapshot that stays as well, because all newer ones lack blobs.
+    /// An older snapshot that stays as well, because all newer ones lack blobs or files.
     pub last_whole: Option<u64>,
 }
 
@@ -77,7 +77,7 @@ impl Directory {
         Ok(PruneReport { removed, freed_bytes: unneeded.iter().map(|(_, size)| size).sum(), last_whole })
     }
 
-    /// Adds the blobs of a snapshot to `needed`. Returns whether all of them are stored.
+    /// Adds the blobs of a snapshot to `needed`. Returns whether it has all of them, and all files of the configuration.
     fn collect_needed(
         &self,
         number: u64,
@@ -88,7 +88,8 @@ impl Directory {
             .inspect(number)
             .map_err(|error| BackupError::Unprunable { number, source: Box::new(error) })?;
         needed.extend(failing(&*catalog, async |_, _| Ok(false))?);
-        Ok(failing(&*catalog, async |digest, blob| Ok(stored.get(&digest) == Some(&blob.size)))?.is_empty())
+        let lacking = failing(&*catalog, async |digest, blob| Ok(stored.get(&digest) == Some(&blob.size)))?;
+        Ok(lacking.is_empty() && self.keys(number)? != SavedKeys::Incomplete)
     }
 
     /// A full bucket has no lease, so another backup may have ended since there is room again.

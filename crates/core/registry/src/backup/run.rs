@@ -7,6 +7,7 @@ use std::num::NonZeroUsize;
 use gossamer_oci::Digest;
 use tracing::warn;
 
+use super::SavedKeys;
 use super::catalog_copy::{attachments, registry_id};
 use super::{Attachments, BackupError, BackupReport, CatalogCopy, Directory, PruneReport, Target, failing};
 use crate::catalog::rows;
@@ -26,8 +27,7 @@ pub struct CoreState<'a> {
     /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
     /// would in time remove the last copy of that key.
     pub lacks_root: bool,
-    /// Whether a file could not be read, of which only an earlier snapshot may have a copy.
-    pub lacks_files: bool,
+    pub keys: SavedKeys,
     /// Whether a file is one of those. The others, such as the accounts, are always this core's.
     pub is_of_identity: &'a dyn Fn(&str) -> bool,
     /// Whether such files are from before the last rotation of the root.
@@ -63,7 +63,7 @@ impl Target {
         let registry = registry_id(config)?;
         self.check_apart(&run.from)?;
         let mut backups = Directory::create(self, core.name, &registry)?;
-        let keep = keep.filter(|_| !core.lacks_files);
+        run.refuse_plain_keys(&backups)?;
         let mut report = match (run.take(&mut backups), keep) {
             // These would go anyway. As many as were asked for stay, even if the second attempt fails too.
             (Err(error), Some(keep)) if error.is_full() && self.numbers()?.len() > keep.get() => {
@@ -77,7 +77,7 @@ impl Target {
             (taken, _) => taken?,
         };
         if report.damaged.is_empty()
-            && !core.lacks_files
+            && core.keys != SavedKeys::Incomplete
             && let Err(error) = super::record::write(config)
         {
             warn!(
@@ -100,14 +100,14 @@ impl Target {
 impl Run<'_> {
     fn take(&self, backups: &mut Directory) -> Result<BackupReport, BackupError> {
         let scratch = backups.prepare()?;
-        let (identity_from, core, files) = match self.earlier_identity(backups)? {
+        let (identity_from, core, keys, files) = match self.earlier_identity(backups)? {
             Some((number, mut files)) => {
                 let CoreState { attachments, is_of_identity, .. } = self.core;
                 files.retain(|name, _| is_of_identity(name));
                 files.extend(attachments.clone().into_iter().filter(|(name, _)| !is_of_identity(name)));
-                (Some(number), backups.core(number)?, files)
+                (Some(number), backups.core(number)?, backups.keys(number)?, files)
             }
-            None => (None, self.core.name.to_owned(), self.core.attachments.clone()),
+            None => (None, self.core.name.to_owned(), self.core.keys, self.core.attachments.clone()),
         };
         let copied = Copied::default();
         let mut suspects = BTreeSet::new();
@@ -116,7 +116,7 @@ impl Run<'_> {
             let lacking = self.copy_blobs(&catalog, &backups.target, &copied)?;
             if lacking.is_subset(&suspects) {
                 return Ok(BackupReport {
-                    snapshot: backups.add(catalog, &core, &files)?,
+                    snapshot: backups.add(catalog, (&core, keys), &files)?,
                     copied_blobs: copied.blobs.get(),
                     copied_bytes: copied.bytes.get(),
                     damaged: lacking.into_iter().collect(),
@@ -130,6 +130,19 @@ impl Run<'_> {
             suspects = lacking;
         }
         Err(BackupError::Collecting)
+    }
+
+    /// One forgotten flag would expose the keys, and in time remove every snapshot that has the configuration.
+    fn refuse_plain_keys(&self, backups: &Directory) -> Result<(), BackupError> {
+        let is_plain = self.core.keys == SavedKeys::Plain && !self.core.lacks_root;
+        let newest = backups.target.numbers()?.pop().filter(|_| is_plain);
+        // A damaged record must not prevent the next backup.
+        match newest.and_then(|number| backups.keys(number).ok()) {
+            Some(SavedKeys::Encrypted | SavedKeys::Incomplete) => {
+                Err(BackupError::Encrypted(backups.target.name.clone()))
+            }
+            Some(SavedKeys::Plain) | None => Ok(()),
+        }
     }
 
     /// The snapshot whose attachments are kept in place of this core's.

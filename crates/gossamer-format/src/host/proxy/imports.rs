@@ -31,6 +31,8 @@ pub struct FetchedImport {
     pub version: String,
     #[serde(with = "time::serde::rfc3339::option")]
     pub published: Option<OffsetDateTime>,
+    /// Of the other proxy's file, in hex by algorithm. A stored one must have the same.
+    pub checksums: BTreeMap<String, String>,
     /// By the URL that an answer has asked for. None for one that does not exist.
     pub documents: BTreeMap<String, Option<Digest>>,
     pub content: Option<Digest>,
@@ -60,7 +62,14 @@ impl Remote {
         let Target::File(download) = self.host.call(move |format| format.route(&request)).await? else {
             return Ok(ImportState::Derived);
         };
-        if self.has_stored(&download).await? {
+        if let Some(stored) = self.fetched_file(&download.package, &download.name).await? {
+            let differs = |(algorithm, hex): (&String, &String)| {
+                stored.file.checksums.get(algorithm).is_some_and(|own| !own.eq_ignore_ascii_case(hex))
+            };
+            if import.checksums.iter().any(differs) && !stored.file.may_change(&self.settings) {
+                let mend = self.mend(&stored.file.package);
+                return Err(Error::conflict(format!("the upstream has sent other content for it; {mend}")));
+            }
             return Ok(ImportState::Present);
         }
         if self.settings.frozen {
@@ -72,7 +81,15 @@ impl Remote {
         };
         let part = self.fetched_part(&file.package)?;
         let Some(digest) = import.content else { return Ok(ImportState::NeedsContent { part }) };
-        let verified = self.verify(file, self.pushed(&part, &digest).await?).await?;
+        let mend = self.mend(&file.package);
+        let verified = match self.verify(file, self.pushed(&part, &digest).await?).await {
+            Err(error) if error.status() == 502 => {
+                return Err(Error::conflict(format!(
+                    "{error}. If the upstream now lists other content, {mend}"
+                )));
+            }
+            verified => verified?,
+        };
         if verified.listing.is_some() {
             return Ok(ImportState::Derived);
         }
@@ -83,6 +100,13 @@ impl Remote {
         // The upstream may just have said that it lacks the file.
         self.outdate_answers();
         Ok(ImportState::Stored)
+    }
+
+    fn mend(&self, package: &str) -> String {
+        let repository = self.repository.as_str().trim_start_matches("artifacts/");
+        format!(
+            "run `gossamer package purge {repository} {package}`, and import again before a client asks for it"
+        )
     }
 
     fn needs(&self, need: Need) -> Result<ImportState> {
@@ -174,11 +198,7 @@ impl Remote {
         index: UpstreamIndex,
         before: Option<Digest>,
     ) -> Result<()> {
-        self.store_index(name, index, before).await?;
-        if self.stored_index(name).await? == before {
-            return Err(Error::new(503, format!("the index {} could not be stored; try again", name.name)));
-        }
-        Ok(())
+        self.try_to_store_index(name, index, before).await?.1
     }
 
     async fn supplied(&self, import: &FetchedImport) -> Result<Exchange> {

@@ -179,9 +179,19 @@ impl Remote {
     pub(super) async fn store_index(
         &self,
         name: &IndexName,
-        mut index: UpstreamIndex,
+        index: UpstreamIndex,
         stored: Option<Digest>,
     ) -> Result<Digest> {
+        Ok(self.try_to_store_index(name, index, stored).await?.0)
+    }
+
+    /// The same, with what the registry has said.
+    pub(super) async fn try_to_store_index(
+        &self,
+        name: &IndexName,
+        mut index: UpstreamIndex,
+        stored: Option<Digest>,
+    ) -> Result<(Digest, Result<()>)> {
         let scratch = Arc::clone(&self.host.scratch);
         let packing = blocking(move || {
             index.dates_files = true;
@@ -203,12 +213,13 @@ impl Remote {
             Ok((digest, content))
         });
         let (digest, content) = packing.await?;
+        let mut result = Ok(());
         if stored != Some(digest) && !self.settings.frozen {
-            let result = self.put_record(File::new(name.record(), &name.package, ""), content).await;
+            result = self.put_record(File::new(name.record(), &name.package, ""), content).await;
             self.record(Topic::Storage, &name.name, result.as_ref().err());
         }
         self.set_latest(name, digest);
-        Ok(digest)
+        Ok((digest, result))
     }
 
     pub(super) async fn packed(&self, digest: Digest) -> Result<Arc<Packed>> {

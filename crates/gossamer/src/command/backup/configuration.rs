@@ -22,8 +22,9 @@ const FILES_MAX: usize = 10_000;
 const BYTES_MAX: u64 = 64 << 20;
 const DEPTH_MAX: usize = 16;
 
-/// The variables that name files with keys or logins.
-const VARIABLE_ENDS: [&str; 2] = ["_SIGNING_KEY", "_NETRC"];
+/// The variables that name files with keys, logins or authorities.
+const VARIABLE_ENDS: [&str; 4] = ["_SIGNING_KEY", "_NETRC", "_EGRESS_CERTS", AUTHORITIES];
+const AUTHORITIES: &str = "SSL_CERT_FILE";
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Configuration {
@@ -32,7 +33,6 @@ pub(super) struct Configuration {
     /// By their absolute paths.
     files: BTreeMap<PathBuf, File>,
     /// A sentence for each file that should be there.
-    #[serde(skip)]
     pub(super) unreadable: Vec<String>,
 }
 
@@ -52,7 +52,8 @@ impl Configuration {
         let mut all = Self { core: core.clone(), ..Self::default() };
         let mut paths = BTreeSet::from([core]);
         paths.extend(settings.files_outside_data());
-        paths.extend(named_by(std::env::vars_os().filter_map(as_text), Path::new("")));
+        let own = std::env::vars_os().filter_map(as_text).filter(|(name, _)| name != AUTHORITIES);
+        paths.extend(named_by(own, Path::new("")));
         for file in all.children(&directory) {
             if has_extension(&file, "env") && file.is_file() {
                 paths.extend(all.of_environment(file, &directory));
@@ -179,8 +180,10 @@ impl Configuration {
 }
 
 fn named_by(variables: impl IntoIterator<Item = (String, String)>, directory: &Path) -> Vec<PathBuf> {
-    let names_file =
-        |name: &str| name.starts_with("GOSSAMER_") && VARIABLE_ENDS.iter().any(|end| name.ends_with(end));
+    let names_file = |name: &str| {
+        name == AUTHORITIES
+            || (name.starts_with("GOSSAMER_") && VARIABLE_ENDS.iter().any(|end| name.ends_with(end)))
+    };
     let named = variables.into_iter().filter(|(name, value)| names_file(name) && !value.is_empty());
     named.map(|(_, value)| directory.join(value)).collect()
 }

@@ -1,10 +1,13 @@
 //! `gossamer restore`: brings a whole registry back, with its configuration if the snapshot has that.
 
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::Settings;
-use gossamer_server::backup::{Attachments, ENCRYPTED, Error, RestoreReport, Scope, Target};
+use gossamer_server::backup::{
+    Attachments, ENCRYPTED, Error, ProgressCallback, RestoreReport, Scope, Snapshot, Target,
+};
 use serde::Serialize;
 
 use super::configuration::PutBack;
@@ -21,6 +24,12 @@ struct Report {
     configuration: Option<PutBack>,
     #[serde(skip)]
     identity: SavedIdentity,
+}
+
+struct Refused {
+    error: anyhow::Error,
+    /// What was written, if the place has turned out to have another registry.
+    foreign: Option<Box<PutBack>>,
 }
 
 /// What the snapshot has of the core's own files.
@@ -53,17 +62,10 @@ pub(in crate::command) async fn restore(
         // A mistake in the file is named before the catalog is fetched.
         config.exists().then(|| Settings::read(&config)).transpose()?;
         let snapshot = target.open(snapshot)?;
-        let mut files = snapshot.attachments()?;
-        let configuration = decrypt(&mut files, age_key.as_deref(), &config)?;
-        let settings = Settings::read(&config)?;
-        let private = settings.private_paths();
-        let identity = SavedIdentity::of(&files);
-        let restore = settings.restore_with(snapshot, files, scope, progress);
-        private.record(settings.data());
-        if matches!(restore, Err(Error::OtherMesh { .. } | Error::OtherCore(_) | Error::Occupied)) {
-            configuration.iter().for_each(PutBack::take_back);
+        match age_key.as_deref() {
+            Some(key) if !config.exists() => restore_with_config(snapshot, &config, key, (scope, progress)),
+            key => restore_to(snapshot, &config, key, (scope, progress)).map_err(Refused::take_back),
         }
-        Ok(Report { restore: restore?, configuration, identity })
     });
     let report = report.await.context("the restore did not finish")?;
     if report.configuration.is_some() {
@@ -77,7 +79,70 @@ pub(in crate::command) async fn restore(
         Output::Text => print_text(&report, &path),
     }
     let damaged = report.restore.registry.map_or(0, |registry| registry.damaged.len());
-    unless_damaged(damaged, "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)
+    unless_damaged(damaged, "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)?;
+    let left_out = report.configuration.map_or(0, |it| it.left_out.len());
+    unless_damaged(left_out, "the snapshot lacks files of the configuration", "Put them back from elsewhere.")
+}
+
+/// The configuration gets its name last, so that no core starts with it on an empty registry if this is killed. After
+/// an error it gets it too, since it may name a database that must be changed.
+fn restore_with_config(
+    snapshot: Snapshot,
+    config: &Path,
+    key: &Path,
+    how: (Scope, ProgressCallback),
+) -> anyhow::Result<Report> {
+    ensure!(
+        config.extension().is_some_and(|it| it == "toml"),
+        "--config names a file, such as {}",
+        config.join("core.toml").display()
+    );
+    let unfinished = std::path::absolute(config.with_extension("unfinished.toml"))?;
+    let restored = restore_to(snapshot, &unfinished, Some(key), how);
+    if unfinished.exists() {
+        fs::rename(&unfinished, config).with_context(|| format!("cannot write {}", config.display()))?;
+    }
+    let mut report = restored.map_err(|refused| refused.error)?;
+    for file in report.configuration.iter_mut().flat_map(|it| &mut it.written).filter(|it| **it == unfinished)
+    {
+        *file = std::path::absolute(config)?;
+    }
+    Ok(report)
+}
+
+fn restore_to(
+    snapshot: Snapshot,
+    config: &Path,
+    key: Option<&Path>,
+    (scope, progress): (Scope, ProgressCallback),
+) -> Result<Report, Refused> {
+    let mut files = snapshot.attachments().map_err(anyhow::Error::new)?;
+    let configuration = decrypt(&mut files, key, config)?;
+    let settings = Settings::read(config).map_err(anyhow::Error::new)?;
+    let private = settings.private_paths();
+    let identity = SavedIdentity::of(&files);
+    let restore = settings.restore_with(snapshot, files, scope, progress);
+    private.record(settings.data());
+    match restore {
+        Ok(restore) => Ok(Report { restore, configuration, identity }),
+        Err(error) => {
+            let is_foreign = matches!(error, Error::OtherMesh { .. } | Error::OtherCore(_) | Error::Occupied);
+            Err(Refused { error: error.into(), foreign: configuration.filter(|_| is_foreign).map(Box::new) })
+        }
+    }
+}
+
+impl Refused {
+    fn take_back(self) -> anyhow::Error {
+        self.foreign.iter().for_each(|files| files.take_back());
+        self.error
+    }
+}
+
+impl From<anyhow::Error> for Refused {
+    fn from(error: anyhow::Error) -> Self {
+        Self { error, foreign: None }
+    }
 }
 
 impl SavedIdentity {
@@ -136,6 +201,9 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
     for file in configuration.iter().flat_map(|it| &it.written) {
         println!("Put back {}.", file.display());
     }
+    for reason in configuration.iter().flat_map(|it| &it.left_out) {
+        println!("The backup has left a file out: {reason}");
+    }
     for file in &restore.missing {
         println!("The configuration names {}, which is not in the backup: put it back.", file.display());
     }
@@ -145,8 +213,8 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
     if restore.lacks_root_key {
         println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
     }
-    match config.parent().filter(|directory| configuration.is_some() && directory.join("agent.toml").exists())
-    {
+    let is_for_serve = configuration.is_some() && config.ends_with("core.toml");
+    match config.parent().filter(|directory| is_for_serve && directory.join("agent.toml").exists()) {
         Some(directory) => println!(
             "Start it with `gossamer serve {}`, or its units.",
             Path::new(".").join(directory).display()

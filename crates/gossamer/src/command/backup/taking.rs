@@ -60,7 +60,7 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
     unless_damaged(
         report.unreadable.len(),
         "the snapshot lacks files of the configuration",
-        "No snapshot was removed. Run the command as a user who can read them.",
+        "Run the command as a user who can read them.",
     )?;
     ensure!(
         !report.backup.identity_is_outdated,

@@ -2,9 +2,10 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use gossamer_identity::{read_self_signed, renew_self_signed};
 use gossamer_server::ConfigFile;
 use serde_json::json;
@@ -14,6 +15,7 @@ use super::layout::Layout;
 use super::{FirstUser, NAMES, Reach, Setup, plugins};
 use crate::bundled::{self, Bundled};
 use crate::cli::Output;
+use crate::command::serve;
 use crate::exit::{Class, Failure};
 use crate::print;
 
@@ -32,18 +34,22 @@ pub(in crate::command) struct Prepared {
     pub(in crate::command) host: Option<String>,
     /// The core writes it. It exists until the password has been shown.
     password_file: PathBuf,
+    _lock: Option<File>,
 }
 
 pub(in crate::command) async fn prepare(directory: &Path, given: Vec<String>) -> anyhow::Result<Prepared> {
     let hosts = hosts(given);
     hosts.iter().try_for_each(|host| super::url(host, PORT).map(drop))?;
+    if let Some(host) = hosts.iter().find(|host| host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())) {
+        bail!(
+            "no client reaches it at {host}: give the name or address that they use. It listens on every interface anyway"
+        );
+    }
     let directory = std::path::absolute(directory).context("cannot find the directory")?;
     let layout = Layout::choose(&directory, false)?;
     let unwritable = |error| unwritable(&directory, error);
     layout.create().map_err(unwritable)?;
-    // Two containers may start on one volume.
-    let lock = File::open(&directory).map_err(unwritable)?;
-    lock.lock().map_err(unwritable)?;
+    let lock = serve::lock(&directory)?;
     let config = directory.join("core.toml");
     if config.exists() {
         renew_certificate(&config, &hosts)?;
@@ -53,7 +59,11 @@ pub(in crate::command) async fn prepare(directory: &Path, given: Vec<String>) ->
         set_up(&layout, &hosts).await?;
     }
     remove(&directory.join(UNFINISHED)).map_err(unwritable)?;
-    Ok(Prepared { host: reachable_host(&config, hosts)?, password_file: layout.first_password() })
+    Ok(Prepared {
+        host: reachable_host(&config, hosts)?,
+        password_file: layout.first_password(),
+        _lock: lock,
+    })
 }
 
 fn reachable_host(config: &Path, hosts: Vec<String>) -> anyhow::Result<Option<String>> {
@@ -92,7 +102,9 @@ async fn set_up(layout: &Layout, hosts: &[String]) -> anyhow::Result<()> {
         fs::write(directory.join(UNFINISHED), "").map_err(unwritable)?;
     }
     let first_user = FirstUser::Temporary;
-    let core = super::core(layout, MESH, &first_user, PORT, &Reach::of(hosts, PORT).await);
+    // The hosts are for clients, and may change or not resolve here.
+    let reach = Reach::of(&[LOCALHOST.to_owned()], PORT).await;
+    let core = super::core(layout, MESH, &first_user, PORT, &reach);
     let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
     let setup = Setup { core, config, first_user, hosts, plugins: &formats, is_dedicated: true };
     super::write(layout, setup).await
@@ -121,8 +133,7 @@ fn renew_certificate(config: &Path, hosts: &[String]) -> anyhow::Result<()> {
     let Some((certificate, key)) = tls.certificate.zip(tls.key) else { return Ok(()) };
     let Ok((named, end)) = read_self_signed(&certificate, &key) else { return Ok(()) };
     let is_same = |one: &String, other: &String| {
-        one.eq_ignore_ascii_case(other)
-            || one.parse::<std::net::IpAddr>().is_ok_and(|ip| other.parse() == Ok(ip))
+        one.eq_ignore_ascii_case(other) || one.parse::<IpAddr>().is_ok_and(|ip| other.parse() == Ok(ip))
     };
     let has_all = hosts.iter().all(|host| named.iter().any(|name| is_same(name, host)));
     if has_all && OffsetDateTime::now_utc() < end {

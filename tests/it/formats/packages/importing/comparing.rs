@@ -128,3 +128,55 @@ fn clients_install_what_only_the_old_proxies_still_had() {
     world.sh("gossamer block add npm gone@1.0.0 --repo npm/npm --reason bad");
     assert_eq!(world.status("", "/artifacts/npm/all/gone/-/gone-1.0.0.tgz"), "403");
 }
+
+#[test]
+fn other_content_a_parked_domain_and_a_member_that_was_left_out_are_named_with_their_mends() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    artifact(&world, "www/maven", "plain", &["1.0"]);
+    artifact(&world, "old/central", "plain", &["1.0"]);
+    world.write("old/central/org/example/plain/1.0/plain-1.0.jar", zip(&[("a", b"earlier")]));
+    artifact(&world, "www/vendor", "sdk", &["1.0"]);
+    artifact(&world, "old/vendor", "sdk", &["1.0"]);
+    world.write("www/parked/org/example/gossamer-absent/maven-metadata.xml", "<html>For sale</html>");
+    world.sh("touch www/maven/index.html www/vendor/index.html www/parked/index.html; mkdir old/parked");
+    let mirror =
+        |name: &str, path: &str| proxy(name, "maven2", &format!("https://mirror.example.org/{path}/"));
+    let repositories = [
+        mirror("central", "maven"),
+        mirror("vendor", "vendor"),
+        mirror("parked", "parked"),
+        group("public", "maven2", &["central", "vendor"]),
+    ];
+    let world = with_nexus(world, &repositories, &["maven"]);
+    world.refuses("import parked", "repo set maven/parked --offline");
+
+    world.sh("import public --exclude vendor");
+    let include = "gossamer repo set maven/public --include maven/vendor";
+    world.refuses("import public", include);
+    world.sh(&format!("{include}; import public"));
+
+    let path = "org/example/plain/1.0/plain-1.0.jar";
+    let download = format!("curl -fsS -u ada:$TOKEN {URL}/artifacts/maven/public/{path}");
+    world.sh(&format!("{download} | cmp - www/maven/{path}"));
+    let purge = "gossamer package purge maven/central org.example:plain";
+    world.refuses("import public --with-caches", purge);
+    world.sh(&format!("{purge}; import public --with-caches; {download} | cmp - old/central/{path}"));
+}
+
+#[test]
+fn a_proxy_in_no_group_is_compared_and_a_version_that_only_a_url_finds_is_named() {
+    let Some(world) = World::new(&["nginx"]).and_then(npm::with_clients) else { return };
+    npm::mirror(&world, "pad");
+    world.sh(&format!(
+        "mkdir -p old/npm/pad/-; mv www/pad-1.0.0.tgz old/npm/pad/-; touch www/npm/index.html
+        sed 's|https://mirror.example.org/|{SOURCE}/repository/npm/pad/-/|g' www/npm/pad >old/npm/pad/.index
+        jq 'del(.versions[\"1.0.0\"])' www/npm/pad >shorter; mv shorter www/npm/pad"
+    ));
+    let world = with_nexus(world, &[proxy("npm", "npm", "https://mirror.example.org/npm/")], &["npm"]);
+    world.refuses("import", "npm/npm does not list pad 1.0.0");
+    let relist = "gossamer repo set npm/npm --relist pad@1.0.0";
+    let said = world.sh("import --with-caches");
+    assert!(said.contains(relist), "{said}");
+    assert!(!world.sh(&format!("{relist}; import")).contains("--relist"));
+    assert!(world.get("/artifacts/npm/npm/pad").contains("pad-1.0.0.tgz"));
+}

@@ -18,17 +18,20 @@ pub(in crate::command::backup) struct PutBack {
     pub(in crate::command::backup) written: Vec<PathBuf>,
     /// They exist with other content.
     pub(in crate::command::backup) kept: Vec<PathBuf>,
+    /// Why the backup could not read each of the others.
+    pub(in crate::command::backup) left_out: Vec<String>,
     /// The directories that were made for them, each after its parent.
     #[serde(skip)]
     created: Vec<PathBuf>,
 }
 
 impl Configuration {
-    /// Writes the files that are missing. What was in the directory of the core's configuration goes to that of `config`.
+    /// Writes the files that are missing. What was in the directory of the core's configuration goes to that of `config`,
+    /// and that file itself to `config`.
     pub(in crate::command::backup) fn put_back(self, config: &Path) -> anyhow::Result<PutBack> {
         let config = std::path::absolute(config)?;
         let [old, new] = [&self.core, &config].map(|file| file.parent().unwrap_or(file));
-        let mut done = PutBack::default();
+        let mut done = PutBack { left_out: self.unreadable, ..PutBack::default() };
         for (path, mut file) in self.files {
             file.content.0 = with_program(with_directory(file.content.0, old, new));
             let path = match path.strip_prefix(old) {
@@ -82,6 +85,10 @@ fn with_directory(content: Vec<u8>, old: &Path, new: &Path) -> Vec<u8> {
     ["\"", "'", "="].into_iter().fold(text.to_owned(), moved).into_bytes()
 }
 
+fn is_program(path: &Path) -> bool {
+    path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok()
+}
+
 /// The manifest of a bundled plugin names the program that has written it. If that is not here, this one takes its place.
 fn with_program(content: Vec<u8>) -> Vec<u8> {
     let replaced = || {
@@ -91,7 +98,7 @@ fn with_program(content: Vec<u8>) -> Vec<u8> {
             return None;
         };
         let path = Path::new(program.as_str()?);
-        if first != "plugin" || second != "run" || path.is_relative() || path.exists() {
+        if first != "plugin" || second != "run" || path.is_relative() || is_program(path) {
             return None;
         }
         let this = serde_json::to_string(&std::env::current_exe().ok()?).ok()?;

@@ -36,7 +36,11 @@ impl Uploader<'_> {
             let target = self.api.filling_caches();
             return self.copier(&target)?.cached(image.as_str(), &reference.to_string()).await;
         }
-        let mut import = FetchedImport { published: asset.published, ..call_for(&located) };
+        let mut import = FetchedImport {
+            published: asset.published,
+            checksums: asset.checksums.clone(),
+            ..call_for(&located)
+        };
         for _ in 0..CALLS_MAX {
             match call(self.api, self.repository, &import).await? {
                 ImportState::Stored => return Ok(Outcome::Copied),

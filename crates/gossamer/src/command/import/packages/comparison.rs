@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use super::outcome::Tally;
 use super::plan::{Format, Repository, Role};
 use super::{Importer, Inventories, settings};
+use indexes::{Indexes, Side};
 
 /// Of the files of a proxy, which a server lists at 100 a request.
 const LISTED_MAX: u64 = 50_000;
@@ -31,8 +32,13 @@ pub(super) async fn run(
     let mut dead = Vec::new();
     let proxies = plan.iter().filter(|it| it.is_proxy() && !tally.has_failed(it));
     for proxy in proxies.collect::<Vec<_>>() {
-        let untried = |error| Trial { failure: Some(format!("{error:#}")), status: None };
-        let trial = try_upstream(importer, proxy).await.unwrap_or_else(untried);
+        let trial = match try_upstream(importer, proxy).await {
+            Ok(trial) => trial,
+            Err(error) => {
+                lines.push(format!("the upstream of {} is not tried: {error:#}", proxy.target()));
+                continue;
+            }
+        };
         let Some(failure) = trial.failure else { continue };
         // So do servers that only refuse to list their content. The comparison of a group reads from it.
         if trial.status == Some(StatusCode::FORBIDDEN.as_u16()) {
@@ -42,7 +48,19 @@ pub(super) async fn run(
             dead.push(proxy.source_name.as_str());
         }
     }
-    let groups = plan.iter().filter(|it| matches!(it.role, Role::Group { .. }) && !tally.has_failed(it));
+    let is_group = |it: &&Repository| matches!(it.role, Role::Group { .. });
+    let members: Vec<_> = plan.iter().filter(is_group).flat_map(|group| group.leaves(plan)).collect();
+    // Builds ask it directly, so it counts as a group of one.
+    let is_lone_proxy = |it: &&Repository| {
+        let name = it.source_name.as_str();
+        let has_indexes =
+            it.format.is_some_and(|format| format == Format::Images || format.absent().is_some());
+        it.is_proxy()
+            && has_indexes
+            && !dead.contains(&name)
+            && members.iter().all(|it| it.source_name != name)
+    };
+    let groups = plan.iter().filter(|it| (is_group(it) || is_lone_proxy(it)) && !tally.has_failed(it));
     for group in groups.collect::<Vec<_>>() {
         let members = group.leaves(plan);
         for proxy in members.iter().filter(|it| it.is_proxy() && it.check().is_ok()) {
@@ -96,6 +114,13 @@ fn of_upstream(proxy: &Repository, failure: &str) -> String {
     )
 }
 
+/// Only after a miss does a group go on to its next member. A parked domain has a page for every path.
+async fn ask_for_absent(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<()> {
+    let Some(file) = proxy.format.and_then(Format::absent) else { return Ok(()) };
+    let listed = Indexes::new(importer).read(Side::Here, proxy, &file).await;
+    listed.map(drop).context("it does not say that it lacks a package")
+}
+
 /// One that is not set here yet is tried from this machine.
 async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<Trial> {
     let Importer { api, source, .. } = importer;
@@ -107,8 +132,12 @@ async fn try_upstream(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Re
         let call = json!({ "repository": settings::long_name(api, proxy) });
         let answer =
             api.call::<TriedUpstream>(api.request(Method::POST, "/api/v1/try-upstream").json(&call)).await;
-        let tried = answer.context("it could not be tried")?.typed;
-        return Ok(Trial { failure: tried.failure, status: tried.status });
+        let TriedUpstream { failure, status, .. } = answer?.typed;
+        let is_reached = failure.is_none() || status == Some(StatusCode::FORBIDDEN.as_u16());
+        if is_reached && let Err(error) = ask_for_absent(importer, proxy).await {
+            return Ok(Trial { failure: Some(format!("{error:#}")), status: None });
+        }
+        return Ok(Trial { failure, status });
     }
     let (Role::Proxy { upstream }, false) = (&proxy.role, proxy.is_offline) else {
         return Ok(Trial::default());

@@ -97,7 +97,7 @@ fn repository(source: &Source, entry: &Value, settings: &Value) -> anyhow::Resul
     let ports = ["/docker/httpPort", "/docker/httpsPort"]
         .map(|pointer| Some(format!(":{}", setting(pointer)?.as_u64()?)));
     let subdomain = word("/docker/subdomain").filter(|it| !it.is_empty());
-    let subdomain = subdomain.map(|it| format!("{it}.{}", source.base.domain().unwrap_or("?")));
+    let subdomain = subdomain.map(|it| format!("{it}.{}", source.base.domain().unwrap_or("<its host name>")));
     for connector in ports.into_iter().chain([subdomain]).flatten() {
         match connector.parse() {
             Ok(host) => repository.hosts.push(host),

@@ -193,7 +193,7 @@ impl Uploader<'_> {
             .await?;
         ensure!(
             packument.fetched.get(asset.name()).is_none(),
-            "it is from an upstream of Verdaccio: name the directories of your own packages"
+            "it is from an upstream of Verdaccio: name only the directories of your own packages, and --exclude such tarballs in them"
         );
         let object = packument.versions.get(&version.version).unwrap_or(&Value::Null);
         ensure!(

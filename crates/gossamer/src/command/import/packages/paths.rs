@@ -77,7 +77,8 @@ impl Format {
             Self::Npm => first == "-" || name.ends_with(".json") || (is_index(path) && !path.contains("/-/")),
             Self::Nuget => ends(&[".json", ".nuspec"]),
             Self::Pypi => {
-                first == "simple" && path.matches('/').count() <= 1 || ends(&[".html", ".json", ".metadata"])
+                let is_page = first == "simple" && path.trim_end_matches('/').matches('/').count() <= 1;
+                is_page || ends(&[".html", ".json", ".metadata"])
             }
             Self::Yum => {
                 path.split('/').any(|segment| segment == "repodata")
@@ -136,6 +137,21 @@ impl Format {
             version,
             index,
             is_found_by_path,
+        })
+    }
+
+    /// A file of a package that nobody has, if the format has an index for it.
+    pub(super) fn absent(self) -> Option<Located> {
+        self.locate(match self {
+            Self::Cargo => "crates/gossamer-absent/1.0.0/download",
+            Self::Gems => "gems/gossamer-absent-1.0.gem",
+            Self::Go => "example.org/gossamer-absent/@v/v1.0.0.zip",
+            Self::Helm => "gossamer-absent-1.0.0.tgz",
+            Self::Maven => "org/example/gossamer-absent/1.0/gossamer-absent-1.0.jar",
+            Self::Npm => "gossamer-absent/-/gossamer-absent-1.0.0.tgz",
+            Self::Nuget => "gossamer-absent/1.0.0",
+            Self::Pypi => "gossamer_absent-1.0.tar.gz",
+            Self::Apt | Self::Files | Self::Images | Self::Yum => return None,
         })
     }
 
@@ -228,7 +244,7 @@ mod tests {
             (Format::Npm, &["p", "@s/p", "p/package.json", "-/all"], &[".hidden/p-1.0.0.tgz", "p/-/p.zip"]),
             (
                 Format::Pypi,
-                &["simple/p", "simple", "p/p-1.0.tar.gz.metadata"],
+                &["simple/p", "simple/p/", "simple", "p/p-1.0.tar.gz.metadata"],
                 &["simple/p-1.0.tar.gz", "p/1.0/odd"],
             ),
             (
@@ -248,6 +264,14 @@ mod tests {
         for (format, skipped, uploaded) in cases {
             skipped.iter().for_each(|path| assert!(format.derives(path), "{format:?} {path}"));
             uploaded.iter().for_each(|path| assert!(!format.derives(path), "{format:?} {path}"));
+        }
+    }
+
+    #[test]
+    fn each_format_with_groups_has_a_package_to_ask_a_proxy_for() {
+        use Format::{Cargo, Gems, Go, Helm, Maven, Npm, Nuget, Pypi};
+        for format in [Cargo, Gems, Go, Helm, Maven, Npm, Nuget, Pypi] {
+            assert!(format.absent().is_some_and(|file| file.index.is_some()), "{format:?}");
         }
     }
 

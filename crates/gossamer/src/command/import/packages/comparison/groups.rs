@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::super::outcome::Tally;
 use super::super::paths::Located;
-use super::super::plan::{Format, Repository};
+use super::super::plan::{Format, Repository, Role};
 use super::super::{Importer, Inventories, caches, settings};
 use super::indexes::{Indexes, Listed, Side};
 use crate::command::answer::items;
@@ -53,6 +53,7 @@ enum Subject<'a> {
 #[derive(Default)]
 struct Verdict<'a> {
     differences: Vec<String>,
+    warning: Option<String>,
     /// The package, if an upstream has it too.
     public: Option<Package<'a>>,
 }
@@ -63,6 +64,10 @@ struct Asking<'a> {
     indexes: Indexes<'a>,
     /// False in a dry run before the first import.
     is_here: bool,
+    /// Of a proxy in no group: whether it fails for what it has not stored.
+    is_offline: bool,
+    /// As `repo set --include` takes them.
+    includes: Vec<String>,
     reserved: Vec<String>,
     assigned: Vec<Selection>,
     /// The source's repositories that have failed, with the reason. They are not asked again.
@@ -73,11 +78,16 @@ impl<'a> Comparison<'a> {
     /// Returns what differs, each with its mend.
     pub(super) async fn run(&'a self, tally: &mut Tally) -> anyhow::Result<Vec<String>> {
         let stored = settings::stored(self.importer.api, self.group).await?;
+        let texts =
+            |key| items(&stored, key).filter_map(Value::as_str).map(str::to_owned).collect::<Vec<_>>();
+        let is_lone_proxy = self.group.is_proxy() && stored.get("upstream").is_some_and(Value::is_string);
         let asking = Asking {
             comparison: self,
             indexes: Indexes::new(self.importer),
-            is_here: items(&stored, "includes").next().is_some(),
-            reserved: items(&stored, "reserved").filter_map(Value::as_str).map(str::to_owned).collect(),
+            is_here: is_lone_proxy || items(&stored, "includes").next().is_some(),
+            is_offline: is_lone_proxy && stored.get("offline") == Some(&Value::Bool(true)),
+            includes: texts("includes"),
+            reserved: texts("reserved"),
             assigned: items(&stored, "assigned").filter_map(|it| Selection::deserialize(it).ok()).collect(),
             failing: RefCell::default(),
         };
@@ -100,6 +110,7 @@ impl<'a> Comparison<'a> {
                 }
             };
             differences.extend(verdict.differences);
+            tally.warnings.extend(verdict.warning);
             if let Some(Package { file, publishers, .. }) = verdict.public {
                 for publisher in publishers {
                     tally.public.entry(publisher.target()).or_default().insert(file.package.clone());
@@ -173,10 +184,7 @@ impl<'a> Asking<'a> {
     async fn judge(&self, subject: Subject<'a>) -> anyhow::Result<Verdict<'a>> {
         match subject {
             Subject::Own(package) => self.judge_own(package).await,
-            Subject::Fetched(proxy, file) => {
-                let differences = self.judge_fetched(proxy, &file).await?.into_iter().collect();
-                Ok(Verdict { differences, public: None })
-            }
+            Subject::Fetched(proxy, file) => self.judge_fetched(proxy, &file).await,
         }
     }
 
@@ -205,7 +213,13 @@ impl<'a> Asking<'a> {
             public.extend(self.there(proxy, file).await);
         }
         let is_public = !public.versions.is_empty() || !package.fetched.is_empty();
-        let mut hidden = self.there(group, file).await.versions;
+        let before = self.there(group, file).await;
+        if let Some(versions) = shown(served.changed_from(&before).iter()) {
+            verdict.differences.push(format!(
+                "{target} serves your {name} {versions}, where the source's group served other content. To serve that again, run `gossamer package delete --forget` on yours, and --exclude it from the import. To keep yours, confirm with `gossamer repo set {target} --reserve {name}`"
+            ));
+        }
+        let mut hidden = before.versions;
         hidden.extend(public.versions);
         let used = package.fetched.iter().filter(|it| !served.has(it) && !own.has(it));
         hidden.extend(used.map(|it| it.version.clone()));
@@ -244,34 +258,51 @@ impl<'a> Asking<'a> {
         ))
     }
 
-    async fn judge_fetched(&self, proxy: &Repository, file: &Located) -> anyhow::Result<Option<String>> {
+    async fn judge_fetched(&self, proxy: &Repository, file: &Located) -> anyhow::Result<Verdict<'a>> {
         let Comparison { importer, group, .. } = self.comparison;
-        if !self.is_here
-            || is_reserved(&self.reserved, &file.package)
-            || self.here(group, file).await?.has(file)
-        {
-            return Ok(None);
+        let mut verdict = Verdict::default();
+        if !self.is_here || is_reserved(&self.reserved, &file.package) {
+            return Ok(verdict);
         }
-        let (Located { package, version, .. }, target) = (file, group.target());
+        let served = self.here(group, file).await;
+        let served = if self.is_offline { served.unwrap_or_default() } else { served? };
+        if served.has(file) {
+            return Ok(verdict);
+        }
+        let (Located { package, version, .. }, target, member) = (file, group.target(), proxy.target());
         let lacks = format!(
             "{target} does not list {package} {version}, which builds have got from {}",
             proxy.source_name
         );
-        if self.here(proxy, file).await.is_ok_and(|listed| listed.has(file)) {
+        if self.has_left_out(proxy) {
+            let mend = format!("gossamer repo set {target} --include {member}");
+            verdict.differences.push(format!("{lacks}. It does not include that: run `{mend}`"));
+        } else if self.here(proxy, file).await.is_ok_and(|listed| listed.has(file)) {
             let mend = match group.format {
-                Some(Format::Images) => format!("--assign {}={package}", proxy.target()),
+                Some(Format::Images) => format!("--assign {member}={package}"),
                 _ => format!("--merge {package}"),
             };
-            return Ok(Some(format!(
-                "{lacks}. Another member has the name: run `gossamer repo set {target} {mend}`"
-            )));
-        }
+            let mend = format!("gossamer repo set {target} {mend}");
+            verdict.differences.push(format!("{lacks}. Another member has the name: run `{mend}`"));
+        } else if caches::is_fetched(importer.api, proxy, file).await? {
+            let needs_index = !file.is_found_by_path && group.format != Some(Format::Images);
+            verdict.warning = needs_index.then(|| format!(
+                "{lacks}. It is stored, but only a lock file with its URL finds it. If the upstream has not withdrawn it for a reason, run `gossamer repo set {member} --relist {package}@{version}`"
+            ));
         // Old artifacts are often in no index.
-        let is_unlisted = file.is_found_by_path && !self.there(proxy, file).await.has(file);
-        if is_unlisted || caches::is_fetched(importer.api, proxy, file).await? {
-            return Ok(None);
+        } else if !file.is_found_by_path || self.there(proxy, file).await.has(file) {
+            verdict
+                .differences
+                .push(format!("{lacks}. Its upstream does not offer it: import again with --with-caches"));
         }
-        Ok(Some(format!("{lacks}. Its upstream does not offer it: import again with --with-caches")))
+        Ok(verdict)
+    }
+
+    /// Whether the group here lacks a member that it has at the source, as after an import that has excluded it.
+    fn has_left_out(&self, proxy: &Repository) -> bool {
+        let Role::Group { members, .. } = &self.comparison.group.role else { return false };
+        let is_proxy = |inclusion: &String| inclusion.split('=').next() == Some(&proxy.target());
+        members.contains(&proxy.source_name) && !self.includes.iter().any(is_proxy)
     }
 
     async fn here(&self, repository: &Repository, file: &Located) -> anyhow::Result<Listed> {

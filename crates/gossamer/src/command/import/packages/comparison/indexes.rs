@@ -1,6 +1,6 @@
 //! Reads which versions a repository lists of a package, at the source or here, with the parser of its format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use anyhow::{Context as _, bail, ensure};
@@ -29,7 +29,8 @@ pub(super) enum Side {
 #[derive(Default)]
 pub(super) struct Listed {
     pub(super) versions: BTreeSet<String>,
-    names: BTreeSet<String>,
+    /// By their names.
+    files: BTreeMap<String, File>,
 }
 
 pub(super) struct Indexes<'a> {
@@ -40,12 +41,21 @@ pub(super) struct Indexes<'a> {
 
 impl Listed {
     pub(super) fn has(&self, file: &Located) -> bool {
-        self.names.contains(&file.name) || self.versions.contains(&file.version)
+        self.files.contains_key(&file.name) || self.versions.contains(&file.version)
     }
 
     pub(super) fn extend(&mut self, other: Self) {
         self.versions.extend(other.versions);
-        self.names.extend(other.names);
+        self.files.extend(other.files);
+    }
+
+    /// The versions that both have with different checksums.
+    pub(super) fn changed_from(&self, other: &Self) -> BTreeSet<String> {
+        let differs = |file: &&File| {
+            let theirs = other.files.get(&file.name).into_iter().flat_map(|it| &it.checksums);
+            theirs.filter_map(|(algorithm, hex)| Some(file.checksums.get(algorithm)? != hex)).any(|it| it)
+        };
+        self.files.values().filter(differs).map(|file| file.version.clone()).collect()
     }
 }
 
@@ -69,9 +79,9 @@ impl<'a> Indexes<'a> {
         };
         let is_version =
             |it: &&File| it.package == file.package && !it.version.is_empty() && it.kind != Kind::Pointer;
-        let (names, versions) =
-            all.iter().filter(is_version).map(|it| (it.name.clone(), it.version.clone())).unzip();
-        Ok(Listed { versions, names })
+        let entry = |it: &File| ((it.name.clone(), it.clone()), it.version.clone());
+        let (files, versions) = all.iter().filter(is_version).map(entry).unzip();
+        Ok(Listed { versions, files })
     }
 
     async fn parse(
