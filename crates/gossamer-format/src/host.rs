@@ -26,6 +26,7 @@ mod publish;
 mod readme;
 mod reinspect;
 mod requests;
+mod reusable;
 mod row;
 mod scratch;
 mod settings;

@@ -18,6 +18,8 @@ pub mod check;
 mod commit;
 mod list;
 #[doc(hidden)]
+pub mod reusable;
+#[doc(hidden)]
 pub mod supplied;
 #[doc(hidden)]
 pub mod survey;

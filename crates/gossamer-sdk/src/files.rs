@@ -37,8 +37,6 @@ use crate::{
 /// [`commit_files`](crate::RegistryClient::commit_files).
 pub mod calls {
     #[doc(hidden)]
-    pub use gossamer_oci::files::supplied;
-    #[doc(hidden)]
     pub use gossamer_oci::files::survey::{Survey, Surveyed};
     pub use gossamer_oci::files::{
         Change, Commit, Committed, CopyFile, Cursor, DeleteFile, Expected, Facts, File, InvalidCommit,
@@ -46,6 +44,8 @@ pub mod calls {
     };
     #[doc(hidden)]
     pub use gossamer_oci::files::{FACTS, PACKAGE, PUBLISHED, PUBLISHED_HEADER, VERSION, published};
+    #[doc(hidden)]
+    pub use gossamer_oci::files::{reusable, supplied};
 }
 
 /// The annotation of a manifest in which a format keeps more about a file, such as its mode. With it, the layer may have

@@ -11,6 +11,7 @@ mod guides;
 mod helm;
 mod host;
 mod importing;
+mod indexes;
 mod maven;
 mod npm;
 mod nuget;

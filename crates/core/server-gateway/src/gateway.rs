@@ -14,12 +14,14 @@ mod declared;
 mod fetched;
 mod forward;
 mod grouped;
+mod indexes;
 pub mod input;
 mod meter;
 mod modified;
 mod mounted;
 mod offer;
 mod query;
+mod recent;
 mod record_builder;
 mod replicas;
 mod rewrite;
@@ -78,7 +80,8 @@ pub struct Gateway {
 /// What a gateway remembers between requests. Forgetting it changes no answer.
 #[derive(Default)]
 pub struct Memory {
-    choices: Mutex<supplied::Choices>,
+    choices: supplied::Choices,
+    indexes: indexes::Indexes,
     /// Downloads share one look into the catalog for a repository's members.
     leases: Mutex<grouped::Leases>,
 }
@@ -105,6 +108,8 @@ struct Considered {
     upload: Option<Box<Storing>>,
     modified: Option<Modified>,
     trail: Arc<Trail>,
+    /// For a request that a format may answer with an index.
+    index: Option<Box<indexes::Found>>,
 }
 
 // === impl Gateway ===
@@ -177,8 +182,13 @@ impl Gateway {
         request: Request<Body>,
     ) -> BoxFuture<'a, Result<Response<Body>, Problem>> {
         Box::pin(async move {
-            let (mut head, Considered { route, decision, instances, body, upload, modified, trail }) =
+            let (mut head, Considered { route, decision, instances, body, upload, modified, trail, index }) =
                 self.consider(record, request).await?;
+            let missing_index = match index.map(|found| *found) {
+                Some(indexes::Found::Answer(response)) => return Ok(response),
+                Some(indexes::Found::Missing(missing)) => Some(missing),
+                None => None,
+            };
             // Only its plugin can tell which member of a group answers.
             let asks_group = if record.is_dry_run()
                 && let Decision::Forward { key } = &decision
@@ -215,8 +225,6 @@ impl Gateway {
                     Some(_) | None => self.foresee(record, instances),
                 },
                 Decision::Forward { key } => {
-                    let download = self.download(record, &route, &head);
-                    let is_download = Purpose::of(&head.method, head.uri.path()) == Purpose::Download;
                     let request = Request::from_parts(head, body.into_inner());
                     let destination = Destination {
                         plugin: &route.plugin,
@@ -227,15 +235,12 @@ impl Gateway {
                     // Boxed, because the future of every download would otherwise have room for them.
                     let response = match upload {
                         Some(upload) => Box::pin(self.store(record, destination, &upload, request)).await?,
-                        None if is_download => {
-                            Box::pin(self.forward_download(record, destination, &trail, request)).await?
-                        }
-                        None => Box::pin(self.forward(record, destination, request)).await?,
+                        None => Box::pin(self.ask_plugin(record, destination, &trail, request)).await?,
                     };
-                    if let Some(download) = download {
-                        self.remember_choice(download, &route, &trail, &response);
+                    match missing_index {
+                        Some(missing) => Box::pin(self.keep_index(*missing, response)).await,
+                        None => Ok(response),
                     }
-                    Ok(response)
                 }
                 Decision::Deny { status, reason } => {
                     Err(Problem::new(StatusCode::from_u16(status).unwrap_or(StatusCode::FORBIDDEN), reason))
@@ -243,6 +248,30 @@ impl Gateway {
                 Decision::NotFound { reason } => Err(Problem::new(StatusCode::NOT_FOUND, reason)),
             }
         })
+    }
+
+    /// Forwards a request whose body the core does not store.
+    async fn ask_plugin(
+        &self,
+        record: &mut RecordBuilder,
+        destination: Destination<'_>,
+        trail: &Trail,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, Problem> {
+        let (head, body) = request.into_parts();
+        let download =
+            destination.route.and_then(|route| Some((self.download(record, route, &head)?, route)));
+        let is_download = Purpose::of(&head.method, head.uri.path()) == Purpose::Download;
+        let request = Request::from_parts(head, body);
+        let response = if is_download {
+            self.forward_download(record, destination, trail, request).await?
+        } else {
+            self.forward(record, destination, request).await?
+        };
+        if let Some((download, route)) = download {
+            self.remember_choice(download, route, trail, &response);
+        }
+        Ok(response)
     }
 
     /// The file for a request that would be forwarded, if the core can tell it alone.
@@ -331,17 +360,16 @@ impl Gateway {
         admitted::check(self, record, &head, &plugin, &trail).await?;
         let upload = forwarding.and_then(|forwarding| forwarding.upload);
         let is_committed_here = upload.as_ref().is_some_and(|upload| upload.commit.is_some());
-        let needs_instance = matches!(decision, Decision::Forward { .. }) && !is_committed_here;
-        if needs_instance && !record.is_dry_run() && snapshot.instances(&plugin).is_empty() {
-            snapshot = Box::pin(self.directory.await_instance(&plugin)).await;
+        let (mut index, mut instances) = (None, Vec::new());
+        if let Decision::Forward { key } = &decision {
+            index = Box::pin(self.find_index(record, &route, key.as_deref(), &mut head)).await.map(Box::new);
+            if !matches!(index.as_deref(), Some(indexes::Found::Answer(_))) {
+                if !is_committed_here && !record.is_dry_run() && snapshot.instances(&plugin).is_empty() {
+                    snapshot = Box::pin(self.directory.await_instance(&plugin)).await;
+                }
+                instances = replicas::ranked(&snapshot, &route, key.as_deref(), record.id());
+            }
         }
-        let instances = match &decision {
-            Decision::Forward { key } => replicas::ranked(&snapshot, &route, key.as_deref(), record.id()),
-            Decision::Blob { .. }
-            | Decision::Redirect { .. }
-            | Decision::Deny { .. }
-            | Decision::NotFound { .. } => Vec::new(),
-        };
         let upload = upload
             .map(|upload| Box::new(Storing { upload, route: route.clone(), input: Arc::clone(&trail.input) }))
             .filter(|storing| storing.suits(&snapshot, &instances));
@@ -349,7 +377,7 @@ impl Gateway {
             Some(published) => Modified::exactly(published),
             None => Modified::of(&self.registry, &head, &trail).await,
         };
-        Ok((head, Considered { route, decision, instances, body, upload, modified, trail }))
+        Ok((head, Considered { route, decision, instances, body, upload, modified, trail, index }))
     }
 }
 

@@ -75,6 +75,10 @@ pub struct Description {
     /// Whether a slow download is passed on as it arrives. Otherwise clients wait for it by following redirects.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub streams_downloads: bool,
+    /// Whether [`route`](crate::Format::route) reads neither the user nor any header but `accept` to choose an index.
+    /// Cores then serve an index alone until it changes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub reusable_indexes: bool,
     /// Such indexes of several repositories cannot be merged, so the format has no groups.
     #[doc(hidden)]
     #[serde(skip)]

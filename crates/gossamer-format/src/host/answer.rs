@@ -88,10 +88,7 @@ impl Rendered {
             return Ok((status, self.headers.clone(), self.bytes(0..self.size)?).into_response());
         }
         let part = headers::range(request, &self.etag, self.size);
-        let takes_gzip = text(request, &header::ACCEPT_ENCODING)
-            .split(',')
-            .any(|coding| ["gzip", "gzip;q=1.0"].contains(&coding.trim()));
-        let is_packed = takes_gzip && part.is_none() && self.forms.bytes() > self.size;
+        let is_packed = part.is_none() && self.is_packed_for(request);
         let mut response = match part {
             _ if text(request, &header::IF_NONE_MATCH).contains(&self.etag) => {
                 StatusCode::NOT_MODIFIED.into_response()
@@ -109,6 +106,17 @@ impl Rendered {
         set(&mut response, header::VARY, "accept, accept-encoding");
         set(&mut response, header::CACHE_CONTROL, "no-cache");
         Ok(response)
+    }
+
+    /// The size of the whole document, in the form that this request gets.
+    pub(super) fn bytes_for(&self, request: &HeaderMap) -> usize {
+        if self.is_packed_for(request) { self.forms.bytes() - self.size } else { self.size }
+    }
+
+    fn is_packed_for(&self, request: &HeaderMap) -> bool {
+        let mut codings = text(request, &header::ACCEPT_ENCODING).split(',');
+        let takes_gzip = codings.any(|coding| ["gzip", "gzip;q=1.0"].contains(&coding.trim()));
+        takes_gzip && self.forms.bytes() > self.size
     }
 
     fn partial(&self, part: Range<usize>) -> Result<Response> {

@@ -15,7 +15,7 @@ use super::proxy::{Offer, Supply};
 use super::scratch::{Scratch, Weighed};
 use super::settings::Settings;
 use super::store::{Repository, Rows};
-use super::{Shared, functions, origin};
+use super::{Shared, functions, origin, reusable};
 use crate::{Error, File, Format, Index, Kind, Lookup, Result, Search};
 
 const RESULTS_DEFAULT: usize = 20;
@@ -68,6 +68,7 @@ impl Shared {
         }
         let (own, settings) =
             futures::try_join!(self.own_rows(repository, &lookup.package), self.leased_settings(repository))?;
+        reusable::note_settings([(repository, &*settings)].into_iter());
         let also = match &lookup.also {
             Some(prefix) => Some(self.rows(repository.content(), "", prefix).await?),
             None => None,
@@ -114,6 +115,7 @@ impl Shared {
             && known.state == state
             && known.expires.is_none_or(|expires| OffsetDateTime::now_utc() < expires)
         {
+            reusable::expire_at(known.expires);
             return known.result.clone();
         }
         // Each view of all packages copies all their files, and a search has a view for each query.
@@ -133,6 +135,7 @@ impl Shared {
             ..Index::default()
         };
         let expires = offer.expires;
+        reusable::expire_at(expires);
         let may_be_empty = !index.files.is_empty() || lookup.package.is_empty();
         let refusal = offer.refusal(may_be_empty);
         let refused = offer.refused.take().filter(|_| refusal.is_some() || index.files.is_empty());
@@ -142,6 +145,7 @@ impl Shared {
         };
         if let Some(query) = refused {
             // Not kept, so that the next client is recorded too.
+            reusable::forbid();
             self.report_refusal(&query).await;
         } else if result.as_ref().err().is_none_or(|error| matches!(error.status(), 403 | 404)) {
             self.scratch.put(&key, Cached { state, expires, result: result.clone() });

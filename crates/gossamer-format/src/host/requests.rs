@@ -105,7 +105,12 @@ impl Shared {
                     None => self.download(&repository, &tree.document, head, &request).boxed().await,
                 };
             }
-            (Target::Index(lookup), true) => self.index(&repository, &lookup, &request.url).boxed().await?,
+            (Target::Index(lookup), true) => {
+                return self
+                    .answer_with_index(&repository, &lookup, (&request.url, &head.headers))
+                    .boxed()
+                    .await;
+            }
             (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
             (Target::Checksum { algorithm, of }, true) => {
                 let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed();

@@ -34,6 +34,7 @@ impl Format for Apt {
     fn describe(&self) -> Description {
         let mut description = Description::new("apt", env!("CARGO_PKG_VERSION"), "Debian packages");
         description.commands = commands::all();
+        description.reusable_indexes = true;
         description.pre_release_groups = vec!["* pre-release".into()];
         description.hidden_names = vec![UPSTREAM_INDEXES.into()];
         let pool = Route::file("/pool/{directory+}/{file}.deb", "pool/{directory}/{file}.deb");

@@ -38,6 +38,7 @@ impl Format for Cargo {
     fn describe(&self) -> Description {
         let mut format = Description::new("cargo", env!("CARGO_PKG_VERSION"), "Rust crates");
         format.commands = commands::all();
+        format.reusable_indexes = true;
         format.pre_release_groups = vec!["pre-release".into()];
         format.routes = vec![
             Route::file("/api/v1/crates/{crate}/{version}/download", "{crate}/{crate}-{version}.crate"),

@@ -48,6 +48,7 @@ impl Format for Gems {
     fn describe(&self) -> Description {
         let mut format = Description::new("gems", env!("CARGO_PKG_VERSION"), "Ruby gems");
         format.commands = commands::all();
+        format.reusable_indexes = true;
         format.pre_release_groups = vec!["pre-release".into()];
         format.routes = vec![
             Route::file("/gems/{file}", "gems/{file}"),

@@ -41,6 +41,7 @@ impl Format for Go {
     fn describe(&self) -> Description {
         let mut description = Description::new("go", env!("CARGO_PKG_VERSION"), "Go modules");
         description.commands = commands::all();
+        description.reusable_indexes = true;
         description.pre_release_groups = vec!["pre-release".into(), "pseudo-version".into()];
         description.hidden_names =
             vec!["[^/]*/sumdb/[^@]*(?:/lookup/.*|/tile/[^@]*|/latest|/supported)".into()];

@@ -30,6 +30,7 @@ impl Format for Helm {
     fn describe(&self) -> Description {
         let mut format = Description::new("helm", env!("CARGO_PKG_VERSION"), "Helm charts");
         format.commands = commands::all();
+        format.reusable_indexes = true;
         format.pre_release_groups = vec!["pre-release".into()];
         format.routes = vec![
             Route::file("/charts/{file}", "{file}"),

@@ -31,6 +31,7 @@ impl Format for Maven {
     fn describe(&self) -> Description {
         let mut description = Description::new("maven", env!("CARGO_PKG_VERSION"), "Maven artifacts");
         description.commands = commands::all();
+        description.reusable_indexes = true;
         description.pre_release_groups = vec!["pre-release".into(), "*SNAPSHOT".into()];
         description.hidden_names = vec![r".*/\.last-[^/]*".into()];
         description.routes = vec![Route::file("/{name+}", "{name}")];

@@ -31,6 +31,7 @@ impl Format for Npm {
     fn describe(&self) -> Description {
         let mut description = Description::new("npm", env!("CARGO_PKG_VERSION"), "npm packages");
         description.commands = commands::all();
+        description.reusable_indexes = true;
         description.pre_release_groups = vec!["pre-release".into()];
         description.hidden_names = vec![".*/-/tags/[^/]*".into(), "(?:[^/]*/)?-/npm/v1/.*".into()];
         description.routes = vec![

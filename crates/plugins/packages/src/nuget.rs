@@ -37,6 +37,7 @@ impl Format for Nuget {
     fn describe(&self) -> Description {
         let mut format = Description::new("nuget", env!("CARGO_PKG_VERSION"), "NuGet packages");
         format.commands = commands::all();
+        format.reusable_indexes = true;
         format.pre_release_groups = vec!["pre-release".into()];
         format.routes = vec![
             Route::file("/v3/content/{id}/{version}/{file}", "{id}/{version}/{file}"),

@@ -95,6 +95,13 @@ impl<V: Clone> Flight<V> {
         self.result.borrow().as_ref().map(|(value, _)| value.clone())
     }
 
+    /// For how much longer the result is remembered. Zero while the work goes on.
+    #[doc(hidden)]
+    pub fn remaining(&self) -> Duration {
+        let until = self.result.borrow().as_ref().map(|(_, until)| *until);
+        until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
+    }
+
     /// The last result, once the work has ended.
     pub async fn end(&mut self) -> Option<V> {
         while self.result.changed().await.is_ok() {}

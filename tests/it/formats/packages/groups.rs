@@ -32,7 +32,7 @@ pub(super) fn assert_builds(world: &World, format: &str, index: &str, publish: &
 }
 
 /// After the commands of the manual. `shop` has `ours`, and so has the upstream of `public`, besides `free`.
-fn world(settings: &str, prepare: impl FnOnce(&World)) -> Option<World> {
+pub(super) fn world(settings: &str, prepare: impl FnOnce(&World)) -> Option<World> {
     let world = npm::with_clients(World::new(&["nginx"])?)?;
     prepare(&world);
     let world = world.with_packages(settings, &["npm"]);
@@ -42,7 +42,7 @@ fn world(settings: &str, prepare: impl FnOnce(&World)) -> Option<World> {
     Some(world)
 }
 
-fn publish(repository: &str, name: &str, version: &str) -> String {
+pub(super) fn publish(repository: &str, name: &str, version: &str) -> String {
     format!(
         "TEAM={URL}/artifacts/npm/{repository}; package package {name} {version}; tar czf p.tgz package; put {name} {version} p.tgz"
     )

@@ -23,7 +23,7 @@ use gossamer_server_routing::proxy::misdirected::Misdirected;
 use gossamer_server_routing::proxy::{Failed, InstanceHealth, Pass, Pool, Reached, SendError};
 use http::request::Parts;
 use http::uri::{Authority, Scheme};
-use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
+use http::{HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header};
 use tokio::time::{Instant, sleep};
 
 use super::Gateway;
@@ -43,6 +43,18 @@ use crate::responses::problem::Problem;
 /// clients give up after 30.
 const HANDOVER_MAX: Duration = Duration::from_secs(20);
 const HANDOVER_PAUSE: Duration = Duration::from_millis(100);
+
+/// What a group says of each of its members, for `explain`.
+pub(super) const MEMBERS: &str = "gossamer-members";
+
+/// What a plugin is told of the guards and the admission policy.
+#[derive(Default, PartialEq, Eq, Hash)]
+pub(super) struct Judging {
+    /// Who must see a file before the client does.
+    judge: Option<&'static str>,
+    /// The state of what guards leave out of indexes.
+    hiding: Option<String>,
+}
 
 /// Where a policy has sent a request.
 #[derive(Clone)]
@@ -74,18 +86,9 @@ impl Gateway {
         let principal = access::principal(&head)?.clone();
         let deferred = head.extensions.remove::<DeferredRefusal>();
         let stored = head.extensions.remove::<Stored>();
-        let purpose = Purpose::of(&head.method, head.uri.path());
         let repository = access::authorised(plugin, key)?;
-        let admission = Admission::for_pulls(&head, &principal).filter(|_| purpose == Purpose::Download);
-        let judge = match admission {
-            Some(admission) if admission.has_policy() => Some("1"),
-            Some(admission) => admission.guards().apply_below(&repository).await.then_some("guards"),
-            None => None,
-        };
-        let hiding = match admission.filter(|it| !it.guards().in_force().is_empty()) {
-            Some(admission) => Box::pin(admission.guards().hiding_state(&repository)).await,
-            None => None,
-        };
+        let Judging { judge, hiding } = self.judging(&head, &repository).await?;
+        let is_change = is_management(head.uri.path()) && !head.method.is_safe();
         let delegation = self
             .delegation(&head, repository)
             .await?
@@ -106,17 +109,40 @@ impl Gateway {
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
         let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
+        if is_change {
+            self.memory.indexes.note_call(plugin);
+        }
         answered.iter_mut().for_each(super::supplied::set_aside);
+        answered.iter_mut().for_each(super::indexes::set_aside);
         let status = answered.as_ref().ok().map(Response::status);
-        if let Some(members) =
-            answered.as_ref().ok().and_then(|response| response.headers().get("gossamer-members"))
-        {
+        if let Some(members) = answered.as_ref().ok().and_then(|response| response.headers().get(MEMBERS)) {
             record.explained(&unescape(members));
         }
         let reported =
             answered.as_ref().ok().and_then(|response| self.reported(record, &principal, response));
         answered.iter_mut().for_each(|response| self.show_reason(record, response));
         deferred.and_then(|deferred| deferred.refusal(status)).or(reported).map_or(answered, Err)
+    }
+
+    pub(super) async fn judging(
+        &self,
+        head: &Parts,
+        repository: &RepositoryName,
+    ) -> Result<Judging, Problem> {
+        let is_download = Purpose::of(&head.method, head.uri.path()) == Purpose::Download;
+        let Some(admission) = Admission::for_pulls(head, access::principal(head)?).filter(|_| is_download)
+        else {
+            return Ok(Judging::default());
+        };
+        let guards = admission.guards();
+        let judge = if admission.has_policy() {
+            Some("1")
+        } else {
+            guards.apply_below(repository).await.then_some("guards")
+        };
+        let has_guards = !guards.in_force().is_empty();
+        let hiding = if has_guards { Box::pin(guards.hiding_state(repository)).await } else { None };
+        Ok(Judging { judge, hiding })
     }
 
     async fn send_to_owner(
@@ -349,6 +375,7 @@ fn for_plugin(
 ) -> Result<Request<Body>, Problem> {
     let (mut head, body) = request.into_parts();
     let used = used_url(&head.uri, &head.headers, &head.extensions);
+    let urls = urls(&head, plugin);
     let host = used.as_ref().map(|used| &*used.host).or(host(&head.uri, &head.headers)).map(str::to_owned);
     strip_keeping_trailers(&mut head.headers);
     strip_client_only(&mut head.headers);
@@ -356,18 +383,7 @@ fn for_plugin(
     if head.extensions.get::<MayServe>().is_some() {
         head.headers.insert(Serve::HEADER, HeaderValue::from_static("1"));
     }
-    if let Some(used) = &used {
-        let base = match head.extensions.get::<Mount>() {
-            Some(mount) => {
-                format!("{used}{}", mount.prefix.as_deref().unwrap_or_default().trim_end_matches('/'))
-            }
-            None => format!("{used}/artifacts/{plugin}"),
-        };
-        head.headers.insert(BASE_URL, escape(&base));
-        if let Some(Mounted { prefix, .. }) = head.extensions.get() {
-            head.headers.insert(REPOSITORY_URL, escape(&format!("{used}{prefix}")));
-        }
-    }
+    head.headers.extend(urls);
     let is_secured = used.as_ref().map_or(head.extensions.get::<Secured>().is_some(), |used| used.is_secured);
     add_forwarded(
         &mut head.headers,
@@ -383,6 +399,20 @@ fn for_plugin(
     head.version = Version::HTTP_2;
     head.extensions.clear();
     Ok(Request::from_parts(head, body))
+}
+
+/// The headers with the URLs by which the client has reached the plugin and the repository.
+pub(super) fn urls(head: &Parts, plugin: &PluginName) -> Vec<(HeaderName, HeaderValue)> {
+    let Some(used) = used_url(&head.uri, &head.headers, &head.extensions) else { return Vec::new() };
+    let base = match head.extensions.get::<Mount>() {
+        Some(mount) => format!("{used}{}", mount.prefix.as_deref().unwrap_or_default().trim_end_matches('/')),
+        None => format!("{used}/artifacts/{plugin}"),
+    };
+    let mut urls = vec![(BASE_URL, escape(&base))];
+    if let Some(Mounted { prefix, .. }) = head.extensions.get() {
+        urls.push((REPOSITORY_URL, escape(&format!("{used}{prefix}"))));
+    }
+    urls
 }
 
 fn for_client(response: Response<Body>) -> Response<Body> {

@@ -179,6 +179,6 @@ impl Gateway {
 }
 
 /// Any part of a repository of packages.
-fn part_of(snapshot: &Snapshot, key: Option<&str>) -> Option<Part> {
+pub(super) fn part_of(snapshot: &Snapshot, key: Option<&str>) -> Option<Part> {
     snapshot.part(&format!("{}/files", key?).parse().ok()?).filter(Part::is_immutable)
 }

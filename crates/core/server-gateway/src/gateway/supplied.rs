@@ -2,7 +2,7 @@
 //!
 //! The rules of groups stay in the format. This refuses nothing: in any doubt, the plugin is asked again.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use axum::body::Body;
 use gossamer_oci::files::supplied::{self, Supplied, Tagged};
@@ -12,12 +12,12 @@ use gossamer_policy::parts::Part;
 use gossamer_policy::{FoundBlob, Trail};
 use gossamer_server_access::access::Action;
 use gossamer_server_routing::directory::Route;
-use hashlink::LinkedHashMap;
 use http::request::Parts;
 use http::{HeaderValue, Method, Response, header};
 use time::OffsetDateTime;
 
 use super::fetched::{StoredFile, trail_to};
+use super::recent::Recent;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::admission::Admission;
@@ -26,12 +26,7 @@ use crate::responses::content;
 /// About 25 000 files.
 const BYTES_MAX: usize = 32 << 20;
 
-#[derive(Default)]
-pub(super) struct Choices {
-    /// The least recently used comes first.
-    all: LinkedHashMap<Download, Arc<Choice>>,
-    bytes: usize,
-}
+pub(super) type Choices = Recent<Download, Choice, BYTES_MAX>;
 
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct Download {
@@ -42,7 +37,7 @@ pub(super) struct Download {
     is_judged: bool,
 }
 
-struct Choice {
+pub(super) struct Choice {
     supplied: Supplied,
     /// In which the route has looked for the file.
     group: Part,
@@ -51,7 +46,6 @@ struct Choice {
     published: Option<OffsetDateTime>,
     /// The generation of the members at which their publications were last compared.
     compared: Mutex<Option<u64>>,
-    bytes: usize,
 }
 
 /// The header [`Supplied::HEADER`], which clients do not get.
@@ -109,9 +103,9 @@ impl Gateway {
             content_type: text(header::CONTENT_TYPE)?.parse().ok().or(asked.content_type)?,
             published: published.map(OffsetDateTime::from),
             compared: Mutex::default(),
-            bytes: size_of::<(Download, Choice)>() + told.len() + 2 * download.path.len(),
         };
-        locked(&self.memory.choices).insert(download, choice);
+        let bytes = told.len() + 2 * download.path.len();
+        self.memory.choices.insert(download, choice, bytes);
         Some(())
     }
 
@@ -123,7 +117,7 @@ impl Gateway {
         trail: &Trail,
     ) -> Option<StoredFile> {
         let download = self.download(record, route, head)?;
-        let choice = Arc::clone(locked(&self.memory.choices).all.to_back(&download)?);
+        let choice = self.memory.choices.get(&download)?;
         let Supplied { file, digest, readable, .. } = &choice.supplied;
         let principal = access::principal(head).ok()?;
         for part in readable.iter().filter(|part| **part != file.part).chain([&file.part]) {
@@ -163,20 +157,6 @@ impl Gateway {
             supplied::state(names.zip(revisions.iter().map(Vec::as_slice))) == supplied.publications;
         *locked(compared) = generation.filter(|_| is_same);
         Some(is_same)
-    }
-}
-
-impl Choices {
-    fn insert(&mut self, download: Download, choice: Choice) {
-        self.bytes += choice.bytes;
-        if let Some(replaced) = self.all.insert(download, Arc::new(choice)) {
-            self.bytes -= replaced.bytes;
-        }
-        while self.bytes > BYTES_MAX
-            && let Some((_, oldest)) = self.all.pop_front()
-        {
-            self.bytes -= oldest.bytes;
-        }
     }
 }
 

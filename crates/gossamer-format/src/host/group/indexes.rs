@@ -13,9 +13,9 @@ use super::{Group, as_plugin};
 use crate::host::additions::Additions;
 use crate::host::answer::Rendered;
 use crate::host::index::Rendering;
-use crate::host::notes;
 use crate::host::proxy::{Offer, Remote, Supply};
 use crate::host::store::{Rows, hashed};
+use crate::host::{notes, reusable};
 use crate::{Error, File, Kind, Lookup, Result};
 
 /// An upstream that has something for a lookup.
@@ -46,6 +46,13 @@ impl Group {
             let surveyed =
                 self.survey(&lookup.package, lookup.package.is_empty() || lookup.also.is_some()).await?;
             let mut choice = self.choose_by(&lookup.package, &surveyed).await?;
+            reusable::note_settings(
+                self.members.iter().map(|member| (&member.repository, &*member.settings)),
+            );
+            // Who had a name first is in a record of no package.
+            if choice.publications.len() > 1 && !lookup.package.is_empty() {
+                reusable::forbid();
+            }
             let rendered = self.render((lookup, additions), url, &surveyed, &mut choice).await;
             self.explain(&choice);
             rendered

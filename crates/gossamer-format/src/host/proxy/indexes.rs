@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use gossamer_egress::Flight;
 use gossamer_sdk::Digest;
 use time::OffsetDateTime;
 
@@ -12,13 +13,21 @@ use super::stored_index::{IndexName, Listed, Packed, UpstreamIndex};
 use super::waiting::{FAILED_FOR, Fallback};
 use super::{Remote, misses, reconcile, vanished};
 use crate::host::memory::Memory;
+use crate::host::reusable;
 use crate::{Error, File, Result};
 
 impl Remote {
     /// The best that there is of an index. `otherwise` is what the caller has if nothing is known of it.
     pub(super) async fn index(&self, name: &IndexName, otherwise: Fallback) -> Result<Digest> {
-        if let Some(Ok(digest)) = self.recent(&self.host.proxy.indexes, &flight(name, self.refresh())) {
-            return Ok(self.latest(name).unwrap_or(digest));
+        let recent = self.host.proxy.indexes.find(&self.key(&flight(name, self.refresh())));
+        let lifetime = recent.as_ref().map_or(Duration::ZERO, Flight::remaining);
+        match recent.and_then(|flight| flight.peek()) {
+            Some(Ok(digest)) => {
+                reusable::limit(lifetime);
+                return Ok(self.latest(name).unwrap_or(digest));
+            }
+            Some(Err(error)) if error.is_miss() => reusable::limit(lifetime),
+            Some(Err(_)) | None => reusable::limit(Duration::ZERO),
         }
         self.recall_withdrawn().await;
         if let Some(stored) = self.stored_index(name).await? {

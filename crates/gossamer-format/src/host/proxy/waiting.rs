@@ -54,11 +54,6 @@ impl Remote {
         self.permit(&format!("{of} {fallback:?} {is_probe}"), FETCHES_AT_ONCE).await
     }
 
-    /// The result of `work` that is still valid, if there is one.
-    pub(super) fn recent<V: Clone>(&self, flights: &SharedFlights<V>, what: &str) -> Option<Result<V>> {
-        flights.find(&self.key(what))?.peek()
-    }
-
     /// The result of `work`, or an error if the client should take its fallback. The work goes on then.
     pub(super) async fn obtain<V: Clone + Send + Sync + 'static>(
         &self,
