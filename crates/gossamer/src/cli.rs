@@ -89,9 +89,37 @@ pub(crate) enum Typed {
 /// Makes the commands for the images of tasks available.
 const ADMIN: &str = "OPTIMUS_ADMIN_ENABLED";
 
+/// As much as the main thread usually has.
+const PARSER_STACK_BYTES: usize = 8 << 20;
+
 impl Typed {
     /// Parses the command line. Exits if it is wrong, or asks for help.
+    ///
+    /// The description of all commands takes 3 MiB, which each of many idle processes would keep. So the most numerous
+    /// never build it, and the others on a thread whose stack and heap are returned.
     pub(crate) fn parse() -> Self {
+        if let Some(command) = Self::helper() {
+            return Self::Cli(Box::new(Cli { address: String::new(), output: Output::Text, command }));
+        }
+        let parsing = std::thread::Builder::new().stack_size(PARSER_STACK_BYTES).spawn(Self::parse_here);
+        let typed = match parsing {
+            Ok(parsing) => parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+            Err(_) => Self::parse_here(),
+        };
+        gossamer_sdk::budget::trim_heaps();
+        typed
+    }
+
+    fn helper() -> Option<Command> {
+        let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+        match arguments.as_slice() {
+            [name] if name == "executor" => Some(Command::Executor),
+            [name] if name == "evaluator" => Some(Command::Evaluator),
+            _ => None,
+        }
+    }
+
+    fn parse_here() -> Self {
         let mut command = Cli::command();
         if std::env::var_os(ADMIN).is_some_and(|value| value == "1") {
             let admin = clap::Command::new("admin")
