@@ -2,6 +2,7 @@
 
 Usage: measure.py install FORMAT DIRECTORY ROUNDS SERVER...
        measure.py publish FORMAT SMALL LARGE SAMPLES SERVER
+       measure.py first DIRECTORY UPSTREAM_URL SERVER...
        measure.py outage DIRECTORY ROUNDS UPSTREAM_URL SERVER...
        measure.py versions SAMPLES SERVER
 """
@@ -119,6 +120,16 @@ def install(format_name, directory, rounds, *servers):
             print_ratio(samples, name, base)
 
 
+def first(directory: str, upstream: str, *arguments: str) -> None:
+    """One installation from each server, none of which has fetched anything."""
+    client, real = NpmInstall(), Path(directory)
+    count = len(list(real.glob("files/*")))
+    client.write_site(real, upstream)
+    samples = {server.name: [install_once(client, real, server, count)] for server in map(Server, arguments)}
+    print_table(f"first npm install, {count} packages", INSTALL_COLUMNS, samples)
+    print_ratio(samples, "group", "Verdaccio")
+
+
 def outage(directory: str, rounds: str, upstream: str, *arguments: str) -> None:
     """The servers' indexes are always outdated. The upstream answers 503 while the file www/down exists."""
     client, real = NpmInstall(), Path(directory)
@@ -184,5 +195,5 @@ def publish(format_name, small, large, count, server):
 
 
 if __name__ == "__main__":
-    parts: list[Callable[..., None]] = [install, outage, publish, versions]
+    parts: list[Callable[..., None]] = [install, first, outage, publish, versions]
     {part.__name__: part for part in parts}[sys.argv[1]](*sys.argv[2:])
