@@ -68,7 +68,7 @@ impl Shared {
         }
         let (own, settings) =
             futures::try_join!(self.own_rows(repository, &lookup.package), self.leased_settings(repository))?;
-        reusable::note_settings([(repository, &*settings)].into_iter());
+        reusable::note_members([(repository, &*settings, true)].into_iter());
         let also = match &lookup.also {
             Some(prefix) => Some(self.rows(repository.content(), "", prefix).await?),
             None => None,

@@ -8,7 +8,7 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use futures::FutureExt as _;
 use gossamer_sdk::Digest;
-use gossamer_sdk::files::calls::reusable::Reusable;
+use gossamer_sdk::files::calls::reusable::{Reusable, readable};
 use gossamer_sdk::files::calls::supplied;
 use gossamer_sdk::layout::Layout as _;
 use time::OffsetDateTime;
@@ -25,21 +25,24 @@ tokio::task_local! {
 
 #[derive(Default)]
 struct Conditions {
-    /// The state of those that it was rendered with.
-    settings: Option<Digest>,
+    /// The state of the members' settings, and which members the user may read.
+    members: Option<(Digest, Digest)>,
     lifetime: Option<Duration>,
     has_upstream: bool,
     /// Whether it depends on more than [`Reusable`] can state.
     is_unique: bool,
 }
 
-/// Like the next two, this does nothing outside the request for an index.
-pub(super) fn note_settings<'a>(members: impl Iterator<Item = (&'a Repository, &'a Settings)>) {
+/// With each member comes whether the user may read it. Like the next three, this does nothing outside the request for an
+/// index.
+pub(super) fn note_members<'a>(members: impl Iterator<Item = (&'a Repository, &'a Settings, bool)>) {
     change(|conditions| {
         let members: Vec<_> = members.collect();
-        let revisions = members.iter().map(|(name, settings)| (name.as_str(), settings.revision.as_slice()));
-        conditions.settings = Some(supplied::state(revisions));
-        conditions.has_upstream = members.iter().any(|(_, settings)| settings.upstream.is_some());
+        let revisions =
+            members.iter().map(|(name, settings, _)| (name.as_str(), settings.revision.as_slice()));
+        let allowed = members.iter().filter(|(.., may_pull)| *may_pull).map(|(name, ..)| name.as_str());
+        conditions.members = Some((supplied::state(revisions), readable(allowed)));
+        conditions.has_upstream = members.iter().any(|(_, settings, _)| settings.upstream.is_some());
     });
 }
 
@@ -96,10 +99,12 @@ impl Shared {
         } else {
             &[Parts::CONTENT]
         };
+        let (settings, readable) = conditions.members?;
         Some(Reusable {
             parts: parts.iter().map(ToString::to_string).collect(),
             package: if is_of_many { None } else { query(&lookup.package, "").ok()?.package },
-            settings: conditions.settings?,
+            settings,
+            readable,
             milliseconds: conditions.lifetime.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX)),
         })
     }

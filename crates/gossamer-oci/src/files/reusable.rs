@@ -20,6 +20,8 @@ pub struct Reusable {
     pub package: Option<Package>,
     /// The [`state`](super::supplied::state) of the manifests with their settings.
     pub settings: Digest,
+    /// The [`readable`] of those that it was made for.
+    pub readable: Digest,
     /// For how long it holds at most. With 0, only a later answer may be kept.
     pub milliseconds: Option<u64>,
 }
@@ -30,4 +32,9 @@ impl Reusable {
     pub const PARTS_MAX: usize = 8;
     /// Of the answer's body. Passing a larger one on costs more than asking for it.
     pub const CONTENT_BYTES_MAX: usize = 4 << 20;
+}
+
+/// One digest for the members that a user may read. Their order and repetitions do not matter.
+pub fn readable<'a>(members: impl Iterator<Item = &'a str>) -> Digest {
+    super::supplied::state(members.map(|name| (name, [].as_slice())))
 }

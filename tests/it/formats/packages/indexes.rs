@@ -51,12 +51,12 @@ fn a_core_serves_an_index_alone_until_something_changes_that_it_depends_on() {
     assert_eq!(index(&world, "", "all/ours").0, "401");
 
     assert_eq!(kept(&world, ADA, "all/free"), "200 1.0.0 2.0.0");
-    for (change, status, undo) in [
-        ("npm/public --minimum-age 1d", "403", "npm/public --minimum-age 0"),
+    for (change, answer, undo) in [
+        ("npm/public --minimum-age 1d", "200 1.0.0", "npm/public --minimum-age 0"),
         ("npm/shop --reserve free", "404", "npm/shop --remove --reserve free"),
     ] {
         set(change);
-        assert_eq!(index(&world, ADA, "all/free").0, status, "{change}");
+        assert_eq!(index(&world, ADA, "all/free").0, answer, "{change}");
         set(undo);
         assert_eq!(kept(&world, ADA, "all/free"), "200 1.0.0 2.0.0", "{undo}");
     }

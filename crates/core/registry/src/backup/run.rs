@@ -64,6 +64,8 @@ impl Target {
         self.check_apart(&run.from)?;
         let mut backups = Directory::create(self, core.name, &registry)?;
         run.refuse_plain_keys(&backups)?;
+        // Only an earlier snapshot may still have the missing key, even if it lacks another.
+        let keep = keep.filter(|_| core.keys != SavedKeys::Incomplete);
         let mut report = match (run.take(&mut backups), keep) {
             // These would go anyway. As many as were asked for stay, even if the second attempt fails too.
             (Err(error), Some(keep)) if error.is_full() && self.numbers()?.len() > keep.get() => {

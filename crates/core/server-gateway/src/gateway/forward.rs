@@ -48,7 +48,7 @@ const HANDOVER_PAUSE: Duration = Duration::from_millis(100);
 pub(super) const MEMBERS: &str = "gossamer-members";
 
 /// What a plugin is told of the guards and the admission policy.
-#[derive(Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Judging {
     /// Who must see a file before the client does.
     judge: Option<&'static str>,
@@ -87,8 +87,12 @@ impl Gateway {
         let deferred = head.extensions.remove::<DeferredRefusal>();
         let stored = head.extensions.remove::<Stored>();
         let repository = access::authorised(plugin, key)?;
-        let Judging { judge, hiding } = self.judging(&head, &repository).await?;
+        let Judging { judge, hiding } = match head.extensions.remove() {
+            Some(known) => known,
+            None => self.judging(&head, &repository).await?,
+        };
         let is_change = is_management(head.uri.path()) && !head.method.is_safe();
+        let _call = is_change.then(|| self.memory.indexes.begin_call(plugin));
         let delegation = self
             .delegation(&head, repository)
             .await?
@@ -109,9 +113,6 @@ impl Gateway {
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
         let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
-        if is_change {
-            self.memory.indexes.note_call(plugin);
-        }
         answered.iter_mut().for_each(super::supplied::set_aside);
         answered.iter_mut().for_each(super::indexes::set_aside);
         let status = answered.as_ref().ok().map(Response::status);

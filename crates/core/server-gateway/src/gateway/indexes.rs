@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Body;
-use gossamer_oci::files::reusable::Reusable;
+use gossamer_oci::files::reusable::{self, Reusable};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_server_base::headers::unescape;
@@ -26,7 +26,7 @@ use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::groups::Members;
 use crate::responses::problem::Problem;
-use answer::{Answer, Moment};
+use answer::{Answer, Budget, Moment};
 
 /// Some thousand abbreviated indexes of npm.
 const BYTES_MAX: usize = 48 << 20;
@@ -36,6 +36,7 @@ const PART_BYTES: usize = 256;
 #[derive(Default)]
 pub(super) struct Indexes {
     kept: Recent<Key, Kept, BYTES_MAX>,
+    budget: Budget,
     /// How many management calls have changed something. A purge has a plugin ask its upstreams again, even if it
     /// deletes nothing.
     calls: Mutex<BTreeMap<PluginName, u64>>,
@@ -50,8 +51,7 @@ struct Key {
     accept: Vec<HeaderValue>,
     encodings: Vec<HeaderValue>,
     judging: Judging,
-    /// For each member, whether the user may.
-    readable: Vec<bool>,
+    readable: Digest,
 }
 
 struct Kept {
@@ -87,6 +87,12 @@ pub(super) struct Missing {
     if_none_match: Option<HeaderValue>,
 }
 
+/// A management call. However it ends, so do the answers that depend on one of the plugin's upstreams.
+pub(super) struct Call<'a> {
+    indexes: &'a Indexes,
+    plugin: &'a PluginName,
+}
+
 /// The header [`Reusable::HEADER`], which clients do not get.
 #[derive(Clone)]
 struct Told(HeaderValue);
@@ -98,13 +104,19 @@ pub(super) fn set_aside(response: &mut Response<Body>) {
 }
 
 impl Indexes {
-    /// Ends the answers that depend on one of the plugin's upstreams.
-    pub(super) fn note_call(&self, plugin: &PluginName) {
-        *self.calls.lock().unwrap_or_else(PoisonError::into_inner).entry(plugin.clone()).or_default() += 1;
+    pub(super) fn begin_call<'a>(&'a self, plugin: &'a PluginName) -> Call<'a> {
+        Call { indexes: self, plugin }
     }
 
     fn calls(&self, plugin: &PluginName) -> u64 {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).get(plugin).copied().unwrap_or_default()
+    }
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        let mut calls = self.indexes.calls.lock().unwrap_or_else(PoisonError::into_inner);
+        *calls.entry(self.plugin.clone()).or_default() += 1;
     }
 }
 
@@ -126,6 +138,8 @@ impl Gateway {
         let (began, calls) = (Moment::now(), self.memory.indexes.calls(&route.plugin));
         let members = self.members(&part).await?;
         let key = self.index_key(route, head, repository, &members).await?;
+        // Asked again, the guards might say something else than the key has.
+        head.extensions.insert(key.judging.clone());
         let mut missing = Missing { key, members, began, calls, before: None, if_none_match: None };
         let kept = self.memory.indexes.kept.get(&missing.key);
         let Some(kept) = kept.filter(|kept| kept.settings == missing.members.settings) else {
@@ -164,7 +178,7 @@ impl Gateway {
             if *member == repository && !may_pull {
                 return None;
             }
-            readable.push(may_pull);
+            readable.extend(may_pull.then_some(member.as_str()));
         }
         // A copy, since a value shares its memory with all that was read from the connection.
         let copy = |value: &HeaderValue| HeaderValue::from_bytes(value.as_bytes()).ok();
@@ -176,7 +190,7 @@ impl Gateway {
             accept: values(header::ACCEPT)?,
             encodings: values(header::ACCEPT_ENCODING)?,
             judging,
-            readable,
+            readable: reusable::readable(readable.into_iter()),
         })
     }
 
@@ -188,7 +202,9 @@ impl Gateway {
     ) -> Result<Response<Body>, Problem> {
         let Missing { key, members, began, calls, before, if_none_match } = missing;
         let kept = &self.memory.indexes.kept;
-        let Some((reusable, survey)) = self.conditions(&response, &members) else {
+        let Some((reusable, survey)) =
+            self.conditions(&response, &members).filter(|(it, _)| it.readable == key.readable)
+        else {
             kept.remove(&key);
             return Ok(answer::unless_known(response, if_none_match.as_ref()));
         };
@@ -198,10 +214,10 @@ impl Gateway {
         let mut current = None;
         if let Some(revisions) = revisions
             && reusable.milliseconds != Some(0)
-            && Answer::fits(&response)
+            && let Some(room) = self.memory.indexes.budget.room_for(&response)
             && self.registry.revisions(&survey).await.is_ok_and(|after| after == revisions)
         {
-            let answer = Answer::read(response).await?;
+            let answer = Answer::read(response, room).await?;
             response = answer.response();
             let until = reusable.milliseconds.map(|lifetime| began.after(Duration::from_millis(lifetime)));
             let lifetime = until.map(|until| (until, calls));

@@ -46,8 +46,9 @@ impl Group {
             let surveyed =
                 self.survey(&lookup.package, lookup.package.is_empty() || lookup.also.is_some()).await?;
             let mut choice = self.choose_by(&lookup.package, &surveyed).await?;
-            reusable::note_settings(
-                self.members.iter().map(|member| (&member.repository, &*member.settings)),
+            let members = self.members.iter().zip(&surveyed);
+            reusable::note_members(
+                members.map(|(it, answer)| (&it.repository, &*it.settings, answer.may_pull)),
             );
             // Who had a name first is in a record of no package.
             if choice.publications.len() > 1 && !lookup.package.is_empty() {
@@ -79,6 +80,7 @@ impl Group {
             if suppliers.is_empty() && !surveyed.iter().any(has_files) {
                 return Err(failure);
             }
+            reusable::forbid();
             notes::warn(&format!("the packages of a member are left out: {failure}"));
         }
         let mut state = Vec::new();

@@ -98,11 +98,16 @@ fn restore_with_config(
         config.join("core.toml").display()
     );
     let unfinished = std::path::absolute(config.with_extension("unfinished.toml"))?;
-    let restored = restore_to(snapshot, &unfinished, Some(key), how);
+    // That of a restore which was killed. It may be of another snapshot.
+    drop(fs::remove_file(&unfinished));
+    let restored = restore_to(snapshot, &unfinished, Some(key), how).map_err(|refused| {
+        let is_occupied = matches!(refused.error.downcast_ref(), Some(Error::Occupied));
+        if is_occupied { refused.error } else { refused.take_back() }
+    });
     if unfinished.exists() {
         fs::rename(&unfinished, config).with_context(|| format!("cannot write {}", config.display()))?;
     }
-    let mut report = restored.map_err(|refused| refused.error)?;
+    let mut report = restored?;
     for file in report.configuration.iter_mut().flat_map(|it| &mut it.written).filter(|it| **it == unfinished)
     {
         *file = std::path::absolute(config)?;

@@ -1,11 +1,13 @@
 //! An index in memory, with its headers.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use axum::body::Body;
 use bytes::Bytes;
 use gossamer_oci::files::reusable::Reusable;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use crate::responses::problem::Problem;
@@ -13,6 +15,8 @@ use crate::responses::problem::Problem;
 /// A plugin cannot make the clocks overflow.
 const LIFETIME_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 const HEADER_BYTES: usize = 128;
+/// For answers that are being read or sent while all room for kept ones is taken.
+const SPARE_BYTES: usize = 16 << 20;
 
 pub(super) struct Answer {
     headers: HeaderMap,
@@ -23,23 +27,49 @@ pub(super) struct Answer {
 #[derive(Clone, Copy)]
 pub(super) struct Moment(Instant, SystemTime);
 
-impl Answer {
-    pub(super) fn fits(response: &Response<Body>) -> bool {
-        let length = response.headers().get(header::CONTENT_LENGTH);
-        let length = length.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-        response.status() == StatusCode::OK && length.is_some_and(|it| it <= Reusable::CONTENT_BYTES_MAX)
-    }
+/// For the content of all answers. One that was replaced counts until its last client has read it.
+pub(super) struct Budget(Arc<Semaphore>);
 
+/// Its part of the budget is free again when the last [`Bytes`] of it are dropped.
+struct Content {
+    bytes: Box<[u8]>,
+    _room: OwnedSemaphorePermit,
+}
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(super::BYTES_MAX + SPARE_BYTES)))
+    }
+}
+
+impl Budget {
+    /// None if the answer cannot be kept, or not now.
+    pub(super) fn room_for(&self, response: &Response<Body>) -> Option<OwnedSemaphorePermit> {
+        let length: usize = response.headers().get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()?;
+        if response.status() != StatusCode::OK || length > Reusable::CONTENT_BYTES_MAX {
+            return None;
+        }
+        Arc::clone(&self.0).try_acquire_many_owned(length.try_into().ok()?).ok()
+    }
+}
+
+impl AsRef<[u8]> for Content {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl Answer {
     /// Copies all of it, since each piece shares its memory with whatever else was read from the connection.
-    pub(super) async fn read(response: Response<Body>) -> Result<Self, Problem> {
+    pub(super) async fn read(response: Response<Body>, room: OwnedSemaphorePermit) -> Result<Self, Problem> {
         let (head, body) = response.into_parts();
         let broken = || Problem::new(StatusCode::BAD_GATEWAY, "the plugin closed the connection early");
-        let content = axum::body::to_bytes(body, Reusable::CONTENT_BYTES_MAX).await.map_err(|_| broken())?;
+        let content = axum::body::to_bytes(body, room.num_permits()).await.map_err(|_| broken())?;
         let mut headers = HeaderMap::new();
         for (name, value) in head.headers.iter().filter(|(name, _)| *name != header::DATE) {
             headers.append(name, HeaderValue::from_bytes(value.as_bytes()).map_err(|_| broken())?);
         }
-        Ok(Self { headers, content: Bytes::copy_from_slice(&content) })
+        Ok(Self { headers, content: Bytes::from_owner(Content { bytes: Box::from(&*content), _room: room }) })
     }
 
     pub(super) fn response(&self) -> Response<Body> {

@@ -12,6 +12,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::outcome::Tally;
+use super::paths::Located;
 use super::plan::{Format, Repository, Role};
 use super::{Importer, Inventories, settings};
 use indexes::{Indexes, Side};
@@ -117,8 +118,19 @@ fn of_upstream(proxy: &Repository, failure: &str) -> String {
 /// Only after a miss does a group go on to its next member. A parked domain has a page for every path.
 async fn ask_for_absent(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<()> {
     let Some(file) = proxy.format.and_then(Format::absent) else { return Ok(()) };
-    let listed = Indexes::new(importer).read(Side::Here, proxy, &file).await;
+    let indexes = Indexes::new(importer);
+    // A 403 counts as a miss once the upstream has served something. The group's comparison reports these failures.
+    if let Ok(Some(stored)) = any_stored(importer, proxy).await {
+        drop(indexes.read(Side::Here, proxy, &stored).await);
+    }
+    let listed = indexes.read(Side::Here, proxy, &file).await;
     listed.map(drop).context("it does not say that it lacks a package")
+}
+
+async fn any_stored(importer: &Importer<'_>, proxy: &Repository) -> anyhow::Result<Option<Located>> {
+    let inventory = importer.list_at_most(proxy, 1).await?;
+    let first = inventory.read()?.next().transpose()?;
+    Ok(first.and_then(|asset| proxy.format?.locate(&asset.path)))
 }
 
 /// One that is not set here yet is tried from this machine.

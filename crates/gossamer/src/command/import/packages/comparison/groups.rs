@@ -214,7 +214,7 @@ impl<'a> Asking<'a> {
         }
         let is_public = !public.versions.is_empty() || !package.fetched.is_empty();
         let before = self.there(group, file).await;
-        if let Some(versions) = shown(served.changed_from(&before).iter()) {
+        if let Some(versions) = shown(served.changed_from(&before).intersection(&package.versions)) {
             verdict.differences.push(format!(
                 "{target} serves your {name} {versions}, where the source's group served other content. To serve that again, run `gossamer package delete --forget` on yours, and --exclude it from the import. To keep yours, confirm with `gossamer repo set {target} --reserve {name}`"
             ));
