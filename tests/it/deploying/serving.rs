@@ -29,7 +29,7 @@ fn formats_come_and_go_whether_or_not_the_registry_runs_and_keep_their_content()
     site.refuses(": >depot/go.json; gossamer format add depot go", "correct or delete");
     site.sh("rm depot/go.json; ! grep go.json depot/agent.toml");
     let mut serving = serve(&site);
-    site.refuses("gossamer serve depot", "the core has not started");
+    site.refuses("gossamer serve depot", "another `gossamer serve` runs");
     site.sh("gossamer login --user ada --password-file password");
     site.until_instances(HOST, "static", 1);
     site.sh("gossamer push static --repo docs password; gossamer format add depot npm; gossamer format add depot npm");
