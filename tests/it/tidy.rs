@@ -97,7 +97,18 @@ const EDGES: &[(&str, &[&str])] = &[
     ),
     (
         "gossamer-server-cache",
-        &["disk", "egress", "events", "node", "oci", "registry", "server-api", "server-base", "wire"],
+        &[
+            "disk",
+            "egress",
+            "events",
+            "node",
+            "oci",
+            "registry",
+            "server-api",
+            "server-base",
+            "settings",
+            "wire",
+        ],
     ),
     (
         "gossamer-server-routing",
@@ -379,6 +390,7 @@ const RENAMERS: &[(&str, &str)] = &[
     ("running/install/src/go.rs", "a program that was built"),
     ("running/install/src/store.rs", "downloads, directories and links"),
     ("gossamer/src/command/get.rs", "downloads"),
+    ("gossamer/src/command/backup/restoring.rs", "a configuration, once its registry is there"),
     ("core/registry/src/blobs", "uploads and blobs"),
     ("core/server-routing/src/decisions/log/sink.rs", "a rotated log"),
 ];

@@ -187,6 +187,14 @@ impl Directory {
         Arc::clone(&self.snapshot.borrow())
     }
 
+    /// Waits until requests are routed by the present plan of `plugin`, or until the core stops.
+    #[doc(hidden)]
+    pub async fn until_planned(&self, plugin: &PluginName) {
+        let wanted = self.plans.borrow().stamps().get(plugin).copied();
+        let mut snapshots = self.watch();
+        let _stopped = snapshots.wait_for(|snapshot| snapshot.plan_stamp(plugin) >= wanted).await;
+    }
+
     /// The plugins that are pinned or have had a plan. A snapshot may not have a plan yet that was just acknowledged.
     #[doc(hidden)]
     pub fn rollouts(&self) -> Rollouts {

@@ -21,7 +21,7 @@ use super::roster::{
 };
 use crate::decisions::Chosen;
 use crate::instance::Instance;
-use crate::plans::PlanTable;
+use crate::plans::{PlanTable, Stamp};
 
 /// The policy that a plugin's requests are decided by.
 pub type Active = roster::Active<Arc<Policy>>;
@@ -366,6 +366,10 @@ impl Snapshot {
     pub fn canary(&self, plugin: &PluginName) -> Option<(&Canary, &Active)> {
         let canary = self.plans.get(plugin)?.canary.as_ref()?;
         Some((canary, self.plugins.get(plugin)?.versions.get(&canary.version)?))
+    }
+
+    pub(super) fn plan_stamp(&self, plugin: &PluginName) -> Option<Stamp> {
+        self.plans.stamps().get(plugin).copied()
     }
 
     /// Returns the version that is evaluated alongside the active one, if it is admitted.

@@ -106,6 +106,7 @@ async fn ask(
         admitted: plugin.versions.keys().cloned().collect(),
     };
     let asked = admin.gateway.trials.plans().ask(name.clone(), command, versions).await;
+    admin.gateway.directory.until_planned(name).await;
     match asked {
         Ok(plan) => Ok((
             Extension(change),
