@@ -28,6 +28,7 @@ impl Settings {
     pub fn reset(&mut self, repo: Repo) {
         self.readers.retain(|(other, _)| *other != repo);
         self.keep.remove(&Scope::Repo(repo));
+        self.immutable.retain(|(other, _)| *other != repo);
         self.upstreams.retain(|kind| Repo(*kind, Place::Shop) != repo);
         self.relisted.retain(|(kind, _)| Repo(*kind, Place::Shop) != repo);
         self.members.retain(|member| member.beside(Place::Group) != repo);

@@ -195,8 +195,11 @@ impl Registry {
         tag: &Tag,
         author: Author,
     ) -> Result<Option<Sequence>, Error> {
-        let (repository, tag, stamp) = (repository.clone(), tag.clone(), Stamp::now(author));
-        let applied = self.inner.catalog.apply(Change::DeleteTag { repository, tag, stamp }).await?;
+        let stamp = Stamp::now(author);
+        let change =
+            Change::DeleteTag { repository: repository.clone(), tag: tag.clone(), stamp: stamp.clone() };
+        let applied = self.inner.catalog.apply(change).await?;
+        self.after_deletion(repository, &stamp).await;
         Ok(applied.sequence)
     }
 
