@@ -172,11 +172,12 @@ impl Game {
         Ok(())
     }
 
-    /// What a refusal must leave as it is: the last activity, and the exact usage wherever no blob may stay behind.
+    /// What a refusal must leave as it is: the last change, and the exact usage wherever no blob may stay behind.
     async fn traces(&self, step: Step) -> Value {
-        let activity =
-            self.product.get(Who::Admin, "/api/v1/activity?limit=1").await.json()["entries"].take();
-        assert!(activity.is_array(), "the activity is {activity}");
+        let latest = self.product.get(Who::Admin, "/api/v1/activity?limit=100").await.json();
+        let entries = latest["entries"].as_array().unwrap_or_else(|| panic!("the activity is {latest}"));
+        // A guard's refusal of an earlier download is no change, and is recorded in the background.
+        let activity = entries.iter().find(|entry| entry["action"] != "refuse");
         let is_uploaded_to = |repo| matches!(step, Step::Change(_, it, Change::Publish(..) | Change::Attach(..)) if it == repo);
         let mut repos = self.model.repos();
         repos.retain(|repo| self.model.is_at_rest(*repo) && !is_uploaded_to(*repo));
