@@ -30,7 +30,7 @@ impl Reusable {
     /// Has it as JSON.
     pub const HEADER: &str = "gossamer-reusable";
     pub const PARTS_MAX: usize = 8;
-    /// Of the answer's body. Passing a larger one on costs more than asking for it.
+    /// The size limit of the answer's body. Passing a larger body on costs more than asking for it.
     pub const CONTENT_BYTES_MAX: usize = 4 << 20;
 }
 

@@ -31,7 +31,7 @@ pub struct FetchedImport {
     pub version: String,
     #[serde(with = "time::serde::rfc3339::option")]
     pub published: Option<OffsetDateTime>,
-    /// Of the other proxy's file, in hex by algorithm. A stored one must have the same.
+    /// The checksums of the other proxy's file, in hex by algorithm. A stored file must have the same.
     pub checksums: BTreeMap<String, String>,
     /// By the URL that an answer has asked for. None for one that does not exist.
     pub documents: BTreeMap<String, Option<Digest>>,

@@ -39,7 +39,7 @@ pub(super) struct Configuration {
 #[derive(Serialize, Deserialize)]
 struct File {
     mode: u32,
-    /// Those of the directories above it, the nearest first. A key may be private only by one of them.
+    /// The modes of the directories above the file, the nearest first. A key may be private only by one of them.
     directory_modes: Vec<u32>,
     content: super::encrypted::Content,
 }

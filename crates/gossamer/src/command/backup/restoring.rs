@@ -98,7 +98,7 @@ fn restore_with_config(
         config.join("core.toml").display()
     );
     let unfinished = std::path::absolute(config.with_extension("unfinished.toml"))?;
-    // That of a restore which was killed. It may be of another snapshot.
+    // A killed restore may have left its unfinished file, possibly of another snapshot.
     drop(fs::remove_file(&unfinished));
     let restored = restore_to(snapshot, &unfinished, Some(key), how).map_err(|refused| {
         let is_occupied = matches!(refused.error.downcast_ref(), Some(Error::Occupied));

@@ -64,7 +64,7 @@ struct Asking<'a> {
     indexes: Indexes<'a>,
     /// False in a dry run before the first import.
     is_here: bool,
-    /// Of a proxy in no group: whether it fails for what it has not stored.
+    /// Whether this is a proxy in no group that fails for what it has not stored.
     is_offline: bool,
     /// As `repo set --include` takes them.
     includes: Vec<String>,
