@@ -50,6 +50,14 @@ struct Shared {
     seen: Unsaved,
 }
 
+/// When a write is committed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Commit {
+    Now,
+    /// With the next write, or after a moment without one.
+    Deferred,
+}
+
 /// Work with a result of any type. Queues and threads know only this, so they are not compiled for each statement.
 type AnyWork = Box<dyn FnOnce(&Connection) -> rusqlite::Result<AnyValue> + Send>;
 type AnyValue = Box<dyn Any + Send>;
@@ -108,10 +116,24 @@ impl Database {
         W: FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
         T: Send + 'static,
     {
-        downcast(self.write_boxed(erase(work)).await)
+        self.write_when(Commit::Now, work).await
     }
 
-    fn write_boxed(&self, work: AnyWork) -> BoxFuture<'_, Result<AnyValue, DatabaseError>> {
+    pub(crate) async fn write_when<T, W>(&self, commit: Commit, work: W) -> Result<T, DatabaseError>
+    where
+        W: FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+        T: Send + 'static,
+    {
+        downcast(self.write_boxed(commit, erase(work)).await)
+    }
+
+    /// Changes whenever a write begins. So what a committed write has read is current until this differs from its value
+    /// during that write.
+    pub(crate) fn version(&self) -> u64 {
+        self.shared.writer.begun()
+    }
+
+    fn write_boxed(&self, commit: Commit, work: AnyWork) -> BoxFuture<'_, Result<AnyValue, DatabaseError>> {
         Box::pin(async move {
             let seen = self.shared.seen.get();
             let unsaved = seen.clone();
@@ -119,7 +141,10 @@ impl Database {
                 unsaved.save(connection)?;
                 work(connection)
             };
-            let value = self.shared.writer.run(Box::new(work)).await?;
+            let value = match commit {
+                Commit::Now => self.shared.writer.run(Box::new(work)).await?,
+                Commit::Deferred => self.shared.writer.run_deferred(Box::new(work)).await?,
+            };
             self.shared.seen.saved(&seen);
             Ok(value)
         })

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::error;
 
-use crate::database::{Database, DatabaseError};
+use crate::database::{Commit, Database, DatabaseError};
 use crate::{Effect, seen};
 
 mod attempts;
@@ -28,6 +28,7 @@ mod crashes;
 mod failed;
 mod lanes;
 mod owned;
+mod prefetched;
 mod recovery;
 mod report;
 mod resuming;
@@ -70,6 +71,7 @@ pub struct Inbox {
     attempts: Arc<Mutex<attempts::Attempts>>,
     crashes: Arc<crashes::Crashes>,
     dropped: Arc<resuming::Dropped>,
+    prefetched: Arc<prefetched::Prefetched>,
     /// Notified when the receipt or the pending events may have changed.
     changed: Arc<Notify>,
     has_stored: Arc<AtomicBool>,
@@ -172,6 +174,7 @@ impl Inbox {
             attempts: Arc::default(),
             crashes: Arc::default(),
             dropped: Arc::default(),
+            prefetched: Arc::default(),
             changed: Arc::default(),
             has_stored: Arc::new(AtomicBool::new(pending > 0)),
             resumed: CancellationToken::new(),
@@ -220,14 +223,19 @@ impl Inbox {
         let repositories: Vec<_> = batch.iter().map(|one| one.repository.clone()).collect();
         let handshakes = Arc::clone(&self.handshakes);
         let dropped = Arc::clone(&self.dropped);
+        let database = self.database.clone();
         let store = move |c: &Connection| {
             let stored =
                 batch.iter().map(|one| one.store(c, &handshakes, &dropped)).collect::<Result<Vec<_>, _>>()?;
             // A batch comes from one core, and so from one log.
             let counted = batch.first().filter(|_| stored.iter().any(Option::is_some));
-            Ok((stored, counted.map_or(Ok(0), |one| recovery::count_batch(c, one.position.log))?))
+            let receipt = counted.map_or(Ok(0), |one| recovery::count_batch(c, one.position.log))?;
+            let mut lanes: Vec<_> = batch.iter().map(|one| &one.repository).collect();
+            lanes.dedup();
+            Ok((stored, receipt, prefetched::Events::read(c, database.version(), &lanes)?))
         };
-        let (stored, receipt) = self.database.write(store).await?;
+        let (stored, receipt, prefetched) = self.database.write(store).await?;
+        self.prefetched.set(prefetched);
         if stored.iter().any(Option::is_some) {
             // An older core ends its handshake without saying so.
             self.resumed.cancel();
@@ -332,12 +340,20 @@ impl Inbox {
         repository: &RepositoryName,
         limit: usize,
     ) -> Result<Vec<table::Pending>, DatabaseError> {
+        if let Some(only) = self.prefetched.of_lane(repository, self.database.version()) {
+            return Ok(vec![only]);
+        }
         let repository = repository.clone();
         self.database.read(move |c| table::next(c, &repository, limit)).await
     }
 
     /// Commits effects together with the outcomes of their events, unless a recovery has begun since those were read.
-    async fn settle(&self, mut group: Vec<Handled>, recoveries: u64) -> Result<(), DatabaseError> {
+    async fn settle(
+        &self,
+        mut group: Vec<Handled>,
+        recoveries: u64,
+        commit: Commit,
+    ) -> Result<(), DatabaseError> {
         if group.is_empty() {
             return Ok(());
         }
@@ -354,7 +370,7 @@ impl Inbox {
             }
             Ok(true)
         };
-        if !self.database.write(settle).await? {
+        if !self.database.write_when(commit, settle).await? {
             return Ok(());
         }
         for (event, outcome, committed) in after {

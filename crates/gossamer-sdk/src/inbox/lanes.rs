@@ -12,14 +12,16 @@ use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::{Event, LogId};
 use gossamer_oci::RepositoryName;
 use gossamer_wire::batch::GivenUpEvent;
+use gossamer_wire::summary;
 use metrics::counter;
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, info_span, warn};
 
 use super::schedule::{Schedule, Turn};
 use super::{Arrivals, Handled, Inbox, Reporter};
+use crate::database::Commit;
 use crate::{ClientError, EVENTS_CONCURRENCY_MAX, Effect, Retry};
 use attempt::Halt;
 
@@ -59,7 +61,23 @@ pub(crate) struct Lanes {
     running_max: usize,
     arrivals: Arrivals,
     schedule: Schedule,
-    running: JoinSet<(RepositoryName, Turn)>,
+    running: JoinSet<(RepositoryName, Progress)>,
+    settling: JoinSet<(RepositoryName, Turn)>,
+}
+
+/// How far a turn has come when it needs no handler any more.
+enum Progress {
+    Ended(Turn),
+    /// The commit is left.
+    Settling(BoxFuture<'static, Turn>),
+}
+
+/// What came of the next events of a lane.
+enum Step {
+    /// How many are settled, and false if none is left.
+    Settled(usize, Result<bool, Halt>),
+    /// The lane's last events are handled, and nobody waits for their commit.
+    Deferred { group: Vec<Handled>, recoveries: u64 },
 }
 
 // === impl Lanes ===
@@ -76,6 +94,7 @@ impl Lanes {
             arrivals,
             schedule,
             running,
+            settling: JoinSet::new(),
         }
     }
 
@@ -109,11 +128,15 @@ impl Lanes {
                 () = shutdown.cancelled() => break,
                 Some(repository) = self.arrivals.recv() => self.wake(repository),
                 Some(ended) = self.running.join_next() => self.finished(ended),
+                Some(ended) = self.settling.join_next() => self.settled(ended),
                 () = sleep_until(self.schedule.deadline()) => {}
             }
             self.schedule.expire(now());
         }
-        while self.running.join_next().await.is_some() {}
+        while let Some(ended) = self.running.join_next().await {
+            self.finished(ended);
+        }
+        while self.settling.join_next().await.is_some() {}
     }
 
     fn wake(&mut self, repository: RepositoryName) {
@@ -138,9 +161,20 @@ impl Lanes {
         }
     }
 
-    fn finished(&mut self, ended: Result<(RepositoryName, Turn), tokio::task::JoinError>) {
+    fn finished(&mut self, ended: Result<(RepositoryName, Progress), JoinError>) {
         match ended {
-            Ok((repository, turn)) => self.schedule.finished(repository, turn, now()),
+            Ok((repository, Progress::Ended(turn))) => self.schedule.finished(repository, turn, now()),
+            Ok((repository, Progress::Settling(turn))) => {
+                self.schedule.release();
+                self.settling.spawn(async { (repository, turn.await) });
+            }
+            Err(error) => warn!(%error, "A lane ended unexpectedly"),
+        }
+    }
+
+    fn settled(&mut self, ended: Result<(RepositoryName, Turn), JoinError>) {
+        match ended {
+            Ok((repository, turn)) => self.schedule.settled(repository, turn, now()),
             Err(error) => warn!(%error, "A lane ended unexpectedly"),
         }
     }
@@ -163,7 +197,7 @@ impl Work {
         repository: RepositoryName,
         failed: u32,
         shutdown: CancellationToken,
-    ) -> (RepositoryName, Turn) {
+    ) -> (RepositoryName, Progress) {
         let mut attempts = failed.saturating_add(1);
         let mut progress = false;
         let deadline = now() + TURN_TIME_MAX;
@@ -171,30 +205,48 @@ impl Work {
             if shutdown.is_cancelled() || (progress && now() > deadline) {
                 break;
             }
-            let (settled, outcome) = self.run_next(&repository).await;
+            let (settled, outcome) = match self.run_next(&repository).await {
+                Step::Settled(settled, outcome) => (settled, outcome),
+                Step::Deferred { group, recoveries } => {
+                    let lane = repository.clone();
+                    let settling = async move {
+                        let (_, outcome) = self.settle(group, recoveries, Commit::Deferred, Ok(false)).await;
+                        self.conclude(&lane, outcome, attempts, progress).unwrap_or(Turn::More)
+                    };
+                    return (repository, Progress::Settling(Box::pin(settling.in_current_span())));
+                }
+            };
             if settled > 0 {
                 (attempts, progress) = (1, true);
             }
-            match &outcome {
-                Ok(_) => self.inbox.attempts().end(&repository),
-                Err(Halt::Failed(retry)) => self.inbox.attempts().fail(&repository, &retry.reason),
-                Err(Halt::Postponed(_)) => {}
-            }
-            match outcome {
-                Ok(true) => {}
-                Ok(false) => return (repository, Turn::Done),
-                Err(Halt::Postponed(pause)) => {
-                    return (repository, Turn::Retry { after: Some(pause), progress });
-                }
-                Err(Halt::Failed(Retry { reason, after, never: _ })) => {
-                    counter!("gossamer_inbox_retries_total").increment(1);
-                    warn!(error = reason, attempts, "Handling an event failed, will retry");
-                    let after = after.or_else(|| self.pause(attempts));
-                    return (repository, Turn::Retry { after, progress });
-                }
+            if let Some(turn) = self.conclude(&repository, outcome, attempts, progress) {
+                return (repository, Progress::Ended(turn));
             }
         }
-        (repository, Turn::More)
+        (repository, Progress::Ended(Turn::More))
+    }
+
+    /// How the turn ends after a step with this outcome. None if it may go on.
+    fn conclude(
+        &self,
+        repository: &RepositoryName,
+        outcome: Result<bool, Halt>,
+        attempts: u32,
+        progress: bool,
+    ) -> Option<Turn> {
+        match outcome {
+            Ok(has_more) => {
+                self.inbox.attempts().end(repository);
+                (!has_more).then_some(Turn::Done)
+            }
+            Err(Halt::Postponed(pause)) => Some(Turn::Retry { after: Some(pause), progress }),
+            Err(Halt::Failed(Retry { reason, after, never: _ })) => {
+                self.inbox.attempts().fail(repository, &reason);
+                counter!("gossamer_inbox_retries_total").increment(1);
+                warn!(error = reason, attempts, "Handling an event failed, will retry");
+                Some(Turn::Retry { after: after.or_else(|| self.pause(attempts)), progress })
+            }
+        }
     }
 
     /// The pause that the plugin chose; none if it left that open.
@@ -206,14 +258,17 @@ impl Work {
         })
     }
 
-    /// Handles the next events of a lane, up to one that fails. Returns how many are settled, and false if
-    /// none is left. An event that arrives meanwhile wakes the lane again.
-    async fn run_next(&self, repository: &RepositoryName) -> (usize, Result<bool, Halt>) {
+    /// Handles the next events of a lane, up to one that fails. An event that arrives meanwhile wakes the lane
+    /// again.
+    async fn run_next(&self, repository: &RepositoryName) -> Step {
         let recoveries = self.inbox.recoveries();
         let group = match self.inbox.next(repository, self.group_max).await {
             Ok(group) => group,
-            Err(error) => return (0, Err(Halt::Failed(Retry::later(error)))),
+            Err(error) => return Step::Settled(0, Err(Halt::Failed(Retry::later(error)))),
         };
+        // An upload may wait for the plugin that claims its event, and a core waits for an ephemeral one.
+        let may_defer =
+            !self.inbox.is_ephemeral && group.iter().all(|pending| is_subscribed(&pending.encoded));
         let mut handled = Vec::new();
         let mut outcome = Ok(group.last().is_some_and(|pending| !pending.is_last));
         let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
@@ -230,9 +285,9 @@ impl Work {
                 Err(_) => {
                     let count = handled.len();
                     let (stored, answer) =
-                        join(self.inbox.settle(take(&mut handled), recoveries), handling).await;
+                        join(self.inbox.settle(take(&mut handled), recoveries, Commit::Now), handling).await;
                     if let Err(error) = stored {
-                        return (settled, Err(Halt::Failed(Retry::later(error))));
+                        return Step::Settled(settled, Err(Halt::Failed(Retry::later(error))));
                     }
                     settled += count;
                     answer
@@ -240,7 +295,7 @@ impl Work {
             };
             match answer {
                 // The event, or what its handler read and wrote, may be lost.
-                _ if self.inbox.recoveries() != recoveries => return (0, Ok(true)),
+                _ if self.inbox.recoveries() != recoveries => return Step::Settled(0, Ok(true)),
                 Ok((outcome, effect)) => handled.push(Handled { position, outcome, effect }),
                 Err(halt) => {
                     outcome = Err(halt);
@@ -248,14 +303,33 @@ impl Work {
                 }
             }
         }
-        let count = handled.len();
-        match self.inbox.settle(handled, recoveries).await {
+        if may_defer && settled == 0 && !handled.is_empty() && matches!(outcome, Ok(false)) {
+            return Step::Deferred { group: handled, recoveries };
+        }
+        let (count, outcome) = self.settle(handled, recoveries, Commit::Now, outcome).await;
+        Step::Settled(settled + count, outcome)
+    }
+
+    /// Commits a group that has ended with `outcome`. Returns how many are settled, and the outcome after that.
+    async fn settle(
+        &self,
+        group: Vec<Handled>,
+        recoveries: u64,
+        commit: Commit,
+        outcome: Result<bool, Halt>,
+    ) -> (usize, Result<bool, Halt>) {
+        let count = group.len();
+        match self.inbox.settle(group, recoveries, commit).await {
             // A recovery has kept them from being settled.
-            Ok(()) if outcome.is_ok() && self.inbox.recoveries() != recoveries => (settled + count, Ok(true)),
-            Ok(()) => (settled + count, outcome),
-            Err(error) => (settled, Err(Halt::Failed(Retry::later(error)))),
+            Ok(()) if outcome.is_ok() && self.inbox.recoveries() != recoveries => (count, Ok(true)),
+            Ok(()) => (count, outcome),
+            Err(error) => (0, Err(Halt::Failed(Retry::later(error)))),
         }
     }
+}
+
+fn is_subscribed(encoded: &[u8]) -> bool {
+    summary::decode(encoded).unwrap_or_default().is_some_and(|received| received.is_subscribed)
 }
 
 async fn sleep_until(deadline: Option<Instant>) {

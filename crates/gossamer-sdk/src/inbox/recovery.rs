@@ -83,10 +83,14 @@ impl Inbox {
     pub async fn timeline(&self, event: Position) -> Result<Option<TimelineId>, DatabaseError> {
         let select = "SELECT event FROM inbox_events WHERE log = ?1 AND sequence = ?2 AND event IS NOT NULL";
         let key = (event.log.to_string(), event.sequence.get().cast_signed());
-        let timeline = move |row: &rusqlite::Row<'_>| {
-            let named = split_timeline(row.get_ref(0)?.as_blob()?).ok().and_then(|(_, timeline)| timeline);
-            Ok(named.unwrap_or(TimelineId::first_of(event.log)))
+        let timeline_of = move |encoded: &[u8]| {
+            let named = split_timeline(encoded).ok().and_then(|(_, timeline)| timeline);
+            named.unwrap_or(TimelineId::first_of(event.log))
         };
+        if let Some(pending) = self.prefetched.at(event, self.database.version()) {
+            return Ok(Some(timeline_of(&pending.encoded)));
+        }
+        let timeline = move |row: &rusqlite::Row<'_>| Ok(timeline_of(row.get_ref(0)?.as_blob()?));
         self.database.read(move |c| c.prepare_cached(select)?.query_row(key, timeline).optional()).await
     }
 

@@ -92,9 +92,19 @@ impl Schedule {
     }
 
     pub(super) fn finished(&mut self, repository: RepositoryName, turn: Turn, now: Instant) {
+        self.release();
+        self.settled(repository, turn, now);
+    }
+
+    /// A running lane only waits for its commit, so another may start. It does not start again before `settled`.
+    pub(super) fn release(&mut self) {
+        self.running = self.running.saturating_sub(1);
+    }
+
+    /// Ends the turn of a lane that was released.
+    pub(super) fn settled(&mut self, repository: RepositoryName, turn: Turn, now: Instant) {
         let Some(lane) = self.lanes.get_mut(&repository) else { return };
         let woken = lane.state == State::Running { woken: true };
-        self.running = self.running.saturating_sub(1);
         match turn {
             Turn::Done if !woken => {
                 self.lanes.remove(&repository);

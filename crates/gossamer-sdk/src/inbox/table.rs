@@ -77,7 +77,7 @@ const UPGRADED: &str = "
 ";
 
 /// An unhandled event, as received.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Pending {
     pub(super) position: Position,
     pub(super) encoded: Bytes,

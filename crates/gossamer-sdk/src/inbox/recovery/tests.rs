@@ -90,7 +90,7 @@ async fn lost_events_are_dropped_and_a_late_handler_does_not_settle_their_succes
     deliver(&inbox, SECOND, 1).await;
     let handled =
         crate::inbox::Handled { position: at(1), outcome: Outcome::Handled, effect: Effect::none() };
-    inbox.settle(vec![handled], recoveries).await.unwrap();
+    inbox.settle(vec![handled], recoveries, crate::database::Commit::Now).await.unwrap();
 
     assert_eq!(inbox.timeline(at(1)).await.unwrap(), Some(SECOND));
     assert_eq!(inbox.timeline(at(2)).await.unwrap(), None);

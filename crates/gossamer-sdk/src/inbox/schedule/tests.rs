@@ -88,3 +88,19 @@ async fn a_failing_lane_and_a_backlog_take_turns() {
     }
     assert_eq!(order, ["failing", "failing", "a", "failing", "b"]);
 }
+
+#[test]
+fn a_lane_that_waits_for_its_commit_makes_room_but_does_not_start_again() {
+    let (mut schedule, now) = (Schedule::default(), now());
+    schedule.wake(name("a"));
+    assert_eq!(schedule.start_next(1), Some((name("a"), 0)));
+    schedule.wake(name("a"));
+    schedule.wake(name("b"));
+    schedule.release();
+    assert_eq!(schedule.start_next(1), Some((name("b"), 0)));
+    assert_eq!(schedule.start_next(8), None);
+    schedule.settled(name("a"), Turn::Done, now);
+    assert_eq!(schedule.start_next(1), None);
+    schedule.finished(name("b"), Turn::Done, now);
+    assert_eq!(schedule.start_next(1), Some((name("a"), 0)));
+}

@@ -16,7 +16,7 @@ use tower::ServiceExt as _;
 use super::{SOON, at, event, open, work};
 use crate::inbox::{Handler, Inbox};
 use crate::{
-    Context, Declaration, Effect, InvalidDeclaration, Plugin, PluginError, Subscribe, client, service,
+    Context, Declaration, Effect, InvalidDeclaration, Plugin, PluginError, Retry, Subscribe, client, service,
     summary_of,
 };
 
@@ -169,4 +169,40 @@ async fn the_same_event_with_another_summary_is_a_second_delivery() {
         Call { sequence: 2, fences: String::new(), summary: by_user("user/sam") },
     ];
     assert_eq!(*calls.lock().unwrap(), expected);
+}
+
+#[tokio::test]
+async fn an_event_is_handled_from_memory_only_until_the_next_write() {
+    let directory = tempfile::tempdir().unwrap();
+    let (database, inbox, _arrivals) = open(directory.path()).await;
+    let repository = REPOSITORY.parse().unwrap();
+    inbox.own(LogId::UNNAMED, REPOSITORY, FENCE).await.unwrap();
+    deliver(&inbox, 1, Vec::new()).await;
+    assert_eq!(inbox.prefetched.of_lane(&repository, database.version()).unwrap().position, at(1));
+
+    database.write(|c| c.execute("DELETE FROM inbox_events", [])).await.unwrap();
+    assert!(inbox.next(&repository, 1).await.unwrap().is_empty());
+    assert_eq!(inbox.timeline(at(1)).await.unwrap(), None);
+
+    deliver(&inbox, 2, Vec::new()).await;
+    deliver(&inbox, 3, Vec::new()).await;
+    let next = inbox.next(&repository, 8).await.unwrap();
+    assert_eq!(next.iter().map(|pending| pending.position).collect::<Vec<_>>(), [at(2), at(3)]);
+}
+
+#[tokio::test]
+async fn a_subscriber_that_stops_has_committed_all_that_it_has_handled() {
+    let directory = tempfile::tempdir().unwrap();
+    let (database, inbox, arrivals) = open(directory.path()).await;
+    let (handled, mut was_handled) = tokio::sync::mpsc::channel(1);
+    let handler = super::recorder(move |_| handled.try_send(()).map_err(Retry::later));
+    let (stop, done) = work(&inbox, arrivals, handler);
+    inbox.own(LogId::UNNAMED, REPOSITORY, FENCE).await.unwrap();
+    for sequence in 1..=3 {
+        deliver(&inbox, sequence, vec![summary::encode(&by_user("user/ann"), true)]).await;
+        was_handled.recv().await.unwrap();
+    }
+    stop.cancel();
+    done.await;
+    assert_eq!(super::seen(&database, REPOSITORY).await, [1, 2, 3]);
 }
