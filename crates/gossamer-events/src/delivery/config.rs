@@ -85,7 +85,7 @@ impl Default for Config {
         Self {
             in_flight_max: 64,
             lanes_max: 4096,
-            window_max: 16,
+            window_max: 64,
             scan_limit: 256,
             load_limit: 64,
             ahead_max: 8,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::{StreamExt as _, stream};
 use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input};
 use gossamer_events::{
@@ -26,6 +27,9 @@ use super::{Subscriber, handover, metrics};
 
 /// Bytes of manifests in a run of several events.
 const RUN_BYTES_MAX: usize = 256 << 10;
+
+/// Events of a run that are read at once. One by one, a busy core would deliver fewer than a repository gets.
+const READS_AT_ONCE: usize = 8;
 
 /// An event of a run, with the attempts that former owners have made at it.
 struct Outgoing {
@@ -172,8 +176,11 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         run: &mut Vec<Outgoing>,
     ) {
         let mut bytes: usize = run.iter().map(|one| one.prepared.event.payload.len()).sum();
-        for sequence in delivery.following.iter().take(BATCH_EVENTS_MAX - 1) {
-            let Ok(prepared) = self.read_live(&delivery.lane, *sequence, destinations).await else { return };
+        let following = delivery.following.iter().copied().take(BATCH_EVENTS_MAX - 1);
+        let reads: Vec<_> =
+            following.map(|sequence| self.read_live(&delivery.lane, sequence, destinations)).collect();
+        let mut reads = stream::iter(reads).buffered(READS_AT_ONCE);
+        while let Some(Ok(prepared)) = reads.next().await {
             bytes += prepared.event.payload.len();
             if bytes > RUN_BYTES_MAX {
                 return;

@@ -315,6 +315,21 @@ async fn events_reach_the_plugin_of_their_path_in_order() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn one_lane_keeps_up_with_a_thousand_events_a_second_although_the_log_is_slow() {
+    let bench = Bench::new();
+    bench.log.0.lock().unwrap().latency = Duration::from_millis(3);
+    bench.join("yum");
+    let running = bench.start();
+    for _ in 0..3000 {
+        bench.push("artifacts/yum/a/packages");
+        sleep(Duration::from_millis(1)).await;
+    }
+    let arrived = bench.arrived("yum");
+    assert!(arrived.len() > 2800 && arrived.is_sorted(), "{} have arrived", arrived.len());
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failing_plugin_gets_its_events_later_and_delays_no_other() {
     let bench = Bench::new();
     bench.join(STATIC);
