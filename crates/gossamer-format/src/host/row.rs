@@ -198,7 +198,9 @@ pub(super) fn gunzipped_size(packed: &[u8]) -> u64 {
 }
 
 pub(super) fn gunzip(packed: &[u8], bytes_max: usize) -> Result<Vec<u8>> {
-    let mut content = Vec::new();
+    // The size is only a claim, and deflate gives at most about a thousand bytes for one.
+    let expected = usize::try_from(gunzipped_size(packed)).unwrap_or(0);
+    let mut content = Vec::with_capacity(expected.min(bytes_max).min(packed.len().saturating_mul(1000)));
     if flate2::bufread::MultiGzDecoder::new(packed).take(bytes_max as u64 + 1).read_to_end(&mut content)?
         > bytes_max
     {
