@@ -64,4 +64,6 @@ pub struct FileEntry {
     pub size: u64,
     pub package: Option<String>,
     pub version: Option<String>,
+    /// The beginning of the fact `description`.
+    pub description: Option<String>,
 }

@@ -29,12 +29,15 @@ answers! {
         digest: Option<String>,
         /// Of a file.
         bytes: Option<u64>,
+        /// The beginning of what a package says of itself.
+        #[doc(hidden)]
+        description: Option<String>,
     }
 }
 
 requests! {
     struct SearchQuery {
-        /// Parts of names, a reference such as `team/app:1.2`, or at least 6 digits from the beginning of a digest.
+        /// Parts of names, words of descriptions, a reference such as `team/app:1.2`, or at least 6 digits from the beginning of a digest.
         words: String,
         /// Only matches of this kind.
         #[serde(skip_serializing_if = "Option::is_none")]

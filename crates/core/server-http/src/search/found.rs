@@ -24,6 +24,7 @@ impl Found {
 
     /// Whether another match would change the answer.
     pub(super) fn wants(&self, kind: Kind) -> bool {
+        let kind = kind.shown();
         self.only.is_none_or(|only| only == kind) && !self.cut.contains(&kind)
     }
 
@@ -35,13 +36,16 @@ impl Found {
 
     /// Without an item, the repository is the match.
     pub(super) fn add(&mut self, rank: Rank, place: &Place, item: Option<&Item<'_>>) {
-        let kind = item.map_or(Kind::Repository, |item| item.kind);
+        // A name is a better match than any description.
+        let rank =
+            if item.is_some_and(|item| item.kind == Kind::Description) { Rank::Anywhere } else { rank };
+        let kind = item.map_or(Kind::Repository, |item| item.kind.shown());
         if !self.wants(kind) {
             return;
         }
         let entry = item.map(|item| item.entry).filter(|_| !kind.is_group());
         let file = entry.and_then(|entry| entry.file.as_ref()).filter(|_| kind == Kind::File);
-        let new = Fields::<api::SearchMatch> {
+        let mut new = Fields::<api::SearchMatch> {
             kind: kind.as_str().to_owned(),
             name: item.map_or(&place.repository, |item| &item.name).clone(),
             version: item.and_then(|item| item.version.clone()),
@@ -51,12 +55,19 @@ impl Found {
             tag: entry.and_then(|entry| entry.tag.clone()),
             digest: entry.map(|entry| file.map_or(&entry.manifest, |file| &file.digest).clone()),
             bytes: file.map(|file| file.size),
+            description: None,
         }
         .build();
         let matches = self.matches.entry(kind).or_default();
-        if matches.iter().any(|(_, known)| *known == new) {
+        // The versions of a package may describe it differently.
+        let is_same = |known: &api::SearchMatch| {
+            (&known.repository, &known.name, &known.version, &known.stored, &known.tag, &known.digest)
+                == (&new.repository, &new.name, &new.version, &new.stored, &new.tag, &new.digest)
+        };
+        if matches.iter().any(|(_, known)| is_same(known)) {
             return;
         }
+        new.description = item.and_then(Item::description).map(str::to_owned);
         if matches.len() < self.limit {
             matches.push((rank, new));
         } else {

@@ -219,7 +219,8 @@ impl Block {
         let mut lines = BTreeMap::<_, Vec<_>>::new();
         let mut groups = BTreeSet::new();
         for item in items::of(place, entries).iter().rev() {
-            if !item.kind.is_group() || groups.insert((&item.name, &item.version)) {
+            let description = item.description().filter(|_| item.kind == Kind::Description);
+            if !item.kind.is_group() || groups.insert((&item.name, &item.version, description)) {
                 lines.entry(item.kind).or_default().push((item.entry.sequence, item.line()));
             }
         }

@@ -15,6 +15,8 @@ pub(crate) enum Kind {
     Tag,
     File,
     Manifest,
+    /// A package with what it says of itself. It is shown as that package.
+    Description,
 }
 
 pub(super) struct Item<'a> {
@@ -53,6 +55,9 @@ pub(super) fn of<'a>(place: &Place, entries: &'a [Entry]) -> Vec<Item<'a>> {
             if version.is_some() {
                 add(Kind::Version, package.clone(), version, entry);
             }
+            if file.description.is_some() {
+                add(Kind::Description, package.clone(), None, entry);
+            }
             add(Kind::Package, package, None, entry);
         }
     }
@@ -82,7 +87,7 @@ impl Kind {
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Repository => "repository",
-            Self::Package => "package",
+            Self::Package | Self::Description => "package",
             Self::Version => "version",
             Self::Tag => "tag",
             Self::File => "file",
@@ -92,14 +97,28 @@ impl Kind {
 
     /// Whether many files make one item.
     pub(super) fn is_group(self) -> bool {
-        matches!(self, Self::Package | Self::Version)
+        matches!(self, Self::Package | Self::Version | Self::Description)
+    }
+
+    /// The kind under which its matches are counted and listed.
+    pub(super) fn shown(self) -> Self {
+        if self == Self::Description { Self::Package } else { self }
     }
 }
 
 // === impl Item ===
 
 impl Item<'_> {
+    pub(super) fn description(&self) -> Option<&str> {
+        self.entry.file.as_ref()?.description.as_deref().filter(|_| self.kind.is_group())
+    }
+
     pub(super) fn line(&self) -> String {
+        if self.kind == Kind::Description {
+            // So that a word after a bracket or a quote has a beginning too.
+            let words = self.description().unwrap_or_default().replace(['(', '[', '"', '\'', '`', '*'], " ");
+            return line(&format!("{} {words}", self.name));
+        }
         let versioned = self.version.as_ref().map(|version| format!("{}/{version}", self.name));
         let name = versioned.as_ref().unwrap_or(&self.name);
         // Equal lines count as one package, so those that are spelled otherwise keep their spelling in front.

@@ -83,7 +83,7 @@ pub(super) async fn search(
         let mut parts = index.parts(&run.prefixes);
         run.repositories(&parts).await;
         let wants_versions = query.names_version() || run.found.only.is_some();
-        for kind in [Kind::Package, Kind::Version, Kind::Tag, Kind::File] {
+        for kind in [Kind::Package, Kind::Description, Kind::Version, Kind::Tag, Kind::File] {
             if run.found.wants(kind) && (kind != Kind::Version || wants_versions) {
                 run.names(&mut parts, kind).await?;
             }
@@ -161,7 +161,9 @@ impl Run<'_> {
                 }
             }
         }
-        for rank in Rank::ALL {
+        // Within a sentence, a few letters would match too much.
+        let ranks: &[Rank] = if kind == Kind::Description { &[Rank::Beginning] } else { &Rank::ALL };
+        for &rank in ranks {
             for (part, words) in &mut candidates {
                 let pass = Pass { kind, rank, needles: rank.needles(words) };
                 self.part(part, &pass).await?;
@@ -272,7 +274,7 @@ fn has_digest(item: &Item<'_>, digest: &str) -> bool {
             item.entry.manifest == digest
                 || item.entry.file.as_ref().is_some_and(|file| file.digest == digest)
         }
-        Kind::Repository | Kind::Package => false,
+        Kind::Repository | Kind::Package | Kind::Description => false,
     }
 }
 

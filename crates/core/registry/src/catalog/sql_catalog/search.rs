@@ -18,7 +18,10 @@ const EVENTS_MAX: i64 = 10_000;
 const REPOSITORY: &str = "(SELECT id FROM repositories WHERE name = ?1)";
 
 /// What [`entry`] reads after the digest of the manifest.
-const COLUMNS: &str = "t.sequence, t.name, f.name, f.naming, f.digest, f.size, f.package, f.version";
+const COLUMNS: &str = "t.sequence, t.name, f.name, f.naming, f.digest, f.size, f.package, f.version, f.facts";
+
+/// Of a description: a sentence or two.
+const DESCRIPTION_CHARS_MAX: usize = 200;
 
 /// An older core moves a tag without its rows.
 const FILES: &str =
@@ -149,6 +152,7 @@ fn entry(row: &Row<'_>) -> sql::Result<Entry> {
             size: column::<i64>(row, 6)?.unsigned_abs(),
             package: text(7)?,
             version: text(8)?,
+            description: text(9)?.as_deref().and_then(description),
         })
     };
     Ok(Entry {
@@ -157,6 +161,17 @@ fn entry(row: &Row<'_>) -> sql::Result<Entry> {
         tag: column(row, 2)?,
         file: text(3)?.map(file).transpose()?,
     })
+}
+
+/// Facts are a plugin's own, so they may have any form.
+fn description(facts: &str) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct Described {
+        description: String,
+    }
+    let Described { description } = serde_json::from_str(facts).ok()?;
+    let beginning: String = description.trim().chars().take(DESCRIPTION_CHARS_MAX).collect();
+    Some(beginning).filter(|text| !text.is_empty())
 }
 
 fn column<T: FromValue>(row: &Row<'_>, position: usize) -> sql::Result<T> {
