@@ -4,7 +4,7 @@ use gossamer_test_stores::packages;
 
 use super::*;
 
-const ALL: [&str; 9] = [
+const ALL: [&str; 10] = [
     "configure",
     "event-log",
     "hide-malware",
@@ -13,6 +13,7 @@ const ALL: [&str; 9] = [
     "passwords",
     "robot-readers",
     "scans",
+    "team-names",
     "undo",
 ];
 
@@ -87,7 +88,16 @@ async fn a_registry_that_exists_keeps_its_defaults_until_each_is_adopted() {
     admin.run("adopt default metrics passwords");
     assert_eq!(
         missing(&admin),
-        ["configure", "event-log", "hide-malware", "hiding-uploads", "robot-readers", "scans", "undo"]
+        [
+            "configure",
+            "event-log",
+            "hide-malware",
+            "hiding-uploads",
+            "robot-readers",
+            "scans",
+            "team-names",
+            "undo"
+        ]
     );
     assert_eq!(in_force(&admin, "between").await, ["metrics", "passwords"]);
     admin.run(&format!("adopt default {}", ALL.join(" ")));

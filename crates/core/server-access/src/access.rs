@@ -19,6 +19,7 @@ pub mod deferred;
 mod delegation;
 mod index;
 mod last_login;
+mod links;
 mod lint;
 mod login;
 #[doc(hidden)]

@@ -1,5 +1,6 @@
 //! Sinks outside the mesh as subscribers: which events they receive, and how.
 
+mod attempts;
 mod stored;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,11 @@ use gossamer_server_base::debug;
 use gossamer_sinks::{DeliveryError, Filter, OpenError, Sink};
 use gossamer_wire::MeshName;
 use metrics::counter;
+use time::OffsetDateTime;
 
+use self::attempts::Attempts;
+#[doc(hidden)]
+pub use self::attempts::LastAttempt;
 use self::stored::{OfTeam, Stored};
 use crate::fanout::Subscriber;
 
@@ -23,6 +28,7 @@ use crate::fanout::Subscriber;
 pub struct Sinks {
     subscribers: Arc<[Arc<dyn Subscriber>]>,
     outages: Outages,
+    attempts: Attempts,
     stored: Arc<Mutex<Stored>>,
 }
 
@@ -40,6 +46,7 @@ struct SinkSubscriber<S> {
     team: Option<OfTeam>,
     sink: Arc<S>,
     outages: Outages,
+    attempts: Attempts,
 }
 
 // === impl Sinks ===
@@ -59,6 +66,7 @@ impl Sinks {
     ) -> Result<Self, OpenError> {
         let mesh = mesh.to_string();
         let outages = Outages::default();
+        let attempts = Attempts::default();
         let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
         for webhook in config.webhooks {
             let name = webhook.name.subscriber();
@@ -76,6 +84,7 @@ impl Sinks {
                 team: None,
                 sink,
                 outages: Arc::clone(&outages),
+                attempts: attempts.clone(),
             }));
         }
         for nats in config.nats {
@@ -94,9 +103,10 @@ impl Sinks {
                 team: None,
                 sink,
                 outages: Arc::clone(&outages),
+                attempts: attempts.clone(),
             }));
         }
-        Ok(Self { subscribers: subscribers.into(), outages, stored: Arc::default() })
+        Ok(Self { subscribers: subscribers.into(), outages, attempts, stored: Arc::default() })
     }
 
     /// Returns the configured sinks, for the dispatcher.
@@ -108,6 +118,12 @@ impl Sinks {
     pub fn outages(&self) -> BTreeMap<SubscriberName, String> {
         let read = |outages: &Outages| outages.lock().unwrap_or_else(PoisonError::into_inner).clone();
         self.stored().values().flat_map(|stored| read(&stored.outages)).chain(read(&self.outages)).collect()
+    }
+
+    /// The latest deliveries that this core has made to a sink, the newest first.
+    #[doc(hidden)]
+    pub fn attempts(&self, name: &SubscriberName) -> Vec<LastAttempt> {
+        self.attempts.of(name)
     }
 
     pub fn names(&self) -> impl Iterator<Item = SubscriberName> + '_ {
@@ -192,8 +208,12 @@ impl<S: Sink> Subscriber for SinkSubscriber<S> {
         let sink = Arc::clone(&self.sink);
         let name = self.name.clone();
         let outages = Arc::clone(&self.outages);
+        let attempts = self.attempts.clone();
         async move {
-            let delivered = sink.deliver_summarised(log, timeline, &event, &summary).await;
+            let attempt = sink.attempt(log, timeline, &event, &summary).await;
+            let now_ms = i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000);
+            attempts.add(&name, LastAttempt::new(&event, &summary, &attempt, now_ms.unwrap_or_default()));
+            let delivered = attempt.result;
             let mut outages = outages.lock().unwrap_or_else(PoisonError::into_inner);
             match &delivered {
                 Ok(()) | Err(DeliveryError::Refused { .. }) => outages.remove(&name),

@@ -50,6 +50,13 @@ impl Grouping {
         self.0.includes.iter().filter_map(|inclusion| long_name(&inclusion.repository)).collect()
     }
 
+    /// The same, each with the patterns of the names for which it counts. None stands for all.
+    #[doc(hidden)]
+    pub fn inclusions(&self) -> Vec<(RepositoryName, Vec<String>)> {
+        let includes = self.0.includes.iter();
+        includes.filter_map(|it| Some((long_name(&it.repository)?, it.names.clone()))).collect()
+    }
+
     pub(crate) fn upload_to(&self) -> Option<RepositoryName> {
         long_name(&self.0.upload_to.as_ref()?.repository).filter(|member| self.members().contains(member))
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod deleted;
 pub(crate) mod entries;
+pub(crate) mod groups;
 mod list;
 pub(crate) mod name;
 mod order;
@@ -9,7 +10,7 @@ mod parts;
 mod place;
 pub(crate) mod platforms;
 pub(crate) mod repositories;
-mod source;
+pub(crate) mod source;
 mod tags;
 #[cfg(test)]
 mod tests;

@@ -37,6 +37,33 @@ pub trait Sink: Send + Sync + 'static {
     ) -> impl Future<Output = Result<(), DeliveryError>> + Send {
         self.deliver_in(log, timeline, event)
     }
+
+    /// Like [`deliver_summarised`](Self::deliver_summarised), with what the receiver has answered over HTTP.
+    #[doc(hidden)]
+    fn attempt(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> impl Future<Output = Attempt> + Send {
+        async move { Attempt::without_answer(self.deliver_summarised(log, timeline, event, summary).await) }
+    }
+}
+
+/// How one delivery has ended.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Attempt {
+    pub result: Result<(), DeliveryError>,
+    /// The status, and the beginning of the body as one line.
+    pub answer: Option<(u16, String)>,
+}
+
+impl Attempt {
+    pub fn without_answer(result: Result<(), DeliveryError>) -> Self {
+        Self { result, answer: None }
+    }
 }
 
 /// Why an event was not delivered, grouped by what to do next. Reasons are one line, for operators.

@@ -16,7 +16,7 @@ use url::{Host, Url};
 
 use crate::envelope::Envelope;
 use crate::signature::{self, Secrets};
-use crate::sink::{DeliveryError, OpenError, Sink};
+use crate::sink::{Attempt, DeliveryError, OpenError, Sink};
 use gossamer_failure::chain;
 
 pub use self::config::WebhookConfig;
@@ -174,6 +174,29 @@ impl Sink for Webhook {
         event: &Event,
         summary: &Summary,
     ) -> Result<(), DeliveryError> {
+        self.attempt(log, timeline, event, summary).await.result
+    }
+
+    async fn attempt(&self, log: LogId, timeline: TimelineId, event: &Event, summary: &Summary) -> Attempt {
+        let answer = match self.post(log, timeline, event, summary).await {
+            Ok(answer) => answer,
+            Err(error) => return Attempt::without_answer(Err(error)),
+        };
+        let status = answer.status();
+        let body = hide_url(&read_body(answer).await, self.config.url.as_url());
+        let answer = Some((status.as_u16(), first_words(body.as_bytes())));
+        Attempt { result: check_answer(status, body.as_bytes()), answer }
+    }
+}
+
+impl Webhook {
+    async fn post(
+        &self,
+        log: LogId,
+        timeline: TimelineId,
+        event: &Event,
+        summary: &Summary,
+    ) -> Result<Response, DeliveryError> {
         let checked = self.routes.check(self.config.url.as_url()).await;
         checked.map_err(|error| DeliveryError::Unreachable { reason: error.to_string() })?;
         let message = self.envelope.wrap_summarised(log, timeline, event, summary).map_err(|error| {
@@ -196,14 +219,7 @@ impl Sink for Webhook {
             .header(signature::ID, message.id)
             .header(signature::TIMESTAMP, timestamp)
             .body(message.body);
-        match request.send().await {
-            Ok(answer) => {
-                let status = answer.status();
-                let body = hide_url(&read_body(answer).await, self.config.url.as_url());
-                check_answer(status, body.as_bytes())
-            }
-            Err(error) => Err(failure(error)),
-        }
+        request.send().await.map_err(failure)
     }
 }
 
@@ -232,9 +248,7 @@ fn check_answer(status: StatusCode, body: &[u8]) -> Result<(), DeliveryError> {
     if status.is_success() {
         return Ok(());
     }
-    let text: String = String::from_utf8_lossy(body).chars().take(REASON_CHARS_MAX).collect();
-    let line = text.replace(|letter: char| letter.is_control(), " ");
-    let line = line.trim();
+    let line = first_words(body);
     let reason = if line.is_empty() { status.to_string() } else { format!("{status}: {line}") };
     match status {
         StatusCode::BAD_REQUEST
@@ -246,6 +260,11 @@ fn check_answer(status: StatusCode, body: &[u8]) -> Result<(), DeliveryError> {
         }
         _ => Err(DeliveryError::Later { reason }),
     }
+}
+
+fn first_words(body: &[u8]) -> String {
+    let text: String = String::from_utf8_lossy(body).chars().take(REASON_CHARS_MAX).collect();
+    text.replace(|letter: char| letter.is_control(), " ").trim().to_owned()
 }
 
 /// An error without an answer. The URL is removed from it, as its query may contain a secret.

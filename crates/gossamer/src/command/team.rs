@@ -35,11 +35,9 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
         Team::Create(options) => {
             let TeamSet { team, .. } = &options;
             let mut fields = Fields::new();
-            fields.insert(
-                "repositories".to_owned(),
-                json!([format!("{team}/**"), format!("artifacts/*/{team}/**")]),
-            );
-            Change::read(api, &options).await?.apply(&mut fields)?;
+            let change = Change::read(api, &options).await?;
+            fields.insert("repositories".to_owned(), json!(default_patterns(api, team, &change.own).await?));
+            change.apply(&mut fields)?;
             let created: Answer<Fields> = of(team).create(fields).await?;
             let patterns: Vec<_> =
                 items(&created.json, "repositories").filter_map(Value::as_str).map(str::to_owned).collect();
@@ -105,6 +103,21 @@ async fn set(
     let team = Resource::new(api, "team", &options.team).change(|fields| change.apply(fields)).await?;
     caches::warn_of_losses(api, &change.own).await;
     team.print(output, |_| show(&team.json))
+}
+
+/// What the core gives a new team. The pattern for `TEAM-*` gives way to those of `own` that name such repositories.
+async fn default_patterns(api: &Api, team: &str, own: &[String]) -> anyhow::Result<Vec<String>> {
+    let session = api.read::<gossamer_server::api::Session>("/api/v1/session").await?.typed;
+    // Cores before 0.4.0 do not say it.
+    if session.team_patterns.is_empty() {
+        return Ok(vec![format!("{team}/**"), format!("artifacts/*/{team}/**")]);
+    }
+    let has_suffix = |pattern: &String| {
+        let in_format = pattern.strip_prefix("artifacts/").and_then(|rest| rest.split_once('/'));
+        in_format.is_some_and(|(_, name)| name.starts_with(&format!("{team}-")))
+    };
+    let patterns = session.team_patterns.iter().map(|pattern| pattern.replace("{team}", team));
+    Ok(patterns.filter(|pattern| !has_suffix(pattern) || !own.iter().any(has_suffix)).collect())
 }
 
 /// What `team create` and `team set` change.

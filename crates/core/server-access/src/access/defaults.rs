@@ -15,10 +15,11 @@ pub enum SafeDefault {
     Scans,
     RobotReaders,
     HideMalware,
+    TeamNames,
 }
 
 impl SafeDefault {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Configure,
         Self::HidingUploads,
         Self::EventLog,
@@ -28,6 +29,7 @@ impl SafeDefault {
         Self::Scans,
         Self::RobotReaders,
         Self::HideMalware,
+        Self::TeamNames,
     ];
 
     /// None for one that only a later release knows.
@@ -46,6 +48,7 @@ impl SafeDefault {
             Self::Scans => "scans",
             Self::RobotReaders => "robot-readers",
             Self::HideMalware => "hide-malware",
+            Self::TeamNames => "team-names",
         }
     }
 
@@ -71,6 +74,9 @@ impl SafeDefault {
             Self::RobotReaders => "`--readers authenticated` includes the robots of teams.",
             Self::HideMalware => {
                 "Indexes leave out an upstream's versions that are refused as malware or by a block."
+            }
+            Self::TeamNames => {
+                "A new team `shop` also owns repositories such as npm/shop-all, in every format."
             }
         }
     }

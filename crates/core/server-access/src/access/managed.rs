@@ -1,6 +1,6 @@
 //! The users, teams and rules of the catalog, as access control needs them, and how they go together with the files.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
 
 use gossamer_access::accounts::Account;
@@ -206,6 +206,14 @@ impl Access {
     pub fn role_in(&self, principal: &Principal, team: &str) -> Option<Role> {
         let managed = self.managed();
         managed.teams.role_of_request(principal, team).filter(|_| !managed.is_disabled(principal))
+    }
+
+    /// The same for all teams in which it has one.
+    #[doc(hidden)]
+    pub fn roles(&self, principal: &Principal) -> BTreeMap<String, Role> {
+        let managed = self.managed();
+        let teams = managed.teams.names();
+        teams.filter_map(|team| Some((team.clone(), self.role_in(principal, team)?))).collect()
     }
 
     /// The role that gives a user rights in the team's repositories.

@@ -135,7 +135,7 @@ fn is_account(principal: &Principal) -> bool {
 }
 
 /// What a token says about a login; `None` if it cannot have one.
-fn bearer(Login { principal, until, credential, session }: &Login) -> Option<Bearer> {
+pub(super) fn bearer(Login { principal, until, credential, session }: &Login) -> Option<Bearer> {
     // A token of the token server cannot be exchanged for another one, and nodes of the mesh have certificates.
     principal.as_holder().filter(|_| !principal.is_of_token_server())?;
     let (kind, stamp, groups) = match (credential, principal.restrictions()) {
@@ -163,6 +163,9 @@ impl Access {
     /// Authenticates with a token that a core of this mesh has signed.
     pub(super) async fn by_issued_token(&self, text: &str) -> Result<Login, Refusal> {
         let claims = self.tokens.as_ref().ok_or(Refused::Issuer)?.verify(text, Use::Access)?;
+        if claims.access.iter().any(super::links::is_link) {
+            return Err(Refused::Claim("access").into());
+        }
         let login = self.issued_to(&claims).await.map_err(|refusal| refusal.of_account(&claims.sub))?;
         if claims.access.iter().any(tokens::is_session) {
             return Ok(login);
@@ -195,7 +198,7 @@ impl Access {
     }
 
     /// The login to which a verified token was issued, as it is now.
-    async fn issued_to(&self, claims: &Claims) -> Result<Login, Refusal> {
+    pub(super) async fn issued_to(&self, claims: &Claims) -> Result<Login, Refusal> {
         let session = tokens::session_id(claims);
         if let Some(id) = session
             && (now() >= claims.exp || self.store.recent::<Logout>(id).await?.is_some())

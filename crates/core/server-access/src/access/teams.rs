@@ -72,6 +72,13 @@ pub struct Teams {
     shared: HashMap<String, HashSet<String>>,
 }
 
+/// What a team owns unless an administrator says otherwise. `has_names` is the default `team-names`.
+pub fn default_patterns(team: &str, has_names: bool) -> Vec<String> {
+    let mut patterns = vec![format!("{team}/**"), format!("artifacts/*/{team}/**")];
+    patterns.extend(has_names.then(|| format!("artifacts/*/{team}-*/**")));
+    patterns
+}
+
 // === impl Role ===
 
 impl Role {
@@ -228,6 +235,10 @@ impl Teams {
     pub(super) fn role_of(&self, principal: &Principal, team: &str) -> Option<Role> {
         let members = self.members.get(team)?;
         super::index::names(&principal.owner()).iter().filter_map(|name| members.get(name)).max().copied()
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+        self.members.keys()
     }
 
     /// The role with which a request may read or manage the team itself. A token for only some repositories has none.

@@ -1,5 +1,7 @@
 //! Sessions, single sign-on and access tokens. Times are in seconds since 1970.
 
+use std::collections::BTreeMap;
+
 answers! {
     /// Who sends the request.
     struct Session {
@@ -12,6 +14,15 @@ answers! {
         may_list: bool,
         /// Whether the lists of repositories are open to it: with `list`, and to visitors if anything is public.
         may_browse: bool,
+        /// Whether it may create or configure any repository.
+        #[doc(hidden)]
+        may_configure: bool,
+        /// By team, the role with which it may see or manage that team.
+        #[doc(hidden)]
+        roles: BTreeMap<String, String>,
+        /// For administrators: what a new team owns unless they say otherwise, with `{team}` for its name.
+        #[doc(hidden)]
+        team_patterns: Vec<String>,
         /// When the credential of the request expires.
         expires: Option<u64>,
         /// The one with which the request came.

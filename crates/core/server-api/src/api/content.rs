@@ -20,6 +20,10 @@ answers! {
         is_also_image: bool,
         /// Whether images of that name have settings, from before there was such a plugin.
         has_image_settings: bool,
+        /// Whether a repository of this kind copies all that its upstream has.
+        mirrors: bool,
+        /// For images, the settings that they can have without an upstream.
+        settings_without_upstream: Vec<String>,
     }
 
     struct ContentRepositories {
@@ -37,12 +41,15 @@ answers! {
         label: String,
         bytes: u64,
         pushed: Option<String>,
-        /// Where its content comes from: `own`, `cache`, `mirror`, `group` or `snapshot`. Only with `after`.
+        /// Where its content comes from: `own`, `cache`, `mirror`, `group` or `snapshot`.
         #[doc(hidden)]
         source: Option<String>,
-        /// The team that owns it. Only with `after`, and visitors are not told.
+        /// The team that owns it. Visitors are not told.
         #[doc(hidden)]
         team: Option<String>,
+        /// With `group`, its name in that group.
+        #[doc(hidden)]
+        name_in_group: Option<String>,
     }
 
     struct ContentRepository {
@@ -63,6 +70,11 @@ answers! {
         /// Whether the caller may change its settings.
         #[doc(hidden)]
         may_configure: bool,
+        /// As in the list of repositories.
+        #[doc(hidden)]
+        source: Option<String>,
+        #[doc(hidden)]
+        team: Option<String>,
     }
 
     struct ContentEntries {
@@ -106,6 +118,9 @@ answers! {
         pusher: Option<String>,
         #[doc(hidden)]
         last_download: Option<String>,
+        /// With `members`, the repository that has the package.
+        #[doc(hidden)]
+        member: Option<String>,
     }
 }
 
@@ -124,6 +139,22 @@ requests! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         after: Option<String>,
+        /// Also lists the caches and groups of images, which store nothing under their own names.
+        #[doc(hidden)]
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        prefixes: bool,
+        /// Only those with this `source`.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        source: Option<String>,
+        /// Only those of this team.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        team: Option<String>,
+        /// Only those that this group of images can serve.
+        #[doc(hidden)]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        group: Option<String>,
     }
 
     struct ContentRepositoryQuery {
@@ -160,5 +191,9 @@ requests! {
         #[doc(hidden)]
         #[serde(skip_serializing_if = "Option::is_none")]
         file: Option<String>,
+        /// With `packages` alone: also lists those of the group's members that the caller may pull.
+        #[doc(hidden)]
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        members: bool,
     }
 }

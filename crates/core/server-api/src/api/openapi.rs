@@ -105,6 +105,11 @@ const OPERATIONS: &[Operation] = &[
     with::<WebhookResource, WebhookResource>("put webhooks/{name} 200", "Creates or replaces a webhook"),
     plain::<ResourceChanges>("delete webhooks/{name} 200", "Deletes a webhook"),
     plain::<WebhookStatus>("get webhook-status/{name} 200", "Whether its deliveries fail, and why"),
+    plain::<WebhookDeliveries>(
+        "get webhook-deliveries/{name} 200",
+        "Its latest deliveries, with their answers",
+    ),
+    with::<RepeatDelivery, Redriven>("post webhook-deliveries/{name} 200", "Sends one of them again"),
     plain::<ResourceChanges>("put defaults/{name} 200", "Adopts one of the safe defaults of a new registry"),
     with::<ExportQuery, Resources>(
         "get export 200",
@@ -140,6 +145,15 @@ const OPERATIONS: &[Operation] = &[
         "get content/entries 200",
         "The tags, packages, versions or files of a repository. Needs `pull`",
     ),
+    with::<ContentGroupsQuery, ContentGroups>(
+        "get content/groups 200",
+        "The groups that serve a repository, as far as the caller may pull them. Needs `pull`",
+    ),
+    with::<NewDownloadLink, DownloadLink>(
+        "post content/links 200",
+        "A short-lived link to a file. Needs `pull`",
+    ),
+    with::<DownloadQuery, Value>("get content/download 200", "Where such a link leads. Open to all"),
     with::<LastSyncQuery, LastSync>("get last-sync 200", "How a cache's upstream has answered. Needs `pull`"),
     with::<ArtifactQuery, ArtifactDetails>("get content/artifact 200", "One artifact. Needs `pull`"),
     with::<ArtifactBlobQuery, Value>("get content/blob 200", "A layer, such as an SBOM. Needs `pull`"),
@@ -289,7 +303,7 @@ fn success(path: &str, status: &str, schema: &Schema) -> Value {
     let content = if path == "events/tail" {
         // The same lines as text, for clients that know no NDJSON.
         json!({ "application/x-ndjson": { "schema": schema }, "text/plain": { "schema": { "type": "string" } } })
-    } else if path == "content/blob" {
+    } else if ["content/blob", "content/download"].contains(&path) {
         json!({ "application/octet-stream": { "schema": { "type": "string", "format": "binary" } } })
     } else {
         json!({ "application/json": { "schema": schema } })

@@ -40,7 +40,7 @@ requests! {
     #[serde(default)]
     struct TeamResource {
         name: String,
-        /// Patterns that end in `/**`. By default the team's name, for images and in every format.
+        /// Patterns that end in `/**`. By default the session's `team_patterns`.
         repositories: Vec<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         quota_bytes: Option<u64>,

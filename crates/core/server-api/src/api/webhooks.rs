@@ -63,6 +63,11 @@ requests! {
         #[serde(skip_serializing_if = "Option::is_none")]
         then: Option<String>,
     }
+
+    struct RepeatDelivery {
+        /// That of the event.
+        sequence: u64,
+    }
 }
 
 answers! {
@@ -77,5 +82,31 @@ answers! {
         dead_reason: Option<String>,
         /// Whether a core that may know of a failure has not answered.
         is_incomplete: bool,
+    }
+
+    struct WebhookDeliveries {
+        /// The newest first: the latest attempts that running cores remember, and the latest events that were given up.
+        deliveries: Vec<WebhookDelivery>,
+        /// Whether a core that may know of more has not answered.
+        is_incomplete: bool,
+    }
+
+    /// The last attempt at an event.
+    struct WebhookDelivery {
+        sequence: u64,
+        /// In milliseconds since 1970.
+        time_ms: i64,
+        /// `delivered`, `failed` if it is tried again, or `given_up`.
+        outcome: String,
+        /// Of the receiver's answer, if it has given one.
+        status: Option<u16>,
+        /// The beginning of that answer, or why there was none.
+        answer: String,
+        /// Such as `npm/shop`.
+        repository: String,
+        /// Such as `manifest.put`. Empty if the core remembers no attempt.
+        action: String,
+        /// The package and its version, the file, or the tag.
+        subject: Option<String>,
     }
 }

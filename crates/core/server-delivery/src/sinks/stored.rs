@@ -9,13 +9,13 @@ use gossamer_events::{Event, LogId, SubscriberName, Summary, TimelineId};
 use gossamer_registry::management::{TeamShare, TeamShares};
 use gossamer_registry::{LettersFilter, Registry};
 use gossamer_server_base::warn;
-use gossamer_sinks::{DeliveryError, Sink, StoredWebhook, Webhook};
+use gossamer_sinks::{Attempt, DeliveryError, Sink, StoredWebhook, Webhook};
 use gossamer_wire::MeshName;
 use time::OffsetDateTime;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::spawn_blocking;
 
-use super::{Outages, SinkSubscriber, Sinks};
+use super::{Attempts, Outages, SinkSubscriber, Sinks};
 use crate::fanout::Fanout;
 
 /// How long an event waits for a team's webhook: a long weekend. Meanwhile the log keeps all later events.
@@ -58,13 +58,14 @@ impl Sinks {
         for webhook in webhooks {
             let name = webhook.config.name.subscriber();
             if outdated.remove(&name).is_none_or(|present| present.sink.webhook != webhook) {
-                let subscriber = Arc::new(subscriber(webhook, mesh));
+                let subscriber = Arc::new(subscriber(webhook, mesh, self.attempts.clone()));
                 self.replace(&name, Some(Arc::clone(&subscriber)));
                 fanout.set_sink(subscriber).await;
             }
         }
         for name in outdated.into_keys() {
             self.replace(&name, None);
+            self.attempts.forget(&name);
             fanout.remove_sink(name).await;
         }
     }
@@ -139,7 +140,7 @@ async fn drop_oldest(
     }
 }
 
-fn subscriber(webhook: StoredWebhook, mesh: &MeshName) -> SinkSubscriber<StoredSink> {
+fn subscriber(webhook: StoredWebhook, mesh: &MeshName, attempts: Attempts) -> SinkSubscriber<StoredSink> {
     let team = webhook.team.as_ref().map(|(team, owned)| {
         let owned = owned.iter().filter_map(|pattern| pattern.parse().ok()).collect();
         let share = team.parse().ok().map(|team| TeamShare { team, owned, quota_bytes: None });
@@ -156,6 +157,7 @@ fn subscriber(webhook: StoredWebhook, mesh: &MeshName) -> SinkSubscriber<StoredS
         team,
         // Its own, so that the late failure of a former URL is not shown.
         outages: Outages::default(),
+        attempts,
         sink: Arc::new(StoredSink { webhook, mesh: mesh.to_string(), opened: OnceCell::new(), requests }),
     }
 }
@@ -191,10 +193,18 @@ impl Sink for StoredSink {
         event: &Event,
         summary: &Summary,
     ) -> Result<(), DeliveryError> {
-        let unreachable = |reason| DeliveryError::Unreachable { reason };
-        let opened = self.opened.get_or_try_init(|| self.open()).await.map_err(unreachable)?;
-        let request = self.requests.acquire().await;
-        let _request = request.map_err(|_| unreachable("the webhook has changed".to_owned()))?;
-        opened.deliver_summarised(log, timeline, event, summary).await
+        self.attempt(log, timeline, event, summary).await.result
+    }
+
+    async fn attempt(&self, log: LogId, timeline: TimelineId, event: &Event, summary: &Summary) -> Attempt {
+        let unreachable = |reason| Attempt::without_answer(Err(DeliveryError::Unreachable { reason }));
+        let opened = match self.opened.get_or_try_init(|| self.open()).await {
+            Ok(opened) => opened,
+            Err(reason) => return unreachable(reason),
+        };
+        let Ok(_request) = self.requests.acquire().await else {
+            return unreachable("the webhook has changed".to_owned());
+        };
+        opened.attempt(log, timeline, event, summary).await
     }
 }

@@ -9,21 +9,24 @@ use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use http::StatusCode;
 
-use super::failed;
 use super::list::{Grouping, List, subdirectory};
 use super::order::{DESCRIBED_PAGE, LONG_PAGE, Paging};
 use super::parts::Reader;
 use super::place::{Place, sees_users};
-use super::tags;
+use super::{failed, groups, tags};
 
 /// After so many files, large directories are no longer counted to their end.
 const COUNTED_MAX: usize = 50_000;
 
 /// What a list has.
 pub(crate) enum View {
-    Tags { of_attachments: bool },
+    Tags {
+        of_attachments: bool,
+    },
     Untagged,
     Files(Grouping),
+    /// The packages of a group and of its members.
+    Members,
 }
 
 pub(crate) async fn list(
@@ -42,11 +45,15 @@ pub(crate) async fn list(
         View::Files(Grouping::Versions { package } | Grouping::Version { package, .. }) => {
             Some(package.as_str())
         }
-        View::Files(_) | View::Tags { .. } | View::Untagged => None,
+        View::Files(_) | View::Members | View::Tags { .. } | View::Untagged => None,
     };
     let (_, parts) = reader.parts(repository, package).await?;
+    if matches!(view, View::Members) {
+        read_members(&mut reader, repository, &mut list).await?;
+    }
     for part in parts.iter().filter(|part| part.is_content()) {
         match view {
+            View::Members => {}
             View::Tags { of_attachments } => read_tags(&mut reader, part, *of_attachments, &mut list).await?,
             View::Untagged => read_untagged(&mut reader, part, &mut list).await?,
             View::Files(grouping @ (Grouping::Directory(_) | Grouping::File(_))) if part.is_fetched() => {
@@ -70,6 +77,27 @@ pub(crate) async fn list(
         entry.pusher.take_if(|_| !sees_users);
     }
     Ok(page)
+}
+
+/// What a member has published comes before what any has fetched, as it does for clients.
+async fn read_members(
+    reader: &mut Reader<'_>,
+    group: &RepositoryName,
+    list: &mut List,
+) -> Result<(), Problem> {
+    let mut parts = Vec::new();
+    for member in groups::members(reader, group).await? {
+        let rows = reader.candidates(member.repository.as_str()).await?;
+        let visible = reader.visible(rows, member.repository.as_str(), None).await;
+        parts.extend(visible.into_iter().filter(Place::is_content).map(|part| (part, member.clone())));
+    }
+    parts.sort_by_key(|(part, _)| part.is_fetched());
+    for (part, member) in parts {
+        list.adds_member = Some(member);
+        read_files(reader, &part, "", &Grouping::Packages, list).await?;
+    }
+    list.others = 0;
+    Ok(())
 }
 
 async fn read_tags(

@@ -7,6 +7,7 @@ use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::groups::Member;
 use super::order::{Filter, PAGE, Sort};
 
 /// Pages reach so many entries.
@@ -57,6 +58,8 @@ pub(super) struct List {
     grouped_bytes: usize,
     /// Whether the files that are being added are an upstream's.
     pub(super) adds_fetched: bool,
+    /// The member of a group whose files are being added. A package stays with the first that has it.
+    pub(super) adds_member: Option<Member>,
     pub(super) others: usize,
     pub(super) is_partial: bool,
 }
@@ -94,6 +97,7 @@ impl List {
             groups: BTreeMap::new(),
             grouped_bytes: 0,
             adds_fetched: false,
+            adds_member: None,
             others: 0,
             is_partial: false,
         }
@@ -218,12 +222,20 @@ impl List {
             self.is_partial = true;
             return;
         }
+        if self.adds_member.as_ref().is_some_and(|member| !member.supplies(name)) {
+            return;
+        }
+        let member = self.adds_member.as_ref().map(|member| member.repository.as_str());
         let group = self.groups.entry(name.to_owned()).or_insert_with(|| {
             self.grouped_bytes += GROUP_BYTES + 2 * name.len();
             let mut group = Entry::new(kind, name);
             group.shown.is_fetched = self.adds_fetched;
+            group.shown.member = member.map(str::to_owned);
             group
         });
+        if group.shown.member.as_deref() != member {
+            return;
+        }
         if version.is_none_or(|version| group.versions.insert(version.clone())) {
             self.grouped_bytes += version.map_or(0, |version| VERSION_BYTES + version.len());
             *group.shown.count.get_or_insert(0) += 1;

@@ -8,6 +8,8 @@ use gossamer_server_api::{api, texts};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
 use gossamer_server_resources::resources::Resources;
+use gossamer_settings::MirrorKind;
+use gossamer_settings::images::ImageSettings;
 
 use super::{failed, sees_users};
 
@@ -41,10 +43,12 @@ pub(crate) async fn resolve(
         resolved.repository = given.to_string();
         resolved.verbs = Some(if below.is_some() { texts(WITHOUT_PLUGIN) } else { texts(OF_IMAGES) });
         resolved.view = "tags".to_owned();
+        resolved.settings_without_upstream = texts(ImageSettings::KEYS);
         return Ok(resolved);
     };
     resolved.repository = format!("artifacts/{short}");
     resolved.plugin = Some(plugin.to_owned());
+    resolved.mirrors = MirrorKind::of(&resolved.repository).is_some();
     resolved.view = "files".to_owned();
     if let Some(declared) = gateway.presentation(plugin) {
         resolved.verbs.clone_from(&declared.verbs);

@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    async fn visible(
+    pub(super) async fn visible(
         &mut self,
         rows: Vec<RepositoryRow>,
         repository: &str,

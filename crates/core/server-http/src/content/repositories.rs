@@ -1,17 +1,18 @@
 //! The list of repositories, and what is known of one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 
 use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::Page;
 use gossamer_registry::browse::RepositoryRow;
+use gossamer_registry::management::TeamShares;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::{Fields, api};
-use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
-use gossamer_settings::images::Layout;
+use gossamer_settings::images::{Candidates, Layout, below};
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -20,7 +21,7 @@ use super::list::timestamp;
 use super::order::{DESCRIBED_PAGE, Filter, PAGE, Paging};
 use super::parts::Reader;
 use super::place::{Place, may_browse, repository_of, sees_users, shown_name};
-use super::source;
+use super::source::{self, Prefixes};
 
 const RIGHTS: [(&str, Action); 4] = [
     ("create", Action::Create),
@@ -29,26 +30,32 @@ const RIGHTS: [(&str, Action); 4] = [
     ("administer", Action::Administer),
 ];
 
+/// Which repositories a list has, besides what its filter says.
+pub(crate) struct Selection {
+    pub(crate) has_prefixes: bool,
+    pub(crate) source: Option<String>,
+    pub(crate) team: Option<String>,
+    pub(crate) group: Option<String>,
+}
+
 pub(crate) async fn list(
     gateway: &Gateway,
     principal: &Principal,
-    (caches, layout): (Option<&Caches>, Option<&Layout>),
+    prefixes: Prefixes<'_>,
+    selection: Selection,
     Paging { filter, sort, offset, after }: Paging,
 ) -> Result<api::ContentRepositories, Problem> {
     may_browse(gateway, principal).await?;
     let mut reader = Reader::begin(gateway, principal).await?;
-    let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
-    for row in reader.candidates("").await? {
-        grouped.entry(repository_of(gateway, &row.name).to_owned()).or_default().push(row);
-    }
-    if after.is_some() {
-        // A cache or a group of images has nothing under its own name.
-        let groups = layout.iter().flat_map(|layout| layout.groups()).filter_map(|group| group.parse().ok());
-        for name in caches.iter().flat_map(|caches| caches.prefixes()).map(|(name, _)| name).chain(groups) {
-            grouped.entry(name.to_string()).or_insert(vec![RepositoryRow { name, bytes: 0, pushed: None }]);
-        }
-    }
-    let mut grouped: Vec<_> = grouped.into_iter().collect();
+    let rows = reader.candidates("").await?;
+    let stored: HashSet<_> =
+        rows.iter().filter(|_| selection.source.is_some()).map(|row| row.name.clone()).collect();
+    let mut grouped = by_repository(gateway, rows, Some(prefixes).filter(|_| selection.has_prefixes));
+    let teams = teams_shown_to(gateway, principal).await;
+    let team_of = |repository: &str| teams.owner(repository).map(|share| share.team.to_string());
+    let in_group = |repository: &str| name_in_group(prefixes.1?, selection.group.as_deref()?, repository);
+    grouped.retain(|(name, _)| selection.team.is_none() || team_of(name) == selection.team);
+    grouped.retain(|(name, _)| selection.group.is_none() || in_group(name).is_some());
     match &after {
         Some(after) => grouped.retain(|(name, _)| name > after),
         None => grouped.sort_by_cached_key(|(name, parts)| {
@@ -60,34 +67,72 @@ pub(crate) async fn list(
     let length = if after.is_some() { DESCRIBED_PAGE } else { PAGE };
     let end = offset.saturating_add(length);
     let mut found = Vec::new();
-    for (_, parts) in grouped {
+    for (name, parts) in grouped {
         if found.len() > end || !reader.may_go_on() {
             break;
+        }
+        if let Some(wanted) = &selection.source {
+            let has_plugin = parts.first().is_some_and(|part| has_plugin(gateway, &part.name));
+            let source = source::of(gateway, prefixes, (&name, has_plugin), |it| stored.contains(it)).await;
+            reader.is_partial |= source.is_none();
+            if source != Some(wanted) {
+                continue;
+            }
         }
         found.extend(summary(&mut reader, &filter, parts).await);
     }
     let next = (found.len() > end).then_some(end);
     let mut repositories: Vec<_> = found.into_iter().skip(offset).take(length).collect();
-    if after.is_some() {
-        let teams = if sees_users(gateway, principal).await {
-            gateway.registry.team_shares()
-        } else {
-            Default::default()
-        };
-        for summary in &mut repositories {
-            summary.team = teams.owner(&summary.repository).map(|share| share.team.to_string());
-            let is_group = layout.is_some_and(|layout| layout.group(&summary.repository).is_some());
-            let source = if is_group { Some("group") } else { source::of(gateway, caches, summary).await };
-            summary.source = source.map(str::to_owned);
-        }
+    for summary in &mut repositories {
+        let named = (summary.repository.as_str(), summary.plugin.is_some());
+        summary.source = source::of(gateway, prefixes, named, |_| true).await.map(str::to_owned);
+        summary.team = team_of(&summary.repository);
+        summary.name_in_group = in_group(&summary.repository);
     }
     Ok(Fields::<api::ContentRepositories> { repositories, next, is_partial: reader.is_partial }.build())
+}
+
+/// Each repository with its parts, in the order of their names.
+fn by_repository(
+    gateway: &Gateway,
+    rows: Vec<RepositoryRow>,
+    prefixes: Option<Prefixes<'_>>,
+) -> Vec<(String, Vec<RepositoryRow>)> {
+    let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
+    for row in rows {
+        grouped.entry(repository_of(gateway, &row.name).to_owned()).or_default().push(row);
+    }
+    // A cache or a group of images has nothing under its own name.
+    let (caches, layout) = prefixes.unwrap_or_default();
+    let groups = layout.iter().flat_map(|layout| layout.groups()).filter_map(|group| group.parse().ok());
+    for name in caches.iter().flat_map(|caches| caches.prefixes()).map(|(name, _)| name).chain(groups) {
+        grouped.entry(name.to_string()).or_insert(vec![RepositoryRow { name, bytes: 0, pushed: None }]);
+    }
+    grouped.into_iter().collect()
+}
+
+fn has_plugin(gateway: &Gateway, stored: &RepositoryName) -> bool {
+    gateway.directory.snapshot().plugin_of_path(stored).is_some()
+}
+
+/// None if the group of images cannot serve the repository.
+fn name_in_group(layout: &Layout, group: &str, repository: &str) -> Option<String> {
+    let members = layout.stored_below(group);
+    let mut names =
+        members.iter().filter_map(|member| Some(format!("{group}/{}", below(repository, member)?)));
+    let leads_here = |found: Candidates| found.all.iter().any(|it| it.repository.as_str() == repository);
+    names.find(|name| layout.candidates(name).is_some_and(leads_here))
+}
+
+async fn teams_shown_to(gateway: &Gateway, principal: &Principal) -> Arc<TeamShares> {
+    if sees_users(gateway, principal).await { gateway.registry.team_shares() } else { Arc::default() }
 }
 
 /// `deletes` is `registry.deletes` of the configuration.
 pub(crate) async fn describe(
     gateway: &Gateway,
     principal: &Principal,
+    prefixes: Prefixes<'_>,
     repository: &RepositoryName,
     deletes: bool,
 ) -> Result<api::ContentRepository, Problem> {
@@ -121,7 +166,11 @@ pub(crate) async fn describe(
             gateway.registry.tag_digests(&part, &Page::default()).await.map_err(|error| failed(&error))?;
     }
     let is_snapshot = !marks.is_empty();
+    let source = source::of(gateway, prefixes, (&place.repository, place.plugin.is_some()), |_| true).await;
+    let teams = teams_shown_to(gateway, principal).await;
     let answer = Fields::<api::ContentRepository> {
+        source: source.map(str::to_owned),
+        team: teams.owner(&place.repository).map(|share| share.team.to_string()),
         label: place.label(),
         presentation: place.presentation.as_deref().and_then(|declared| serde_json::to_value(declared).ok()),
         repository: place.repository,
@@ -169,6 +218,7 @@ async fn summary(
             pushed: pushed.and_then(timestamp),
             source: None,
             team: None,
+            name_in_group: None,
         }
         .build(),
     )

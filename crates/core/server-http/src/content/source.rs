@@ -3,32 +3,42 @@
 use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::{Error, Page};
-use gossamer_server_api::api::RepositorySummary;
 use gossamer_server_cache::cache::Caches;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::settings;
 use gossamer_settings::MirrorKind;
+use gossamer_settings::images::Layout;
 use serde_json::Value;
 
-/// None if that cannot be read.
+/// The words for where content comes from.
+pub(crate) const ALL: [&str; 5] = ["own", "cache", "mirror", "group", "snapshot"];
+
+/// The caches and the groups of images.
+pub(crate) type Prefixes<'a> = (Option<&'a Caches>, Option<&'a Layout>);
+
+/// None if that cannot be read. `may_exist` spares the catalog the questions about names that it does not have.
 pub(super) async fn of(
     gateway: &Gateway,
-    caches: Option<&Caches>,
-    summary: &RepositorySummary,
+    (caches, layout): Prefixes<'_>,
+    (repository, has_plugin): (&str, bool),
+    may_exist: impl Fn(&RepositoryName) -> bool,
 ) -> Option<&'static str> {
-    let RepositorySummary { repository, plugin, .. } = summary;
+    if layout.is_some_and(|layout| layout.group(repository).is_some()) {
+        return Some("group");
+    }
     let name: RepositoryName = repository.parse().ok()?;
     // Every kind that declares its parts covers this one. For the prefix of a cache, it stands for any image.
     let below: RepositoryName = format!("{repository}/upstream").parse().ok()?;
-    let marks = snapshot_marks_of_any(if plugin.is_some() { &below } else { &name })?;
-    if !gateway.registry.tag_digests(&marks, &Page::default()).await.ok()?.is_empty() {
+    let marks = snapshot_marks_of_any(if has_plugin { &below } else { &name })?;
+    if may_exist(&marks) && !gateway.registry.tag_digests(&marks, &Page::default()).await.ok()?.is_empty() {
         return Some("snapshot");
     }
-    if plugin.is_none() {
+    if !has_plugin {
         let is_cached = caches.is_some_and(|caches| caches.of(&below).is_some());
         return Some(if is_cached { "cache" } else { "own" });
     }
-    let Some((stored, tag)) = place_of_settings(gateway, repository, &below) else { return Some("own") };
+    let place = place_of_settings(gateway, repository, &below).filter(|(stored, _)| may_exist(stored));
+    let Some((stored, tag)) = place else { return Some("own") };
     let found = match gateway.registry.manifest(&stored, &tag.into()).await {
         Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Some("own"),
         found => found.ok()?,

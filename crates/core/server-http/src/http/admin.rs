@@ -11,6 +11,7 @@ mod content;
 mod deletions;
 mod detours;
 pub(super) mod doctor;
+mod download;
 mod dry_run;
 pub mod events;
 mod explain;
@@ -120,6 +121,9 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/content/artifact", get(boxed(&admin, artifact::show)))
         .route("/api/v1/content/blob", get(boxed(&admin, artifact::blob)))
         .route("/api/v1/content/entries", get(boxed(&admin, content::entries)))
+        .route("/api/v1/content/groups", get(boxed(&admin, content::groups)))
+        .route("/api/v1/content/links", post(boxed(&admin, download::link)))
+        .route("/api/v1/content/download", get(boxed(&admin, download::download)))
         .route("/api/v1/clean-up", post(boxed(&admin, clean_up::run)))
         .route("/api/v1/deletions", get(boxed(&admin, deletions::list)))
         .route("/api/v1/deletions/undo", post(boxed(&admin, deletions::undo)))

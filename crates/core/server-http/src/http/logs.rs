@@ -75,7 +75,7 @@ impl Entry {
         let path = request.uri().path();
         // An upload changes nothing until a manifest names it, and a token changes nothing at all.
         let is_preparation = || {
-            ["/token", "/api/v1/sso/begin"].contains(&path)
+            ["/token", "/api/v1/sso/begin", "/api/v1/content/links"].contains(&path)
                 || (path.starts_with("/v2/") && path.rsplit('/').nth(1) == Some("uploads"))
         };
         let is_change = if method.is_safe() { changes_by_get(path) } else { !is_preparation() };

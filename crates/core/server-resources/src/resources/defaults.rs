@@ -84,7 +84,8 @@ impl Resources {
             | SafeDefault::Undo
             | SafeDefault::Scans
             | SafeDefault::RobotReaders
-            | SafeDefault::HideMalware => None,
+            | SafeDefault::HideMalware
+            | SafeDefault::TeamNames => None,
         }
     }
 }

@@ -6,6 +6,7 @@ use gossamer_access::accounts::Name;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::management::{OwnedNames, TeamShare};
 use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::teams::{self, Binding, Role};
 use gossamer_server_api::api;
 use serde::{Deserialize, Serialize};
@@ -97,7 +98,10 @@ impl Draft<'_> {
             ..Team::default()
         };
         if team.repositories.is_empty() {
-            team.repositories = vec![format!("{name}/**"), format!("artifacts/*/{name}/**")];
+            // A file that was applied before the default was adopted still means the same.
+            let is_earlier = present.repositories == teams::default_patterns(name, false);
+            let has_names = self.view().state.defaults.contains(&SafeDefault::TeamNames) && !is_earlier;
+            team.repositories = teams::default_patterns(name, has_names);
         }
         if !is_administrator
             && (team.repositories != present.repositories || team.quota_bytes != present.quota_bytes)

@@ -44,7 +44,16 @@ pub(super) async fn blob(
     let Fields::<api::ArtifactBlobQuery> { stored, digest } = query(wanted)?.into();
     let digest: Digest = field("digest", &digest)?;
     let reader = Reader::open(&admin.gateway, &principal, &head, field("stored", &stored)?).await?;
-    let blob = artifact::blob(&reader, &digest).await?;
+    attachment(&reader, &head, &digest).await
+}
+
+/// The blob, in an answer that a browser saves and never shows.
+pub(super) async fn attachment(
+    reader: &Reader<'_>,
+    head: &Parts,
+    digest: &Digest,
+) -> Result<Response, Problem> {
+    let blob = artifact::blob(reader, digest).await?;
     let content_type = HeaderValue::from_static(media_type::OCTET_STREAM);
     let mut response = content::blob(&head.method, &head.headers, &blob, content_type)
         .await

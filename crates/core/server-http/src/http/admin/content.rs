@@ -14,6 +14,8 @@ use gossamer_server_resources::resources::Resources;
 use super::Admin;
 use super::input::{QueryOf, bad, field, query};
 use crate::content::entries::View;
+use crate::content::repositories::Selection;
+use crate::content::source::{self, Prefixes};
 use crate::content::{self, Filter, Grouping, Paging, REACHED_MAX, Sort};
 use crate::http::image_names;
 use crate::http::problem::Problem;
@@ -65,19 +67,59 @@ pub(super) async fn repositories(
     extensions: http::Extensions,
     wanted: QueryOf<api::ContentRepositoriesQuery>,
 ) -> Result<Json<api::ContentRepositories>, Problem> {
-    let Fields::<api::ContentRepositoriesQuery> { filter, sort, offset, after } = query(wanted)?.into();
+    let Fields::<api::ContentRepositoriesQuery> {
+        filter,
+        sort,
+        offset,
+        after,
+        prefixes,
+        source,
+        team,
+        group,
+    } = query(wanted)?.into();
+    if source.as_deref().is_some_and(|source| !source::ALL.contains(&source)) {
+        return Err(bad(format!("source: it must be one of {}", source::ALL.join(", "))));
+    }
+    let selection = Selection { has_prefixes: prefixes || after.is_some(), source, team, group };
     let paging = parse_paging(filter, sort, offset, after)?;
-    let prefixes = (extensions.get::<Caches>(), image_names::layout(&extensions));
-    content::repositories::list(&admin.gateway, &principal, prefixes, paging).await.map(Json)
+    let prefixes = prefixes_of(&extensions);
+    content::repositories::list(&admin.gateway, &principal, prefixes, selection, paging).await.map(Json)
+}
+
+pub(super) async fn groups(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    extensions: http::Extensions,
+    wanted: QueryOf<api::ContentGroupsQuery>,
+) -> Result<Json<api::ContentGroups>, Problem> {
+    let Fields::<api::ContentGroupsQuery> { repository, package } = query(wanted)?.into();
+    let repository: RepositoryName = field("repository", &repository)?;
+    let layout = image_names::layout(&extensions);
+    content::groups::serving(&admin.gateway, &principal, layout, (&repository, package.as_deref()))
+        .await
+        .map(Json)
+}
+
+fn prefixes_of(extensions: &http::Extensions) -> Prefixes<'_> {
+    (extensions.get::<Caches>(), image_names::layout(extensions))
 }
 
 pub(super) async fn repository(
     State(admin): State<Arc<Admin>>,
     Extension(principal): Extension<Principal>,
+    extensions: http::Extensions,
     wanted: QueryOf<api::ContentRepositoryQuery>,
 ) -> Result<Json<api::ContentRepository>, Problem> {
     let repository: RepositoryName = field("repository", &query(wanted)?.repository)?;
-    content::repositories::describe(&admin.gateway, &principal, &repository, admin.deletes).await.map(Json)
+    content::repositories::describe(
+        &admin.gateway,
+        &principal,
+        prefixes_of(&extensions),
+        &repository,
+        admin.deletes,
+    )
+    .await
+    .map(Json)
 }
 
 pub(super) async fn entries(
@@ -96,6 +138,7 @@ pub(super) async fn entries(
         offset,
         after,
         file,
+        members,
     } = query(wanted)?.into();
     let view = match (parse_view(&view, package, version, directory)?, file) {
         (view, None) => view,
@@ -104,8 +147,12 @@ pub(super) async fn entries(
         }
         (_, Some(_)) => return Err(bad("file: it needs the view `files`")),
     };
+    if members && !matches!(view, View::Files(Grouping::Packages)) {
+        return Err(bad("members: it needs the view `packages`, and no package"));
+    }
+    let view = if members { View::Members } else { view };
     let paging = parse_paging(filter, sort, offset, after)?;
-    if paging.sort == Sort::Largest && !matches!(view, View::Files(_)) {
+    if paging.sort == Sort::Largest && !matches!(view, View::Files(_) | View::Members) {
         return Err(bad("sort: images cannot be sorted by size"));
     }
     if paging.offset >= REACHED_MAX {

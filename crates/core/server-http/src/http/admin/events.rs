@@ -1,5 +1,6 @@
 //! `/api/v1/events`: the event log of the repositories, and its delivery to subscribers.
 
+mod attempts;
 mod dead;
 mod deliveries;
 mod described;

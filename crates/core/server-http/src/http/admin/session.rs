@@ -5,6 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use gossamer_access::jws::TOKEN_BYTES_MAX;
+use gossamer_server_access::access::defaults::SafeDefault;
+use gossamer_server_access::access::teams::{self, Role};
 use gossamer_server_access::access::{Access, Action, Login, Principal};
 use gossamer_server_api::{Fields, api};
 use http::{Extensions, StatusCode};
@@ -59,11 +61,25 @@ pub(super) async fn issue(access: &Access, login: &Login) -> Result<api::Session
 
 async fn describe(access: &Access, login: &Login) -> api::Session {
     let principal = &login.principal;
+    let may_administer = access.may_everywhere(principal, Action::Administer).await;
+    let roles = access.roles(principal);
+    // Without a team, a rule may give the right.
+    let may_configure = match roles.values().max() {
+        Some(highest) => *highest >= Role::Maintainer,
+        None => !principal.is_anonymous() && access.might_create_below(principal, ""),
+    };
+    let mut team_patterns = Vec::new();
+    if may_administer {
+        team_patterns = teams::default_patterns("{team}", access.has_default(SafeDefault::TeamNames));
+    }
     Fields::<api::Session> {
         principal: principal.name().into_owned(),
         groups: principal.groups().to_vec(),
         namespace: principal.own_namespace(),
-        may_administer: access.may_everywhere(principal, Action::Administer).await,
+        may_administer,
+        may_configure: may_administer || may_configure,
+        roles: roles.into_iter().map(|(team, role)| (team, role.word().to_owned())).collect(),
+        team_patterns,
         may_observe: access.may_observe(principal).await,
         may_list: access.may_everywhere(principal, Action::List).await,
         may_browse: crate::content::is_browsable(access, principal).await,

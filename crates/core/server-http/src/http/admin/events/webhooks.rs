@@ -15,7 +15,7 @@ use gossamer_server_resources::resources::{Kind, Resources};
 use http::StatusCode;
 use tokio::time::timeout;
 
-use super::failed;
+use super::{attempts, failed};
 use crate::http::admin::resources::problem;
 use crate::http::admin::{Admin, other_cores};
 use crate::http::handler::boxed;
@@ -25,20 +25,27 @@ use crate::http::problem::Problem;
 const OUTAGES: &str = "/api/v1/sink-outages";
 
 /// Short, because a core answers from memory.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// As many as a team's webhook keeps.
-const LETTERS_READ: usize = 1_000;
+pub(super) const LETTERS_READ: usize = 1_000;
 
 type Outages = BTreeMap<SubscriberName, String>;
 
 pub(in crate::http) fn for_users(admin: &Arc<Admin>, resources: &Arc<Resources>) -> Router {
     let state = (Arc::clone(admin), Arc::clone(resources));
-    Router::new().route("/api/v1/webhook-status/{*name}", get(boxed(&state, status))).with_state(())
+    let deliveries = get(boxed(&state, attempts::list)).post(boxed(&state, attempts::repeat));
+    Router::new()
+        .route("/api/v1/webhook-status/{*name}", get(boxed(&state, status)))
+        .route("/api/v1/webhook-deliveries/{*name}", deliveries)
+        .with_state(())
 }
 
 pub(in crate::http) fn for_cores(admin: &Arc<Admin>) -> Router {
-    Router::new().route(OUTAGES, get(boxed(admin, tell))).with_state(())
+    Router::new()
+        .route(OUTAGES, get(boxed(admin, tell)))
+        .route(&format!("{}/{{sink}}", attempts::OF_CORE), get(boxed(admin, attempts::tell)))
+        .with_state(())
 }
 
 /// Those of this core's configured sinks, and of the catalog's webhooks at any core.
@@ -81,16 +88,7 @@ async fn status(
     Extension(by): Extension<Principal>,
     Path(name): Path<String>,
 ) -> Result<Json<api::WebhookStatus>, Problem> {
-    resources.get(&by, Kind::Webhook, &name).await.map_err(|error| problem(&by, error))?;
-    let (subscriber, obstacle) = match resources.in_force().webhook(&name) {
-        Some(stored) => (stored.config.name.subscriber(), stored.obstacle),
-        None => {
-            let unusable = |_| {
-                Problem::new(StatusCode::CONFLICT, "this core cannot use the webhook: run `gossamer doctor`")
-            };
-            (format!("sink:{name}").parse().map_err(unusable)?, None)
-        }
-    };
+    let (subscriber, obstacle) = find(&resources, &by, &name).await?;
     let registry = &admin.gateway.registry;
     let counts = registry.letter_counts().await.map_err(|error| failed(&error))?;
     let parked =
@@ -105,4 +103,22 @@ async fn status(
         is_incomplete,
     };
     Ok(Json(status.build()))
+}
+
+/// The subscriber behind a webhook that the caller may read, and why nothing may be sent to it.
+pub(super) async fn find(
+    resources: &Resources,
+    by: &Principal,
+    name: &str,
+) -> Result<(SubscriberName, Option<String>), Problem> {
+    resources.get(by, Kind::Webhook, name).await.map_err(|error| problem(by, error))?;
+    Ok(match resources.in_force().webhook(name) {
+        Some(stored) => (stored.config.name.subscriber(), stored.obstacle),
+        None => {
+            let unusable = |_| {
+                Problem::new(StatusCode::CONFLICT, "this core cannot use the webhook: run `gossamer doctor`")
+            };
+            (format!("sink:{name}").parse().map_err(unusable)?, None)
+        }
+    })
 }
