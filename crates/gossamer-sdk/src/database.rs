@@ -127,8 +127,7 @@ impl Database {
         downcast(self.write_boxed(commit, erase(work)).await)
     }
 
-    /// Changes whenever a write begins. So what a committed write has read is current until this differs from its value
-    /// during that write.
+    /// Counts the writes that have begun. What a committed write has read stays current while this count is unchanged.
     pub(crate) fn version(&self) -> u64 {
         self.shared.writer.begun()
     }

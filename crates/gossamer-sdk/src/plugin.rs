@@ -47,7 +47,8 @@ pub trait Plugin: Send + Sync + Sized + 'static {
     /// Whether a new plugin begins with the events after it has joined. Otherwise it receives the log from its beginning.
     const EVENTS_FROM_NOW: bool = false;
     /// How many calls of [`on_event`](Self::on_event) run at once in one instance, each for another repository: from 1
-    /// to 64, which is the default.
+    /// to 64, which is the default. The effect of a subscribed event may still be uncommitted when the handler of another
+    /// repository begins.
     const EVENTS_CONCURRENCY: usize = EVENTS_CONCURRENCY_MAX;
     /// Whether the effects of successive events of a repository may share one commit, which makes a busy repository
     /// several times as fast. They keep their order, but [`on_event`](Self::on_event) is then called before the effects

@@ -19,7 +19,8 @@ pub struct Config {
     /// How many lanes of one plugin the core keeps in memory, but at least `scan_limit`. At the limit, the core reads
     /// no further in the log for that plugin.
     pub lanes_max: usize,
-    /// How many upcoming events a lane keeps in memory, and sends in one request.
+    /// How many upcoming events a lane keeps in memory, and sends in one request. While more than two lanes of a plugin
+    /// are busy, each sends at most 16.
     ///
     /// Further ones are read again when it is their turn.
     pub window_max: usize,

@@ -15,6 +15,10 @@ use super::{
 };
 use crate::{Cursors, Lane, LetterCause, Sequence, SubscriberName};
 
+/// With more deliveries in flight, runs are short, so that several lanes share a request and none waits long.
+const LONG_RUNS_MAX: usize = 2;
+const SHORT_RUN: usize = 16;
+
 /// A plugin that receives events.
 #[derive(Debug)]
 pub(super) struct Subscriber {
@@ -293,7 +297,9 @@ impl Subscriber {
     }
 
     pub(super) fn following(&self, repository: &RepositoryName) -> Vec<Sequence> {
-        self.lanes.get(repository).map(|state| state.following().collect()).unwrap_or_default()
+        let length = if self.in_flight > LONG_RUNS_MAX { SHORT_RUN } else { usize::MAX };
+        let following = self.lanes.get(repository).into_iter().flat_map(LaneState::following);
+        following.take(length - 1).collect()
     }
 
     pub(super) fn passed_on(&mut self, lane: &Lane, sequence: Sequence, following: &[Sequence]) -> Sequence {

@@ -32,7 +32,7 @@ pub(super) struct Writer {
 /// What the thread shares with its callers.
 #[derive(Default)]
 struct State {
-    /// Goes first in the next group.
+    /// The work that goes first in the next group.
     deferred: Mutex<Vec<Submitted>>,
     /// How many units of work have begun.
     begun: AtomicU64,
@@ -115,7 +115,7 @@ impl std::fmt::Debug for State {
 
 fn write_until_closed(mut connection: Connection, mut commands: mpsc::Receiver<Command>, state: &State) {
     while let Some(command) = commands.blocking_recv() {
-        let mut group = std::mem::take(&mut *state.deferred());
+        let mut group = Vec::new();
         let mut closing = None;
         let mut next = Some(command);
         while let Some(command) = next {
@@ -127,6 +127,8 @@ fn write_until_closed(mut connection: Connection, mut commands: mpsc::Receiver<C
             let full = group.len() >= GROUP_MAX || closing.is_some();
             next = if full { None } else { commands.try_recv().ok() };
         }
+        // Only now, or a `CommitDeferred` that was just taken could be for work that is not in the group.
+        group.splice(0..0, std::mem::take(&mut *state.deferred()));
         commit(&mut connection, group, &state.begun);
         if let Some(done) = closing {
             drop(commands);

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::FutureExt as _;
 use futures::future::{BoxFuture, join};
 use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::{Event, LogId};
@@ -17,9 +18,11 @@ use metrics::counter;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout_at;
 use tokio_util::sync::CancellationToken;
-use tracing::{Instrument as _, info_span, warn};
+use tracing::{Instrument as _, Span, info_span, warn};
 
+use super::failed::Failed;
 use super::schedule::{Schedule, Turn};
+use super::table::{Outcome, Pending};
 use super::{Arrivals, Handled, Inbox, Reporter};
 use crate::database::Commit;
 use crate::{ClientError, EVENTS_CONCURRENCY_MAX, Effect, Retry};
@@ -36,6 +39,9 @@ const GROUP_MAX: usize = 32;
 
 /// How long effects wait for the handlers of later events: a request may be waiting for them.
 const GROUP_TIME_MAX: Duration = Duration::from_millis(500);
+
+/// Lanes that wait for a deferred commit. A crash repeats their handlers.
+const UNCOMMITTED_MAX: usize = 64;
 
 /// Reports an event that its handler gave up to a core.
 pub(crate) type Report =
@@ -61,20 +67,20 @@ pub(crate) struct Lanes {
     running_max: usize,
     arrivals: Arrivals,
     schedule: Schedule,
-    running: JoinSet<(RepositoryName, Progress)>,
-    settling: JoinSet<(RepositoryName, Turn)>,
+    running: JoinSet<(RepositoryName, AfterHandling)>,
+    committing: JoinSet<(RepositoryName, Turn)>,
 }
 
-/// How far a turn has come when it needs no handler any more.
-enum Progress {
+/// The state of a turn that needs no handler any more.
+enum AfterHandling {
     Ended(Turn),
-    /// The commit is left.
-    Settling(BoxFuture<'static, Turn>),
+    /// This commits the turn's last events, and ends it.
+    Uncommitted(Box<dyn FnOnce(Commit) -> BoxFuture<'static, Turn> + Send>),
 }
 
 /// What came of the next events of a lane.
 enum Step {
-    /// How many are settled, and false if none is left.
+    /// The number of events that are settled, and whether the lane has more.
     Settled(usize, Result<bool, Halt>),
     /// The lane's last events are handled, and nobody waits for their commit.
     Deferred { group: Vec<Handled>, recoveries: u64 },
@@ -94,7 +100,7 @@ impl Lanes {
             arrivals,
             schedule,
             running,
-            settling: JoinSet::new(),
+            committing: JoinSet::new(),
         }
     }
 
@@ -128,7 +134,7 @@ impl Lanes {
                 () = shutdown.cancelled() => break,
                 Some(repository) = self.arrivals.recv() => self.wake(repository),
                 Some(ended) = self.running.join_next() => self.finished(ended),
-                Some(ended) = self.settling.join_next() => self.settled(ended),
+                Some(ended) = self.committing.join_next() => self.committed(ended),
                 () = sleep_until(self.schedule.deadline()) => {}
             }
             self.schedule.expire(now());
@@ -136,7 +142,7 @@ impl Lanes {
         while let Some(ended) = self.running.join_next().await {
             self.finished(ended);
         }
-        while self.settling.join_next().await.is_some() {}
+        while self.committing.join_next().await.is_some() {}
     }
 
     fn wake(&mut self, repository: RepositoryName) {
@@ -147,7 +153,9 @@ impl Lanes {
     }
 
     fn start_ready(&mut self, shutdown: &CancellationToken) {
-        while let Some((repository, failed)) = self.schedule.start_next(self.running_max) {
+        while self.committing.len() < UNCOMMITTED_MAX
+            && let Some((repository, failed)) = self.schedule.start_next(self.running_max)
+        {
             let span = info_span!("lane", %repository);
             let work = Work {
                 inbox: self.inbox.clone(),
@@ -161,20 +169,21 @@ impl Lanes {
         }
     }
 
-    fn finished(&mut self, ended: Result<(RepositoryName, Progress), JoinError>) {
+    fn finished(&mut self, ended: Result<(RepositoryName, AfterHandling), JoinError>) {
         match ended {
-            Ok((repository, Progress::Ended(turn))) => self.schedule.finished(repository, turn, now()),
-            Ok((repository, Progress::Settling(turn))) => {
-                self.schedule.release();
-                self.settling.spawn(async { (repository, turn.await) });
+            Ok((repository, AfterHandling::Ended(turn))) => self.schedule.finished(repository, turn, now()),
+            Ok((repository, AfterHandling::Uncommitted(commit))) => {
+                let has_more = self.schedule.release(&repository);
+                let turn = commit(if has_more { Commit::Now } else { Commit::Deferred });
+                self.committing.spawn(async { (repository, turn.await) });
             }
             Err(error) => warn!(%error, "A lane ended unexpectedly"),
         }
     }
 
-    fn settled(&mut self, ended: Result<(RepositoryName, Turn), JoinError>) {
+    fn committed(&mut self, ended: Result<(RepositoryName, Turn), JoinError>) {
         match ended {
-            Ok((repository, turn)) => self.schedule.settled(repository, turn, now()),
+            Ok((repository, turn)) => self.schedule.end_turn(repository, turn, now()),
             Err(error) => warn!(%error, "A lane ended unexpectedly"),
         }
     }
@@ -197,7 +206,7 @@ impl Work {
         repository: RepositoryName,
         failed: u32,
         shutdown: CancellationToken,
-    ) -> (RepositoryName, Progress) {
+    ) -> (RepositoryName, AfterHandling) {
         let mut attempts = failed.saturating_add(1);
         let mut progress = false;
         let deadline = now() + TURN_TIME_MAX;
@@ -209,21 +218,25 @@ impl Work {
                 Step::Settled(settled, outcome) => (settled, outcome),
                 Step::Deferred { group, recoveries } => {
                     let lane = repository.clone();
-                    let settling = async move {
-                        let (_, outcome) = self.settle(group, recoveries, Commit::Deferred, Ok(false)).await;
-                        self.conclude(&lane, outcome, attempts, progress).unwrap_or(Turn::More)
+                    let span = Span::current();
+                    let commit = move |when| {
+                        let committing = async move {
+                            let (_, outcome) = self.settle(group, recoveries, when, Ok(false)).await;
+                            self.conclude(&lane, outcome, attempts, progress).unwrap_or(Turn::More)
+                        };
+                        committing.instrument(span).boxed()
                     };
-                    return (repository, Progress::Settling(Box::pin(settling.in_current_span())));
+                    return (repository, AfterHandling::Uncommitted(Box::new(commit)));
                 }
             };
             if settled > 0 {
                 (attempts, progress) = (1, true);
             }
             if let Some(turn) = self.conclude(&repository, outcome, attempts, progress) {
-                return (repository, Progress::Ended(turn));
+                return (repository, AfterHandling::Ended(turn));
             }
         }
-        (repository, Progress::Ended(Turn::More))
+        (repository, AfterHandling::Ended(Turn::More))
     }
 
     /// How the turn ends after a step with this outcome. None if it may go on.
@@ -266,9 +279,7 @@ impl Work {
             Ok(group) => group,
             Err(error) => return Step::Settled(0, Err(Halt::Failed(Retry::later(error)))),
         };
-        // An upload may wait for the plugin that claims its event, and a core waits for an ephemeral one.
-        let may_defer =
-            !self.inbox.is_ephemeral && group.iter().all(|pending| is_subscribed(&pending.encoded));
+        let may_defer = group.iter().all(|pending| self.may_defer(pending));
         let mut handled = Vec::new();
         let mut outcome = Ok(group.last().is_some_and(|pending| !pending.is_last));
         let (mut settled, deadline) = (0, now() + GROUP_TIME_MAX);
@@ -303,11 +314,21 @@ impl Work {
                 }
             }
         }
-        if may_defer && settled == 0 && !handled.is_empty() && matches!(outcome, Ok(false)) {
+        // A core has a dead letter already.
+        let is_handled = !handled.is_empty() && handled.iter().all(|one| one.outcome == Outcome::Handled);
+        if may_defer && is_handled && settled == 0 && matches!(outcome, Ok(false)) {
             return Step::Deferred { group: handled, recoveries };
         }
         let (count, outcome) = self.settle(handled, recoveries, Commit::Now, outcome).await;
         Step::Settled(settled + count, outcome)
+    }
+
+    /// An upload may wait for the plugin that claims its event, and a core waits for an ephemeral one. After a failure or
+    /// a crash, the next handler may well end the process before a deferred commit.
+    fn may_defer(&self, pending: &Pending) -> bool {
+        let received = summary::decode(&pending.encoded).unwrap_or_default();
+        let is_awaited = self.inbox.is_ephemeral || !received.is_some_and(|received| received.is_subscribed);
+        !is_awaited && pending.failed == Failed::default() && !self.inbox.crashes.is_recent()
     }
 
     /// Commits a group that has ended with `outcome`. Returns how many are settled, and the outcome after that.
@@ -326,10 +347,6 @@ impl Work {
             Err(error) => (0, Err(Halt::Failed(Retry::later(error)))),
         }
     }
-}
-
-fn is_subscribed(encoded: &[u8]) -> bool {
-    summary::decode(encoded).unwrap_or_default().is_some_and(|received| received.is_subscribed)
 }
 
 async fn sleep_until(deadline: Option<Instant>) {

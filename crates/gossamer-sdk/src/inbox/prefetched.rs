@@ -9,6 +9,9 @@ use rusqlite::Connection;
 
 use super::table::{self, Pending};
 
+/// A larger event is read back, since an idle plugin would keep it.
+const EVENT_BYTES_MAX: usize = 16 << 10;
+
 /// The events that were alone in their lanes at one version of the database.
 #[derive(Debug, Default)]
 pub(super) struct Events {
@@ -29,7 +32,8 @@ impl Events {
     ) -> rusqlite::Result<Self> {
         let mut by_lane = HashMap::new();
         for repository in repositories {
-            let only = table::next(connection, repository, 1)?.pop().filter(|pending| pending.is_last);
+            let only = table::next(connection, repository, 1)?.pop();
+            let only = only.filter(|pending| pending.is_last && pending.encoded.len() <= EVENT_BYTES_MAX);
             by_lane.extend(only.map(|pending| ((*repository).clone(), pending)));
         }
         Ok(Self { version, by_lane })

@@ -76,7 +76,7 @@ impl Schedule {
     }
 
     /// The next lane, if fewer than `limit` run, and how often its first event has failed. It counts as running until
-    /// `finished`.
+    /// `finished` or `release`.
     pub(super) fn start_next(&mut self, limit: usize) -> Option<(RepositoryName, u32)> {
         if self.running >= limit {
             return None;
@@ -92,17 +92,19 @@ impl Schedule {
     }
 
     pub(super) fn finished(&mut self, repository: RepositoryName, turn: Turn, now: Instant) {
-        self.release();
-        self.settled(repository, turn, now);
+        self.release(&repository);
+        self.end_turn(repository, turn, now);
     }
 
-    /// A running lane only waits for its commit, so another may start. It does not start again before `settled`.
-    pub(super) fn release(&mut self) {
+    /// A running lane only waits for its commit, so another may start. It does not start again before `end_turn`.
+    /// Returns whether more events have arrived for it.
+    pub(super) fn release(&mut self, repository: &RepositoryName) -> bool {
         self.running = self.running.saturating_sub(1);
+        self.lanes.get(repository).is_some_and(|lane| lane.state == State::Running { woken: true })
     }
 
     /// Ends the turn of a lane that was released.
-    pub(super) fn settled(&mut self, repository: RepositoryName, turn: Turn, now: Instant) {
+    pub(super) fn end_turn(&mut self, repository: RepositoryName, turn: Turn, now: Instant) {
         let Some(lane) = self.lanes.get_mut(&repository) else { return };
         let woken = lane.state == State::Running { woken: true };
         match turn {

@@ -179,7 +179,8 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let following = delivery.following.iter().copied().take(BATCH_EVENTS_MAX - 1);
         let reads: Vec<_> =
             following.map(|sequence| self.read_live(&delivery.lane, sequence, destinations)).collect();
-        let mut reads = stream::iter(reads).buffered(READS_AT_ONCE);
+        let leave = self.recent.read_ahead(bytes);
+        let mut reads = stream::iter(reads).buffered(if leave.is_some() { READS_AT_ONCE } else { 1 });
         while let Some(Ok(prepared)) = reads.next().await {
             bytes += prepared.event.payload.len();
             if bytes > RUN_BYTES_MAX {

@@ -16,6 +16,14 @@ fn nothing_follows_an_event_that_has_failed() {
 }
 
 #[test]
+fn a_run_is_long_only_while_few_lanes_are_in_flight() {
+    for (lanes, following) in [(&["a"][..], 63), (&["a", "b", "c"][..], 15)] {
+        let (bench, _) = Bench::scanned(Config::default(), &lanes.repeat(70));
+        assert_eq!(bench.core.following(&lane("a")).len(), following);
+    }
+}
+
+#[test]
 fn an_answer_about_other_events_passes_none() {
     let (mut bench, _) = Bench::scanned(Config::default(), &["a", "a", "a"]);
     assert_eq!(bench.core.stored_run(&lane("a"), seq(1), &[seq(3)]), seq(1));

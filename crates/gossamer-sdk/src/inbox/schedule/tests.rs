@@ -96,10 +96,10 @@ fn a_lane_that_waits_for_its_commit_makes_room_but_does_not_start_again() {
     assert_eq!(schedule.start_next(1), Some((name("a"), 0)));
     schedule.wake(name("a"));
     schedule.wake(name("b"));
-    schedule.release();
+    assert!(schedule.release(&name("a")));
     assert_eq!(schedule.start_next(1), Some((name("b"), 0)));
     assert_eq!(schedule.start_next(8), None);
-    schedule.settled(name("a"), Turn::Done, now);
+    schedule.end_turn(name("a"), Turn::Done, now);
     assert_eq!(schedule.start_next(1), None);
     schedule.finished(name("b"), Turn::Done, now);
     assert_eq!(schedule.start_next(1), Some((name("a"), 0)));
