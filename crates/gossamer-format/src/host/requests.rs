@@ -106,16 +106,16 @@ impl Shared {
                 };
             }
             (Target::Index(lookup), true) => {
-                return self
-                    .answer_with_index(&repository, &lookup, (&request.url, &head.headers))
-                    .boxed()
-                    .await;
+                let index = self.index(&repository, &lookup, &request.url).boxed();
+                return self.answer_with_index(&lookup, index, &head.headers).boxed().await;
             }
             (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
             (Target::Checksum { algorithm, of }, true) => {
-                let hex = self.checksum(&repository, &algorithm, *of, &request.url).boxed();
-                let Ok(hex) = tokio::time::timeout(WAIT, hex).await else { return self.wait_again(&request) };
-                Arc::new(Rendered::new(Document::text(hex?))?)
+                let answer =
+                    self.answer_with_checksum(&repository, &algorithm, &of, &request.url, head).boxed();
+                return tokio::time::timeout(WAIT, answer)
+                    .await
+                    .unwrap_or_else(|_| self.wait_again(&request));
             }
             (Target::PublicKey, true) => {
                 Arc::new(Rendered::new(self.signer.public_key(repository.path()).await?)?)
@@ -249,19 +249,37 @@ impl Shared {
         remote.ok_or_else(|| Error::not_found(&download.name))?.file(download).boxed().await
     }
 
+    async fn answer_with_checksum(
+        self: &Arc<Self>,
+        repository: &Repository,
+        algorithm: &str,
+        of: &Target,
+        url: &str,
+        head: &Parts,
+    ) -> Result<Response> {
+        let rendering = async {
+            let hex = self.checksum(repository, algorithm, of, url).await?;
+            Rendered::new(Document::text(hex)).map(Arc::new)
+        };
+        match of {
+            Target::Index(lookup) => self.answer_with_index(lookup, rendering.boxed(), &head.headers).await,
+            _ => rendering.await?.answer(&head.headers),
+        }
+    }
+
     async fn checksum(
         self: &Arc<Self>,
         repository: &Repository,
         algorithm: &str,
-        of: Target,
+        of: &Target,
         url: &str,
     ) -> Result<String> {
-        if let Target::Index(lookup) = &of {
+        if let Target::Index(lookup) = of {
             let rendered = self.index(repository, lookup, url).await?;
             let algorithm = algorithm.to_owned();
             return functions::blocking(move || content::checksum(&algorithm, &rendered.content()?)).await;
         }
-        let Target::File(download) = &of else {
+        let Target::File(download) = of else {
             return Err(Error::internal("only an index or a file has a checksum"));
         };
         let mut row = match self.find(repository, download).await? {

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use axum::response::Response;
-use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::reusable::{Reusable, readable};
 use gossamer_sdk::files::calls::supplied;
 use gossamer_sdk::layout::Layout as _;
 use time::OffsetDateTime;
 
+use super::answer::Rendered;
 use super::proxy::FETCHED;
 use super::settings::Settings;
 use super::store::{Parts, Repository, query};
@@ -65,17 +66,15 @@ fn change(edit: impl FnOnce(&mut Conditions)) {
 }
 
 impl Shared {
+    /// `rendering` yields the index of `lookup`, or something that follows from that index alone.
     pub(super) async fn answer_with_index(
-        self: &Arc<Self>,
-        repository: &Repository,
+        &self,
         lookup: &Lookup,
-        (url, headers): (&str, &HeaderMap),
+        rendering: BoxFuture<'_, Result<Arc<Rendered>>>,
+        headers: &HeaderMap,
     ) -> Result<Response> {
-        let rendering = async {
-            let rendered = self.index(repository, lookup, url).boxed().await;
-            (rendered, CONDITIONS.with(RefCell::take))
-        };
-        let (rendered, conditions) = CONDITIONS.scope(RefCell::default(), rendering).await;
+        let noting = async { (rendering.await, CONDITIONS.with(RefCell::take)) };
+        let (rendered, conditions) = CONDITIONS.scope(RefCell::default(), noting).await;
         let rendered = rendered?;
         if rendered.bytes_for(headers) <= Reusable::CONTENT_BYTES_MAX
             && let Some(reusable) = self.reusable(lookup, conditions)

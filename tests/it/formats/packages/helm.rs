@@ -5,7 +5,7 @@ use gossamer_test_stores::packages::chart;
 use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
-use super::{World, blocks};
+use super::{URL, World, blocks};
 
 const OWN_CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/helm");
 
@@ -63,6 +63,25 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
         for version in 1.0.0 2.0.0+b; do helm pull team/gossamer --version $version --verify --keyring pubring.gpg; done";
     assert_eq!(world.sh(pull).matches("Chart Hash Verified").count(), 2);
     world.sh(&format!("gossamer repo set helm/team --offline; gossamer setup helm/team; {pull}"));
+}
+
+#[test]
+fn a_version_that_is_listed_for_being_stored_goes_with_the_clean_up() {
+    let Some(world) = world() else { return };
+    world.write("www/charts/database-2.0.0.tgz", chart("database", "2.0.0", "new"));
+    let get = format!("curl -fsS -u ada:$TOKEN {URL}/artifacts/helm/cache");
+    let versions =
+        || world.sh(&format!("{get}/index.yaml | grep -o 'database-[0-9.]*tgz' | sort -u | xargs"));
+    world.sh(&format!(
+        "helm repo index www/charts
+        gossamer repo set helm/cache --upstream https://mirror.example.org/charts --refresh 0s --minimum-age 0
+        for version in 1 2; do {get}/charts/database-$version.0.0.tgz -O; done
+        rm www/charts/database-1.0.0.tgz; helm repo index www/charts
+        gossamer repo set helm/cache --refresh 1h"
+    ));
+    assert_eq!(versions(), "database-1.0.0.tgz database-2.0.0.tgz");
+    world.sh("gossamer repo keep helm/cache 1 --only fetched --yes");
+    assert_eq!(versions(), "database-2.0.0.tgz");
 }
 
 #[test]

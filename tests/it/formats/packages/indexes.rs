@@ -1,5 +1,7 @@
 //! Indexes that the core serves without their format.
 
+use gossamer_test_stores::packages::pom;
+
 use super::groups::{publish, world};
 use super::{URL, World};
 
@@ -70,4 +72,36 @@ fn a_core_serves_an_index_alone_until_something_changes_that_it_depends_on() {
     assert!(!index(&world, ADA, "all/free").1);
     set("npm/public --refresh 0s");
     assert!((0..3).all(|_| !index(&world, ADA, "all/free").1));
+}
+
+#[test]
+fn the_index_of_an_offline_cache_and_an_own_one_outlast_their_plugin() {
+    let Some(mut world) = world("", |_| {}) else { return };
+    assert_eq!(kept(&world, ADA, "public/free"), "200 1.0.0 2.0.0");
+    world.sh(&format!("{AS_ADMIN} repo set npm/public --offline"));
+    let paths = ["shop/ours", "all/ours", "public/free"];
+    let before = paths.map(|path| kept(&world, ADA, path));
+    assert!(world.processes[1].stop().success());
+    assert_eq!(index(&world, ADA, "shop/other").0, "503");
+    assert_eq!(paths.map(|path| index(&world, ADA, path).0), before);
+}
+
+#[test]
+fn the_checksum_of_an_index_changes_with_it_and_outlasts_the_plugin() {
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let mut world = world.with_packages("", &["maven"]);
+    let curl = format!("curl -fsS {ADA} {URL}/artifacts/maven/shop/g/a");
+    let agree = format!(
+        "for _ in 1 2 3; do
+            test $({curl}/maven-metadata.xml | tee index | sha1sum | cut -c-40) = $({curl}/maven-metadata.xml.sha1)
+        done"
+    );
+    for version in ["1", "2"] {
+        world.write("pom", pom("g", "a", version, ""));
+        world.sh(&format!(
+            "{curl}/{version}/a-{version}.pom -T pom; {agree}; grep '<version>{version}<' index"
+        ));
+    }
+    assert!(world.processes[1].stop().success());
+    world.sh(&format!("{agree}; grep '<version>2<' index"));
 }

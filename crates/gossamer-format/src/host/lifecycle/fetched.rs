@@ -82,7 +82,12 @@ impl Shared {
         let mut rows = Vec::new();
         let mut visit = |row: Row| rows.extend(manifests.contains(&row.manifest).then_some(row));
         self.each_row(&part, query("", "")?, &mut visit).await?;
-        Self::delete_rows(&self.context.registry, &part, &rows).await?;
+        let deleted = Self::delete_rows(&self.context.registry, &part, &rows).await;
+        if self.description.lists_dropped_versions {
+            // Its index may list these files only because they were stored.
+            self.proxy.forget(repository.as_str());
+        }
+        deleted?;
         info!(%repository, files = rows.len(), "Deleted fetched files");
         Ok(())
     }

@@ -27,6 +27,8 @@ impl Remote {
                 return Ok(self.latest(name).unwrap_or(digest));
             }
             Some(Err(error)) if error.is_miss() => reusable::limit(lifetime),
+            // Nobody will ask the upstream until the settings change.
+            Some(Err(_)) | None if self.settings.is_offline() => reusable::limit(self.refresh()),
             Some(Err(_)) | None => reusable::limit(Duration::ZERO),
         }
         self.recall_withdrawn().await;
