@@ -2,11 +2,13 @@
 
 mod actions;
 mod artifact;
+mod calls;
 mod lists;
 mod packages;
 mod search;
 mod shell;
 mod teams;
+mod working;
 
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
@@ -97,7 +99,7 @@ fn as_a_user(browser: &Browser<'_>) {
         ),
         "false"
     );
-    browser.press("\t\t\n");
+    browser.click("a", "static/docs");
     browser.shows("files", "a", HOSTILE);
     browser.click("a", "hello.txt");
     browser.find("dt", "Admission");
@@ -305,6 +307,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("content/entries", "'content/entries?repository=team/app&view=tags'")
             .replace("v1/search", "v1/search?words=hello")
             .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
+            .replace("content/groups", "content/groups?repository=team/app")
             .replace("last-sync", "last-sync?repository=team/app")
             .replace("covering-guards", "covering-guards?repository=team/app")
             .replace("deletions", "deletions?repository=team/app")

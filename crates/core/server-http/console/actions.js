@@ -1,74 +1,98 @@
 // Chooses the buttons that the user's rights and the plugin's declaration allow. The core checks each call again.
 
-import { get } from "./api.js";
 import { promotion, snapshot } from "./copying.js";
-import { fileDeletion, manifestDeletion, repositoryDeletion, tagDeletion, versionDeletion } from "./deleting.js";
-import { code, failure, h, nodes } from "./dom.js";
-import { isMirror, syncStatus } from "./sync.js";
+import {
+  fileDeletion,
+  manifestDeletion,
+  ownEntries,
+  packageDeletion,
+  repositoryDeletion,
+  tagDeletion,
+  versionDeletion,
+} from "./deleting.js";
+import { code } from "./dom.js";
+import { readEntries } from "./entries.js";
+import { offers } from "./formats.js";
 import { isFetched } from "./templates.js";
 
-/** @import { Content, Json } from "./dom.js" */
+/** @import { Release } from "./deleting.js" */
+/** @import { Content } from "./dom.js" */
+/** @import { StoredFile, Subject } from "./templates.js" */
+/** @import { ContentEntries } from "./types/openapi.d.ts" */
+/** @import { Repository } from "./types/plugins.d.ts" */
 
-/** @param {Json} repository @param {Json} subject @returns {Content} */
-export function actions(repository, subject) {
-  if (!repository.may_copy && !repository.rights.includes("delete")) return null;
-  const row = h("div", { class: "row actions" });
-  buttons(repository, subject).catch(failure).then((content) => row.append(...nodes(content)));
-  return row;
+/** A mirror has what its upstream has. @param {Repository} about */
+const mayDeleteIn = ({ rights, is_snapshot: isSnapshot, source, presentation }) =>
+  rights.includes("delete") && !isSnapshot && source !== "mirror" && offers(presentation?.verbs, "delete");
+
+/** @param {Repository} about */
+function mayDeleteVersions(about) {
+  const declared = about.presentation?.actions;
+  return mayDeleteIn(about) && Boolean(declared?.delete_version ?? declared?.delete_file);
 }
 
-/** @param {Json} repository @param {Json} subject @returns {Promise<Content>} */
-async function buttons(repository, subject) {
-  const isWhole = !subject.name && !subject.package && !subject.digest && !subject.tag;
-  if (!repository.plugin) {
-    if (repository.is_snapshot) return isWhole && repositoryDeletion(repository);
-    if (isWhole) return repository.rights.includes("administer") && repositoryDeletion(repository);
-    return subject.digest && [subject.tag && tagDeletion(repository, subject), manifestDeletion(repository, subject)];
-  }
-  const declared = repository.presentation?.actions;
-  if (!declared) return null;
-  if (subject.name) return ofFile(repository, subject, declared);
-  if (subject.version) return ofVersion(repository, subject, declared);
-  return isWhole && [
-    repository.may_copy && [declared.promote && promotion(repository, "everything", []), declared.snapshot && !repository.is_snapshot && snapshot(repository)],
-    repository.rights.includes("delete") && (repository.is_snapshot ? declared.snapshot : declared.delete_repository) && repositoryDeletion(repository),
+/** @param {Repository} about @param {"promote" | "snapshot"} verb */
+const mayCopy = ({ may_copy: mayCreate, presentation }, verb) =>
+  mayCreate && Boolean(presentation?.actions[verb]) && offers(presentation?.verbs, verb);
+
+/** @param {Repository} about @param {ContentEntries | null} whole A page of its whole list, if one is at hand.
+ * @returns {Promise<Content>} */
+export async function repositoryActions(about, whole) {
+  const mayDelete = about.rights.includes("delete");
+  if (!about.plugin)
+    return mayDelete && (about.is_snapshot || about.rights.includes("administer")) && repositoryDeletion(about);
+  const declared = about.presentation?.actions;
+  // A copy takes nothing from a group's members, so it needs content of the group's own.
+  const isGroup = about.source === "group";
+  const own = isGroup && about.may_copy ? await readEntries({ ...about, source: "own" }, { view: "packages" }) : whole;
+  const hasContent = !own || own.total + own.others > 0;
+  return [
+    hasContent && mayCopy(about, "promote") && promotion(about, "everything", []),
+    hasContent && mayCopy(about, "snapshot") && !about.is_snapshot && snapshot(about),
+    mayDelete && (about.is_snapshot ? declared?.snapshot : declared?.delete_repository) && repositoryDeletion(about),
   ];
 }
 
-/** A mirror has what its upstream has. @param {Json} repository */
-const mayDeleteIn = async (repository) =>
-  repository.rights.includes("delete") && !repository.is_snapshot && !isMirror(await syncStatus(repository).catch(() => null));
+/** @param {Repository} about @param {string} name @param {boolean} hasOwnVersions @returns {Content} */
+export const packageActions = (about, name, hasOwnVersions) =>
+  hasOwnVersions && mayDeleteVersions(about) && packageDeletion(about, name);
 
-/** @param {Json} repository @param {Json} file @param {Json} declared @returns {Promise<Content>} */
-async function ofFile(repository, file, declared) {
-  return !isFetched(file, declared) && [
-    repository.may_copy && declared.promote === "file" && promotion(repository, code(file.name), [file.name]),
-    declared.delete_file && (await mayDeleteIn(repository)) && fileDeletion(repository, file),
+/**
+ * @param {Repository} about
+ * @param {Release} release
+ * @param {ContentEntries | null} whole All its files, if they are at hand.
+ * @returns {Promise<Content>}
+ */
+export async function versionActions(about, release, whole) {
+  const promotes = mayCopy(about, "promote") && about.presentation?.actions.promote;
+  if (!promotes && !mayDeleteVersions(about)) return null;
+  const files = whole?.entries.filter((file) => !file.is_fetched) ?? (await ownEntries(about, release));
+  if (files.length === 0) return null;
+  const what = code(`${release.package} ${release.version}`);
+  return [
+    promotes === "file" &&
+      promotion(
+        about,
+        what,
+        files.map(({ name }) => name),
+      ),
+    promotes === "version" && promotion(about, what, [`${release.package}@${release.version}`]),
+    mayDeleteVersions(about) && versionDeletion(about, release),
   ];
 }
 
-/** @param {Json} repository @param {Json} subject @param {Json} declared @returns {Promise<Content>} */
-async function ofVersion(repository, subject, declared) {
-  /** @type {Json[]} */
-  const all = subject.files ?? (await filesOf(repository, subject));
-  const files = all.filter((file) => !isFetched(file, declared));
-  const names = declared.promote === "file" ? files.map(({ name }) => name) : [`${subject.package}@${subject.version}`];
-  return files.length > 0 && [
-    repository.may_copy && ["file", "version"].includes(declared.promote) && promotion(repository, code(`${subject.package} ${subject.version}`), names),
-    (declared.delete_version ?? declared.delete_file) && (await mayDeleteIn(repository)) && versionDeletion(repository, subject, files),
+/** @param {Repository} about @param {Subject & StoredFile} file @returns {Content} */
+export function fileActions(about, file) {
+  const declared = about.presentation?.actions;
+  if (!declared || isFetched(file, declared)) return null;
+  return [
+    mayCopy(about, "promote") && declared.promote === "file" && promotion(about, code(file.name), [file.name]),
+    declared.delete_file && mayDeleteIn(about) && fileDeletion(about, file),
   ];
 }
 
-/** @param {Json} repository @param {Json} subject */
-async function filesOf({ repository }, { package: name, version }) {
-  const files = [];
-  for (let offset = 0; ; ) {
-    const page = await get(`content/entries?${new URLSearchParams({ repository, view: "packages", package: name, version, sort: "name", offset: String(offset) })}`);
-    files.push(...page.entries);
-    if (page.is_partial || (page.next === null && files.length < page.total)) {
-      throw new Error("Not all files of this version can be listed, so promote or delete it on the command line.");
-    }
-    if (page.next === null) return files;
-    offset = page.next;
-  }
+/** @param {Repository} about @param {Subject} image @returns {Content} */
+export function imageActions(about, { tag, digest, artifact_type: type }) {
+  if (about.plugin || !digest || !mayDeleteIn(about)) return null;
+  return [tag && tagDeletion(about, tag, digest), manifestDeletion(about, digest, type)];
 }

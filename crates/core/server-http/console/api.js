@@ -1,9 +1,13 @@
 // Calls the core. A login is a token in the origin's storage, which all tabs share, and never a cookie, so no other site can use it.
 
-/** @import { Json } from "./dom.js" */
+/** @import { Answer, Arguments, Body, Call, Parameters } from "./types/calls.d.ts" */
+/** @import { Session } from "./types/openapi.d.ts" */
 
 /** Of the reason for which a provider refuses a sign-in. */
 const REASON_CHARS_MAX = 400;
+
+/** Of a refusal in plain text. */
+const TEXT_CHARS_MAX = 1000;
 
 const SIGN_IN = "gossamer-sign-in";
 
@@ -13,7 +17,10 @@ export const core = new URL("..", location.href);
 /** Cores behind one proxy may share an origin. */
 const TOKEN = `gossamer-token:${core.pathname}`;
 
-/** The latest answers by path, the one that was used last at the end. @type {Map<string, { etag: string, text: string }>} */
+/**
+ * The latest answers by path, the one that was used last at the end.
+ * @type {Map<string, { etag: string, text: string }>}
+ */
 const answers = new Map();
 const ANSWERS_MAX = 32;
 
@@ -35,7 +42,8 @@ export class Refusal extends Error {
 export const isOutage = (error) => error instanceof Refusal && [0, 502, 503, 504].includes(error.status);
 
 /** Calls back when another tab has logged in or out. @param {() => void} changed */
-export const onLoginElsewhere = (changed) => addEventListener("storage", ({ key }) => (key === TOKEN || key === null) && changed());
+export const onLoginElsewhere = (changed) =>
+  addEventListener("storage", ({ key }) => (key === TOKEN || key === null) && changed());
 
 /** Leaves a newer login alone, which another tab may have made meanwhile. @param {string | null} token */
 function forget(token) {
@@ -43,18 +51,66 @@ function forget(token) {
   answers.clear();
 }
 
-/** With `etag`, the answer may be 304. An empty `authorization` sends no login.
- * @param {string} path @param {{ method?: string, body?: Json, authorization?: string, etag?: string }} [options] */
+/** @param {string | undefined} authorization */
+function headersWith(authorization) {
+  const headers = new Headers({ "gossamer-console": "1" });
+  if (authorization) headers.set("authorization", authorization);
+  return headers;
+}
+
+/** @param {string | null} token */
+const bearer = (token) => (token ? `Bearer ${token}` : undefined);
+
+/** For a request that `send` cannot make, such as an upload that shows its progress. */
+export const loginHeaders = () => headersWith(bearer(localStorage.getItem(TOKEN)));
+
+/** The core, the registry and plugins each have their own form of errors. @param {Response} answer */
+export async function refusalIn(answer) {
+  const isText = answer.headers.get("content-type")?.startsWith("text/plain");
+  const text = isText
+    ? await answer
+        .clone()
+        .text()
+        .catch(() => "")
+    : "";
+  /**
+   * @type {{ detail?: string, error?: { message?: string } | string, errors?: { message?: string, detail?: string }[]
+   * }}
+   */
+  const problem = (await answer.json().catch(() => null)) ?? {};
+  const isRedirect = answer.type === "opaqueredirect" || (answer.status >= 300 && answer.status < 400);
+  const status = isRedirect ? "with a redirect" : answer.status;
+  const ofPlugin = typeof problem.error === "string" ? problem.error : problem.error?.message;
+  const ofRegistry = problem.errors?.[0]?.message ?? problem.errors?.[0]?.detail;
+  const refusal = new Refusal(
+    answer.status,
+    problem.detail ??
+      ofPlugin ??
+      ofRegistry ??
+      (text.trim().slice(0, TEXT_CHARS_MAX) || `The core has answered ${status}.`),
+  );
+  refusal.members = answer.headers.get("gossamer-members");
+  refusal.code = answer.headers.get("gossamer-code");
+  return refusal;
+}
+
+/**
+ * With `etag`, the answer may be 304. An empty `authorization` sends no login.
+ * @param {string} path Relative to the core's address.
+ * @param {{ method?: string, body?: unknown, authorization?: string, etag?: string }} [options]
+ * @returns {Promise<Response>}
+ */
 export async function send(path, { method = "GET", body, authorization, etag } = {}) {
   const token = localStorage.getItem(TOKEN);
-  const headers = new Headers({ "gossamer-console": "1" });
-  if (authorization ?? token) headers.set("authorization", authorization ?? `Bearer ${token}`);
+  const headers = headersWith(authorization ?? bearer(token));
   if (body) headers.set("content-type", "application/json");
   if (etag) headers.set("if-none-match", etag);
   // A browser would repeat the method and the session at any path of the core to which a plugin redirects it.
   const redirect = path.startsWith("api/") ? "follow" : "manual";
   // What a user has read must not stay on the browser's disk.
-  const answer = await fetch(new URL(path, core), { method, headers, redirect, cache: "no-store", body: body && JSON.stringify(body) }).catch(() => {
+  const cache = "no-store";
+  const text = body ? JSON.stringify(body) : undefined;
+  const answer = await fetch(new URL(path, core), { method, headers, redirect, cache, body: text }).catch(() => {
     throw new Refusal(0, "The core cannot be reached.");
   });
   if (answer.ok || (etag && answer.status === 304)) return answer;
@@ -67,21 +123,29 @@ export async function send(path, { method = "GET", body, authorization, etag } =
       await send("api/v1/session");
     }
   }
-  const problem = await answer.json().catch(() => ({}));
-  const status = answer.type === "opaqueredirect" ? "with a redirect" : answer.status;
-  const refusal = new Refusal(answer.status, problem.detail ?? problem.error?.message ?? problem.errors?.[0]?.message ?? `The core has answered ${status}.`);
-  refusal.members = answer.headers.get("gossamer-members");
-  refusal.code = answer.headers.get("gossamer-code");
-  throw refusal;
+  throw await refusalIn(answer);
 }
 
-/** @param {string} path Below /api/v1, unless it begins with `artifacts/`. */
-const place = (path) => (path.startsWith("artifacts/") ? path : `api/v1/${path}`);
+/** Parameters that the path has no variable for are its query. @param {string} call @param {unknown} parameters */
+function pathOf(call, parameters) {
+  const given = Object.entries(parameters ?? {}).filter(([, value]) => value !== undefined && value !== null);
+  const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
+  const path = call.replace(/\{(\w+)\}/g, (_, name) => {
+    const value = query.get(name) ?? "";
+    query.delete(name);
+    return encodeURIComponent(value);
+  });
+  return `api/v1/${path}${query.size > 0 ? `?${query}` : ""}`;
+}
 
-/** Always asks the core, which sends no body if its answer is the same as before. @param {string} path @returns {Promise<Json>} */
-export async function get(path) {
+/**
+ * Always asks the core, which sends no body if its answer is the same as before.
+ * @param {string} path Relative to the core's address.
+ * @returns {Promise<unknown>}
+ */
+export async function getJson(path) {
   const known = answers.get(path);
-  const answer = await send(place(path), { etag: known?.etag });
+  const answer = await send(path, { etag: known?.etag });
   const text = known && answer.status === 304 ? known.text : await answer.text();
   const etag = answer.headers.get("etag");
   answers.delete(path);
@@ -90,14 +154,40 @@ export async function get(path) {
   return JSON.parse(text);
 }
 
-/** @param {string} path @param {Json} [body] @returns {Promise<Json>} */
-export const post = async (path, body = {}) => (await send(place(path), { method: "POST", body })).json();
+/**
+ * @template {Call<"get">} C
+ * @param {C} call Such as `teams/{name}`.
+ * @param {Arguments<C, "get">} parameters
+ */
+export const get = (call, ...parameters) =>
+  /** @type {Promise<Answer<C, "get">>} */ (getJson(pathOf(call, parameters[0])));
 
-/** @param {string} path @param {Json} body @returns {Promise<Json>} */
-export const put = async (path, body) => (await send(place(path), { method: "PUT", body })).json();
+/**
+ * @template {Call<"post">} C
+ * @param {C} call
+ * @param {Body<C, "post">} body
+ * @param {Arguments<C, "post">} parameters
+ * @returns {Promise<Answer<C, "post">>}
+ */
+export const post = async (call, body, ...parameters) =>
+  (await send(pathOf(call, parameters[0]), { method: "POST", body })).json();
 
-/** @param {string} path */
-export const remove = (path) => send(place(path), { method: "DELETE" });
+/**
+ * @template {Call<"put">} C
+ * @param {C} call
+ * @param {Body<C, "put">} body
+ * @param {Parameters<C, "put">} parameters
+ * @returns {Promise<Answer<C, "put">>}
+ */
+export const put = async (call, body, parameters) =>
+  (await send(pathOf(call, parameters), { method: "PUT", body })).json();
+
+/**
+ * @template {Call<"delete">} C
+ * @param {C} call
+ * @param {Parameters<C, "delete">} parameters
+ */
+export const remove = (call, parameters) => send(pathOf(call, parameters), { method: "DELETE" });
 
 /** That ends the session, so a new one is begun. @param {string} name @param {string} password @param {string} next */
 export async function changePassword(name, password, next) {
@@ -109,8 +199,9 @@ export async function changePassword(name, password, next) {
 export async function logIn(user, password) {
   const pair = String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`));
   const authorization = user ? `Basic ${btoa(pair)}` : `Bearer ${password.trim()}`;
+  /** @type {Session} */
   const session = await (await send("api/v1/session", { method: "POST", authorization })).json();
-  localStorage.setItem(TOKEN, session.token);
+  localStorage.setItem(TOKEN, session.token ?? "");
 }
 
 /** Leaves the page for that of the provider. @param {string} issuer @param {string} page To return to. */
@@ -118,22 +209,26 @@ export async function beginSignIn(issuer, page) {
   const { url, state, verifier } = await post("sso/begin", { issuer });
   // The tab's storage belongs to one address, and the provider sends the browser back to the public one.
   const home = new URL("/console/", new URL(url).searchParams.get("redirect_uri") ?? core);
-  if (home.origin !== location.origin) throw new Refusal(0, `Single sign-on works only at ${home}. If that is wrong, set the core's public_url.`);
+  if (home.origin !== location.origin)
+    throw new Refusal(0, `Single sign-on works only at ${home}. If that is wrong, set the core's public_url.`);
   sessionStorage.setItem(SIGN_IN, JSON.stringify({ issuer, state, verifier, page }));
   location.assign(url);
 }
 
 /** @param {URLSearchParams} answer The provider's. @returns {Promise<string>} The page at which the sign-in began. */
 export async function finishSignIn(answer) {
+  /** @type {{ issuer: string, state?: string, verifier: string, page: string }} */
   const { issuer, state, verifier, page } = JSON.parse(sessionStorage.getItem(SIGN_IN) ?? "{}");
   sessionStorage.removeItem(SIGN_IN);
-  if (!state || answer.get("state") !== state) throw new Refusal(0, "This sign-in did not begin in this tab. Try again.");
-  if (!answer.has("code")) {
+  if (!state || answer.get("state") !== state)
+    throw new Refusal(0, "This sign-in did not begin in this tab. Try again.");
+  const code = answer.get("code");
+  if (code === null) {
     const reason = [answer.get("error"), answer.get("error_description")].filter(Boolean).join(": ");
     throw new Refusal(0, `The provider has refused: ${reason.slice(0, REASON_CHARS_MAX)}`);
   }
-  const session = await post("sso/finish", { issuer, verifier, code: answer.get("code"), iss: answer.get("iss") });
-  localStorage.setItem(TOKEN, session.token);
+  const session = await post("sso/finish", { issuer, verifier, code, iss: answer.get("iss") });
+  localStorage.setItem(TOKEN, session.token ?? "");
   return page || "#/";
 }
 
@@ -147,11 +242,4 @@ export async function logOut() {
   } finally {
     forget(token);
   }
-}
-
-/** At least one page of the repositories whose names contain the words, unless there are none.
- * @param {string} search @param {number} [offset] @returns {Promise<Json>} */
-export async function repositories(search, offset = 0) {
-  const page = await get(`browse?${new URLSearchParams({ search, offset: String(offset) })}`);
-  return page.repositories.length > 0 || page.next === null ? page : repositories(search, page.next);
 }

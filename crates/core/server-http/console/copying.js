@@ -1,47 +1,60 @@
 // The dialogs for promotions and snapshots.
 
+import { literal } from "./about.js";
 import { Refusal } from "./api.js";
 import { manage, ownName } from "./calls.js";
 import { advised, dialogButton, fileCount } from "./dialog.js";
-import { card, code, field, h, link, shownName } from "./dom.js";
-import { isMirror, syncStatus } from "./sync.js";
+import { card, code, field, h, link, shownName, warning } from "./dom.js";
+import { repositoryNames, suggesting } from "./forms.js";
 
-/** @import { Content, Json } from "./dom.js" */
+/** @import { Content } from "./dom.js" */
 /** @import { Step } from "./dialog.js" */
-
-/** The pattern that matches only this name. @param {string} name */
-const literal = (name) => name.replace(/[*?[]/g, "[$&]");
+/** @import { Copied, Repository } from "./types/plugins.d.ts" */
 
 /** @param {string} label @param {string} value */
-const nameField = (label, value) => field(label, { name: "target", value, required: "", autocomplete: "off", autocapitalize: "none", spellcheck: "false" });
+const nameField = (label, value) =>
+  field(label, {
+    name: "target",
+    value,
+    required: "",
+    autocomplete: "off",
+    autocapitalize: "none",
+    spellcheck: "false",
+  });
 
-/** @param {Json} repository @param {URLSearchParams} values */
+/** @param {Repository} repository @param {URLSearchParams} values */
 function target({ plugin }, values) {
   const typed = (values.get("target") ?? "").trim().replace(/^artifacts\//, "");
-  if (!typed.startsWith(`${plugin}/`) || typed.endsWith("/")) throw new Error(`Name a repository of the same plugin, such as ${plugin}/stable.`);
+  if (!typed.startsWith(`${plugin}/`) || typed.endsWith("/"))
+    throw new Error(`Name a repository of the same plugin, such as ${plugin}/stable.`);
   return `artifacts/${typed}`;
 }
 
-/** @param {Json} repository @param {string} call @param {Json} fields */
+/**
+ * @param {Repository} repository
+ * @param {string} call
+ * @param {{ repository: string, names?: string[], dry_run?: boolean }} fields
+ */
 async function copyFrom(repository, call, fields) {
-  const answer = await manage(repository, "POST", call, { from: repository.repository, ...fields });
+  const answer = /** @type {Copied} */ (
+    await manage(repository, "POST", call, { from: repository.repository, ...fields })
+  );
   if (!Number.isInteger(answer.copied)) throw new Error("The plugin's answer does not say what it has copied.");
   return answer;
 }
 
-/** @param {Json} repository */
-async function withoutFetched(repository) {
-  const status = await syncStatus(repository).catch(() => ({}));
-  return status && !isMirror(status) && card("warn", "Only what was published here is copied, and nothing that was fetched from an upstream.");
-}
+/** @param {Repository} repository */
+const withoutFetched = ({ source }) =>
+  (source === "cache" || source === "group") &&
+  card("warn", "Only what was published here is copied, and nothing that comes from an upstream or a member.");
 
-/** @param {string} verb @param {Json} answer @param {Content} to */
-const result = (verb, { copied, present, warning }, to) => [
+/** @param {string} verb @param {Copied} answer @param {Content} to */
+const result = (verb, { copied, present, warning: said }, to) => [
   h("p", {}, `${verb} ${fileCount(copied)} to `, to, present ? `, which had ${present} already.` : "."),
-  warning && card("warn", String(warning)),
+  said && warning(String(said)),
 ];
 
-/** @param {Json} repository @param {Content} what @param {string[]} names None for everything. */
+/** @param {Repository} repository @param {Content} what @param {string[]} names None for everything. */
 export function promotion(repository, what, names) {
   const subject = h("p", {}, "Promote ", what, " from ", code(shownName(repository.repository)), ".");
   /** @param {URLSearchParams} values @returns {Promise<Step>} */
@@ -55,14 +68,31 @@ export function promotion(repository, what, names) {
       });
       return { content: result("Promoted", done, link(`repositories/${to}`, shownName(to))) };
     };
-    const pointers = repository.presentation.actions.promote !== "file" && h("p", { class: "faint" }, "If the format has refs or tags, those of the target may move.");
-    const notes = [pointers, names.length === 0 && (await withoutFetched(repository))];
-    return { content: [subject, result("This would copy", planned, code(shownName(to))), notes], button: "Promote now", next: promote };
+    const pointers =
+      repository.presentation?.actions.promote !== "file" &&
+      h("p", { class: "faint" }, "If the format has refs or tags, those of the target may move.");
+    const notes = [pointers, names.length === 0 && withoutFetched(repository)];
+    return {
+      content: [subject, result("This would copy", planned, code(shownName(to))), notes],
+      button: "Promote now",
+      next: promote,
+    };
   };
-  return dialogButton("Promote", async () => ({ content: [subject, nameField("To the repository", `${repository.plugin}/`)], button: "Preview", next: preview }));
+  return dialogButton("Promote", async () => ({
+    content: [
+      subject,
+      suggesting(
+        "To the repository",
+        { name: "target", value: `${repository.plugin}/`, required: "" },
+        repositoryNames(repository.plugin),
+      ),
+    ],
+    button: "Preview",
+    next: preview,
+  }));
 }
 
-/** @param {Json} repository */
+/** @param {Repository} repository */
 export function snapshot(repository) {
   /** @param {URLSearchParams} values */
   const take = async (values) => {
@@ -71,13 +101,20 @@ export function snapshot(repository) {
       if (error instanceof Refusal && [400, 409].includes(error.status)) throw error;
       throw advised(error, "If the snapshot was begun, take it again under the same name to finish it.");
     });
-    const done = h("p", {}, link(`repositories/${to}`, shownName(to)), " is a snapshot of ", code(shownName(repository.repository)), ".");
+    const done = h(
+      "p",
+      {},
+      link(`repositories/${to}`, shownName(to)),
+      " is a snapshot of ",
+      code(shownName(repository.repository)),
+      ".",
+    );
     return { content: [done, !copied && !present && card("warn", "No file was copied.")] };
   };
   return dialogButton("Take a snapshot", async () => ({
     content: [
       h("p", {}, "A snapshot is a copy of ", code(shownName(repository.repository)), " that nobody can change."),
-      await withoutFetched(repository),
+      withoutFetched(repository),
       nameField("Its name", `${repository.plugin}/${ownName(repository)}-${new Date().toISOString().slice(0, 10)}`),
     ],
     button: "Take it",

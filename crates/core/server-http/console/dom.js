@@ -1,16 +1,37 @@
 // Builds elements. Texts become text nodes, so nothing that users have written is ever read as markup.
 
-/** @typedef {Record<string, any>} Json An object as /api/v1/openapi.json describes it. */
-/** @typedef {Node | string | number | null | undefined | false | Iterable<any>} Content */
-/** @typedef {{ rest: string, query: URLSearchParams, signal: AbortSignal, session: Json }} View */
+import { inWords } from "./advice.js";
+
+/** @import { Session } from "./types/openapi.d.ts" */
+
+/** @typedef {Node | string | number | null | undefined | false | Contents} Content */
+/** @typedef {{ [Symbol.iterator](): Iterator<Content> }} Contents */
+/**
+ * @typedef {Record<string, string | number | boolean | null | undefined | ((event: Event) => unknown)>} Attributes A
+ * function listens to the event of that name.
+ */
+/** @typedef {{ rest: string, query: URLSearchParams, signal: AbortSignal, session: Session }} View */
 
 const REFRESH_MS = 2000;
 const SAVE_MS = 60_000;
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "medium" });
+/** In the language of the sentences around it. */
+const RELATIVE = new Intl.RelativeTimeFormat("en");
 
-/** Sequences in which invisible characters are part of the spelling: flags, other emoji, keycaps, and the joiners of Arabic,
- * Syriac and the scripts of India. The command line has the same rules. */
+/** The largest first, in seconds. @type {[Intl.RelativeTimeFormatUnit, number][]} */
+const UNITS = [
+  ["year", 365 * 86400],
+  ["month", 30 * 86400],
+  ["day", 86400],
+  ["hour", 3600],
+  ["minute", 60],
+];
+
+/**
+ * Sequences in which invisible characters are part of the spelling: flags, other emoji, keycaps, and the joiners of
+ * Arabic, Syriac and the scripts of India. The command line has the same rules.
+ */
 const SPELLINGS = [
   /\u{1F3F4}\u{E0067}\u{E0062}[\u{E0061}-\u{E007A}]{3}\u{E007F}/u,
   /\p{Extended_Pictographic}(?:\uFE0E|\uFE0F|\p{Emoji_Modifier})?(?:\u200D\p{Extended_Pictographic}(?:\uFE0F|\p{Emoji_Modifier})?)*/u,
@@ -24,9 +45,14 @@ const RIGHT_TO_LEFT = /[\u0590-\u08FF\uFB1D-\uFDFF\uFE70-\uFEFC\u{10800}-\u{10FF
 /** The attributes that people read. */
 const LABELS = new Set(["title", "alt", "placeholder", "aria-label", "data-title"]);
 
-/** With `<U+202E>` for each character that is invisible or reverses text, so that no name passes for another. @param {string} text */
+/**
+ * With `<U+202E>` for each character that is invisible or reverses text, so that no name passes for another.
+ * @param {string} text
+ */
 export const visible = (text) =>
-  text.replace(HIDDEN, (whole, hidden) => (hidden ? `<U+${hidden.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}>` : whole));
+  text.replace(HIDDEN, (whole, hidden) =>
+    hidden ? `<U+${hidden.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}>` : whole,
+  );
 
 /** @param {Content} content @returns {(Node | string)[]} */
 export function nodes(content) {
@@ -35,20 +61,26 @@ export function nodes(content) {
   return typeof content === "object" ? [...content].flatMap(nodes) : [visible(String(content))];
 }
 
-/** @template {Element} E @param {E} element @param {Json} attributes @param {Content} content @returns {E} */
+/** @template {Element} E @param {E} element @param {Attributes} attributes @param {Content} content @returns {E} */
 function fill(element, attributes, content) {
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") element.addEventListener(name, value);
-    else if (value !== null && value !== undefined && value !== false) element.setAttribute(name, LABELS.has(name) ? visible(String(value)) : value);
+    else if (value !== null && value !== undefined && value !== false)
+      element.setAttribute(name, LABELS.has(name) ? visible(String(value)) : String(value));
   }
   element.append(...nodes(content));
   return element;
 }
 
-/** @template {keyof HTMLElementTagNameMap} T @param {T} tag @param {Json} attributes @param {...Content} content */
+/**
+ * @template {keyof HTMLElementTagNameMap} T
+ * @param {T} tag
+ * @param {Attributes} attributes
+ * @param {...Content} content
+ */
 export const h = (tag, attributes = {}, ...content) => fill(document.createElement(tag), attributes, content);
 
-/** @param {string} tag @param {Json} attributes @param {...Content} content */
+/** @param {string} tag @param {Attributes} attributes @param {...Content} content */
 export const svg = (tag, attributes, ...content) =>
   fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, content);
 
@@ -56,7 +88,8 @@ export const svg = (tag, attributes, ...content) =>
 export const code = (text) => h("code", {}, text);
 
 /** A path whose lines break after slashes, and whose parts keep their order in any script. @param {string} text */
-export const path = (text) => text.split(/(?<=\/)/).map((part) => [RIGHT_TO_LEFT.test(part) ? h("bdi", { dir: "ltr" }, part) : part, h("wbr")]);
+export const path = (text) =>
+  text.split(/(?<=\/)/).map((part) => [RIGHT_TO_LEFT.test(part) ? h("bdi", { dir: "ltr" }, part) : part, h("wbr")]);
 
 /** @param {string} place @param {Content} text */
 export const link = (place, text) => h("a", { href: `#/${place}` }, text);
@@ -70,28 +103,62 @@ export const omitted = (...content) => h("p", { class: "faint" }, content);
 /** @param {string} tone @param {...Content} content */
 export const card = (tone, ...content) => h("div", { class: `card ${tone}` }, content);
 
+/** @param {...Content} content */
+export const faint = (...content) => h("span", { class: "faint" }, content);
+
+/** @param {Content[]} items */
+export const withCommas = (items) => items.length > 0 && items.map((item, position) => [position > 0 && ", ", item]);
+
+/** Nothing without content. @param {string} title @param {Content} content */
+export const section = (title, content) => nodes(content).length > 0 && [h("h2", {}, title), content];
+
 /** @param {unknown} error */
-export const failure = (error) =>
-  h("div", { class: "card bad", role: "alert" }, error instanceof Error ? error.message : String(error));
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
+/** @param {unknown} error */
+export const failure = (error) => h("div", { class: "card bad", role: "alert" }, inWords(messageOf(error)));
+
+/** @param {string} text The core's or a plugin's. */
+export const warning = (text) => card("warn", inWords(text));
 
 /** @param {string | null | undefined} id A digest or the id of a node. */
 export const short = (id) => (id ? h("code", { title: id }, id.replace(/^sha\d+:/, "").slice(0, 12)) : null);
 
-/** @param {string | number | null | undefined} time In RFC 3339, or in seconds since 1970. */
-export function when(time, format = TIME) {
+/** @typedef {string | number | null | undefined} Time In RFC 3339, or in seconds since 1970. */
+
+/** @param {Time} time @param {(moment: Date) => string} words */
+function timeElement(time, words) {
   if (!time) return null;
   const moment = new Date(typeof time === "number" ? time * 1000 : time);
-  // Some locales have marks of direction in their dates.
-  return h("time", { datetime: moment.toISOString() }, new Text(format.format(moment)));
+  // Some locales have marks of direction in their dates, which are not to be made visible.
+  const element = h("time", { datetime: moment.toISOString() }, new Text(words(moment)));
+  element.title = TIME.format(moment);
+  return element;
 }
 
-/** @param {string | number | null | undefined} time */
-export const day = (time) => when(time, DAY);
+/** @param {Date} moment */
+function relative(moment) {
+  const seconds = (moment.getTime() - Date.now()) / 1000;
+  const unit = UNITS.find(([, length]) => Math.abs(seconds) >= length);
+  return unit ? RELATIVE.format(Math.round(seconds / unit[1]), unit[0]) : "just now";
+}
+
+/** Such as “3 hours ago”. The exact time is its title. @param {Time} time */
+export const when = (time) => timeElement(time, relative);
+
+/** Where seconds matter, as in a log. @param {Time} time */
+export const exactly = (time) => timeElement(time, (moment) => TIME.format(moment));
+
+/** Where the date matters, as in a chart. @param {Time} time */
+export const day = (time) => timeElement(time, (moment) => DAY.format(moment));
 
 /** @param {string | number} state A word, or a status of HTTP. */
 export function badge(state) {
   const text = String(state);
-  const tones = { good: /^([23]\d\d|alive|serving|admitted|success|succeeded|delivering|delivered|handled|promoted)$/, bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/ };
+  const tones = {
+    good: /^([23]\d\d|alive|serving|admitted|success|succeeded|delivering|delivered|handled|promoted)$/,
+    bad: /^(5\d\d|.*failed|refused|stuck|rolled_back)$/,
+  };
   const tone = Object.entries(tones).find(([, pattern]) => pattern.test(text))?.[0] ?? "warn";
   return h("span", { class: `badge ${tone}` }, text.replaceAll("_", " "));
 }
@@ -99,8 +166,26 @@ export function badge(state) {
 /** @param {string[]} head @param {Content[][]} rows @param {Content} [otherwise] */
 export function table(head, rows, otherwise) {
   if (rows.length === 0) return otherwise;
-  const body = h("tbody", {}, rows.map((row) => h("tr", {}, row.map((cell, column) => h("td", { "data-title": head[column] }, cell)))));
-  const titles = h("thead", {}, h("tr", {}, head.map((title) => h("th", { scope: "col" }, title))));
+  const body = h(
+    "tbody",
+    {},
+    rows.map((row) =>
+      h(
+        "tr",
+        {},
+        row.map((cell, column) => h("td", { "data-title": head[column] }, cell)),
+      ),
+    ),
+  );
+  const titles = h(
+    "thead",
+    {},
+    h(
+      "tr",
+      {},
+      head.map((title) => h("th", { scope: "col" }, title)),
+    ),
+  );
   return h("div", { class: "scroll" }, h("table", {}, titles, body));
 }
 
@@ -144,27 +229,37 @@ export function action(label, question, change) {
   return h("button", { type: "button", class: "action", click }, label);
 }
 
-/** @param {string} label @param {Json} attributes @param {boolean} [isWide] */
-export const field = (label, attributes, isWide) => h("label", { class: isWide && "wide" }, label, h("input", attributes));
+/** @param {string} label @param {Attributes} attributes @param {boolean} [isWide] */
+export const field = (label, attributes, isWide) =>
+  h("label", { class: isWide && "wide" }, label, h("input", attributes));
 
-/** @param {Json} attributes @param {(values: URLSearchParams) => unknown} send @param {...Content} content */
+/** @param {Attributes} attributes @param {(values: URLSearchParams) => unknown} send @param {...Content} content */
 export function form(attributes, send, ...content) {
   const element = h("form", attributes, content);
   element.addEventListener("submit", (event) => {
     event.preventDefault();
-    send(new URLSearchParams([...new FormData(element)].map(([name, value]) => [name, String(value)]).filter(([, value]) => value)));
+    send(
+      new URLSearchParams(
+        [...new FormData(element)].map(([name, value]) => [name, String(value)]).filter(([, value]) => value),
+      ),
+    );
   });
   return element;
 }
 
-/** Replaces only the children that differ, so that a click on another is not lost. @param {Element} box @param {Content} content */
+/**
+ * Replaces only the children that differ, so that a click on another is not lost.
+ * @param {Element} box
+ * @param {Content} content
+ */
 export function update(box, content) {
   const fresh = [...h("div", {}, content).childNodes];
   if (fresh.length !== box.childNodes.length) return box.replaceChildren(...fresh);
   [...box.childNodes].forEach((old, index) => old.isEqualNode(fresh[index]) || old.replaceWith(fresh[index]));
 }
 
-/** For what may be slow, such as a plugin or admission, and is not needed for the rest. @param {Promise<Content>} coming */
+/** For what may be slow and stands last on its page, where it pushes nothing aside. `waiting.js` has the other cases.
+ * @param {Promise<Content>} coming */
 export function later(coming) {
   const box = h("div");
   coming.catch(failure).then((content) => box.append(...nodes(content)));

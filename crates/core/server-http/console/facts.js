@@ -2,7 +2,7 @@
 
 import { h, table, when } from "./dom.js";
 
-/** @import { Content, Json } from "./dom.js" */
+/** @import { Content } from "./dom.js" */
 
 const DEPTH_MAX = 4;
 const COLUMNS_MAX = 9;
@@ -10,11 +10,15 @@ const OPEN_ENTRIES_MAX = 30;
 const OPEN_CHARACTERS_MAX = 1500;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 
-/** @param {unknown} value */
-const isRecord = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
+/** @param {unknown} value @returns {value is Record<string, unknown>} */
+export const isRecord = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** @param {unknown} value */
-const isBlank = (value) => value === null || value === undefined || value === "" || (typeof value === "object" && Object.keys(value).length === 0);
+const isBlank = (value) =>
+  value === null ||
+  value === undefined ||
+  value === "" ||
+  (typeof value === "object" && Object.keys(value).length === 0);
 
 /** Content that is built when the user opens it. @param {string} summary @param {() => Content} render */
 export function folded(summary, render) {
@@ -26,15 +30,26 @@ export function folded(summary, render) {
 /** Leaves out names without content. @param {[string, Content][]} pairs */
 export function definitions(pairs) {
   const shown = pairs.filter(([, content]) => content);
-  return shown.length > 0 && h("dl", { class: "facts" }, shown.map(([name, content]) => [h("dt", {}, name), h("dd", {}, content)]));
+  return (
+    shown.length > 0 &&
+    h(
+      "dl",
+      { class: "facts" },
+      shown.map(([name, content]) => [h("dt", {}, name), h("dd", {}, content)]),
+    )
+  );
 }
 
 /** What people read comes before what is for programs. @param {[string, unknown]} entry */
 const rank = ([name]) => (name === "description" ? 0 : name === "checksums" || name.startsWith("_") ? 2 : 1);
 
-/** @param {Json} facts */
+/** @param {Record<string, unknown>} facts */
 export const facts = (facts) =>
-  definitions(Object.entries(facts).sort((one, other) => rank(one) - rank(other)).map(([name, one]) => [name, !isBlank(one) && value(one, 1)]));
+  definitions(
+    Object.entries(facts)
+      .sort((one, other) => rank(one) - rank(other))
+      .map(([name, one]) => [name, !isBlank(one) && value(one, 1)]),
+  );
 
 /** @param {string} text @param {number} depth @returns {Content} */
 function prose(text, depth) {
@@ -49,22 +64,34 @@ function prose(text, depth) {
   return text.length > OPEN_CHARACTERS_MAX ? folded(`${text.length.toLocaleString()} characters`, render) : render();
 }
 
-/** @param {any[]} items @param {number} depth @returns {Content} */
+/** @param {unknown[]} items @param {number} depth @returns {Content} */
 function list(items, depth) {
-  const columns = items.every(isRecord) ? [...new Set(items.flatMap((item) => Object.keys(item).filter((key) => !isBlank(item[key]))))] : [];
-  if (columns.length === 0 || columns.length > COLUMNS_MAX) return h("ul", {}, items.map((item) => h("li", {}, value(item, depth + 1))));
+  const records = items.every(isRecord) ? items : [];
+  const columns = [...new Set(records.flatMap((item) => Object.keys(item).filter((key) => !isBlank(item[key]))))];
+  if (columns.length === 0 || columns.length > COLUMNS_MAX)
+    return h(
+      "ul",
+      {},
+      items.map((item) => h("li", {}, value(item, depth + 1))),
+    );
   columns.sort((one, other) => Number(other === "name") - Number(one === "name"));
-  return table(columns, items.map((item) => columns.map((column) => Object.hasOwn(item, column) && value(item[column], depth + 1))));
+  return table(
+    columns,
+    records.map((item) => columns.map((column) => Object.hasOwn(item, column) && value(item[column], depth + 1))),
+  );
 }
 
-/** @param {any} json @param {number} depth @returns {Content} */
+/** @param {unknown} json @param {number} depth @returns {Content} */
 function value(json, depth) {
   if (isBlank(json)) return null;
   if (typeof json === "string") return prose(json, depth);
-  if (typeof json !== "object") return String(json);
+  if (typeof json !== "object" || json === null) return String(json);
   if (depth > DEPTH_MAX) return folded("JSON", () => h("pre", {}, JSON.stringify(json, null, 2)));
   const entries = Object.entries(json);
   // In a set, such as an image's ports, the names are all that there is.
-  const render = () => (Array.isArray(json) ? list(json, depth) : definitions(entries.map(([name, one]) => [name, [value(one, depth + 1)]])));
+  const render = () =>
+    Array.isArray(json)
+      ? list(json, depth)
+      : definitions(entries.map(([name, one]) => [name, [value(one, depth + 1)]]));
   return entries.length > OPEN_ENTRIES_MAX ? folded(`${entries.length.toLocaleString()} entries`, render) : render();
 }

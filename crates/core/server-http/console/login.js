@@ -1,6 +1,6 @@
 // Logging in, with a password, a token or single sign-on.
 
-import { beginSignIn, finishSignIn, logIn } from "./api.js";
+import { Refusal, beginSignIn, finishSignIn, logIn } from "./api.js";
 import { failure, field, form, h } from "./dom.js";
 import { passwordForm } from "./users.js";
 
@@ -13,7 +13,8 @@ function destination() {
 }
 
 /** Shows that page for whoever is logged in now. */
-export const proceed = () => (destination() === location.hash ? dispatchEvent(new Event("hashchange")) : location.replace(destination()));
+export const proceed = () =>
+  destination() === location.hash ? dispatchEvent(new Event("hashchange")) : location.replace(destination());
 
 /** @param {string[]} issuers @param {unknown} [earlier] Why the last attempt has failed. */
 export function login(issuers, earlier) {
@@ -23,21 +24,35 @@ export function login(issuers, earlier) {
   const send = (values) => {
     const [user, password] = [values.get("user") ?? "", values.get("password") ?? ""];
     logIn(user, password).then(proceed, (error) => {
-      if (error.code !== "temporary_password") return say(error);
+      if (!(error instanceof Refusal && error.code === "temporary_password")) return say(error);
       const next = passwordForm(user, password, proceed);
       said.closest("form")?.replaceWith(h("p", {}, "This password is temporary. Choose your own."), next);
       next.querySelector("input")?.focus();
     });
   };
   /** @param {string} issuer */
-  const signIn = (issuer) => h("button", { type: "button", click: () => beginSignIn(issuer, destination()).catch(say) }, `Sign in with ${issuer}`);
+  const signIn = (issuer) =>
+    h(
+      "button",
+      { type: "button", click: () => beginSignIn(issuer, destination()).catch(say) },
+      `Sign in with ${issuer}`,
+    );
   return [
     h("h1", {}, "Log in"),
-    form({ class: "login" }, send,
+    form(
+      { class: "login" },
+      send,
       issuers.map(signIn),
       field("User (empty for a token)", { name: "user", autocomplete: "username", autofocus: "" }),
-      field("Password or token", { name: "password", type: "password", autocomplete: "current-password", required: "" }),
-      h("button", { type: "submit" }, "Log in"), said),
+      field("Password or token", {
+        name: "password",
+        type: "password",
+        autocomplete: "current-password",
+        required: "",
+      }),
+      h("button", { type: "submit" }, "Log in"),
+      said,
+    ),
   ];
 }
 

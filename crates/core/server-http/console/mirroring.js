@@ -1,49 +1,59 @@
-// The settings of yum, ostree and mirror, which copy a whole upstream.
+// The settings of the formats that copy a whole upstream, and starting their sync.
 
+import { FIELDS } from "./advice.js";
 import { manage, manageIfOffered } from "./calls.js";
 import { area, check, input, typed } from "./forms.js";
+import { HOUR_SECONDS } from "./units.js";
 
-/** @import { Json } from "./dom.js" */
+/** @import { Settings, Stored } from "./settings.js" */
 
-export const MIRRORING = ["yum", "ostree", "mirror"];
+/** What the plugin `ostree` has stored of a repository.
+ * @typedef {{ properties: { sync?: object, remotes: { name: string }[] } }} OstreeRepository */
 
-const HOUR_SECONDS = 3600;
-
-/** @param {Json} stored */
-export function mirrorFields({ plugin, resource: { settings = {} } }) {
-  const { refresh_seconds: every, options = {} } = settings;
+/** @param {Stored} stored */
+export function mirrorFields({ plugin, settings: { refresh_seconds: every, options = {} } }) {
   return [
-    input("Hours between syncs", { name: "hours", type: "number", min: 0, step: "any", value: every ? every / HOUR_SECONDS : null }, "Without it, you start each sync on the repository's page."),
-    plugin !== "mirror" && area("The publisher's OpenPGP keys", "keys", "", "Paste them in their text form. An empty field keeps the present ones."),
+    input(
+      "Hours between syncs",
+      { name: "hours", type: "number", min: 0, step: "any", value: every ? every / HOUR_SECONDS : null },
+      "Without it, you start each sync on the repository's page.",
+    ),
+    plugin !== "mirror" &&
+      area(FIELDS.key, "keys", "", "Paste OpenPGP keys in their text form. An empty field keeps the present ones."),
     plugin === "ostree" && [
-      check("Accept commits that are not signed", "unsigned", options.no_gpg_verify === "true"),
-      input("Refs", { name: "refs", value: options.refs, placeholder: "all" }, "A sync sets these refs to the upstream's."),
+      check(FIELDS["no-gpg-verify"], "unsigned", options.no_gpg_verify === "true"),
+      input(
+        "Refs",
+        { name: "refs", value: options.refs, placeholder: "all" },
+        "A sync sets these refs to the upstream's.",
+      ),
     ],
   ];
 }
 
-/** @param {Json} repository */
-export async function startSync(repository) {
-  if (repository.plugin !== "ostree") return manage(repository, "GET", `sync?${new URLSearchParams({ repository: repository.repository })}`);
-  const stored = await manageIfOffered(repository, "");
-  return manage(repository, "POST", "sync", { repository: repository.repository, properties: stored?.properties.sync ?? { remote: stored?.properties.remotes[0]?.name } });
-}
-
-/** @param {URLSearchParams} values */
-function keyOf(values) {
-  const keys = typed(values, "keys");
-  return keys ? { gpg_key: btoa(Array.from(new TextEncoder().encode(`${keys}\n`), (byte) => String.fromCharCode(byte)).join("")) } : {};
-}
-
-/** The form changes the first upstream, and leaves any others alone. @param {Json} stored @param {URLSearchParams} values */
-export function mirrorSettings({ plugin, resource, url: former }, values) {
+/** The form changes the first upstream, and leaves any others alone. @param {Stored} stored @param {URLSearchParams} values @returns {Settings} */
+export function mirrorSettings({ plugin, settings, url: former }, values) {
   const upstream = typed(values, "url") ?? null;
-  const options = { ...resource.settings?.options };
-  if (upstream !== former) options.http_url = undefined;
+  const keys = typed(values, "keys");
+  const options = { ...settings.options };
+  if (upstream !== (former ?? null)) options.http_url = undefined;
   if (plugin === "ostree") {
     options.refs = typed(values, "refs");
     options.no_gpg_verify = values.has("unsigned") ? "true" : undefined;
     if (values.has("unsigned")) options.gpg_key = undefined;
   }
-  return { upstream, refresh_seconds: Math.round(Number(values.get("hours")) * HOUR_SECONDS), options: { ...options, ...keyOf(values) } };
+  if (keys) options.gpg_key = base64(`${keys}\n`);
+  return { upstream, refresh_seconds: Math.round(Number(values.get("hours")) * HOUR_SECONDS), options };
+}
+
+/** @param {string} text */
+const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+
+/** @param {{ repository: string, plugin: string | null }} about */
+export async function startSync(about) {
+  const { repository, plugin } = about;
+  if (plugin !== "ostree") return manage(about, "GET", `sync?${new URLSearchParams({ repository })}`);
+  const stored = /** @type {OstreeRepository | null} */ (await manageIfOffered(about, ""));
+  const properties = stored?.properties.sync ?? { remote: stored?.properties.remotes[0]?.name };
+  return manage(about, "POST", "sync", { repository, properties });
 }

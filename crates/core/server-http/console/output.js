@@ -3,7 +3,7 @@
 import { send } from "./api.js";
 import { card, code, empty, h, omitted, size } from "./dom.js";
 
-/** @import { Json } from "./dom.js" */
+/** @import { Mark, Run } from "./types/jobs.d.ts" */
 
 const SHOWN_BYTES_MAX = 200 << 10;
 
@@ -21,7 +21,7 @@ export class Output {
   /** The offset after the last byte. */
   #end = 0;
   #isComplete = false;
-  /** Where steps begin and end. @type {Json[]} */
+  /** Where steps begin and end. @type {Mark[]} */
   #marks = [];
 
   /** @param {string} path Of the run. */
@@ -29,7 +29,7 @@ export class Output {
     this.#path = path;
   }
 
-  /** @param {Json} run Read before this call, so that the output of one that has ended is complete.
+  /** @param {Run} run Read before this call, so that the output of one that has ended is complete.
    * @param {number} earlier Which of the results before a replay it is, or 0. */
   async renew(run, earlier) {
     this.#marks = run.marks ?? [];
@@ -55,11 +55,18 @@ export class Output {
   #withMarks(start) {
     const before = this.#end - this.#bytes.length;
     /** @param {number} from @param {number} [to] */
-    const text = (from, to) => new TextDecoder().decode(this.#bytes.subarray(from, to), { stream: !this.#isComplete }).replace(COLOURS, "").replace(/\r\n?/g, "\n");
+    const text = (from, to) =>
+      new TextDecoder()
+        .decode(this.#bytes.subarray(from, to), { stream: !this.#isComplete })
+        .replace(COLOURS, "")
+        .replace(/\r\n?/g, "\n");
     const parts = [];
     let from = start;
     for (const mark of this.#marks.filter(({ offset }) => offset >= before + start && offset <= this.#end)) {
-      parts.push(text(from, mark.offset - before), h("div", { class: "faint" }, `--- ${mark.at.replace(/\.\d+/, "")} ${mark.text}`));
+      parts.push(
+        text(from, mark.offset - before),
+        h("div", { class: "faint" }, `--- ${mark.at.replace(/\.\d+/, "")} ${mark.text}`),
+      );
       from = mark.offset - before;
     }
     return [parts, text(from)];
@@ -71,9 +78,20 @@ export class Output {
     const isCut = this.#end > this.#bytes.length;
     const start = isCut ? this.#bytes.subarray(0, 1000).indexOf("\n".charCodeAt(0)) + 1 : 0;
     return [
-      isCut && omitted("These are the last ", size(this.#bytes.length), " of ", size(this.#end), ". ", code(command), " prints all."),
+      isCut &&
+        omitted(
+          "These are the last ",
+          size(this.#bytes.length),
+          " of ",
+          size(this.#end),
+          ". ",
+          code(command),
+          " prints all.",
+        ),
       card("", h("pre", {}, this.#withMarks(start))),
-      !this.#isComplete && this.#end >= RUNNING_BYTES_MAX && omitted("What it prints from here on is shown when it has ended."),
+      !this.#isComplete &&
+        this.#end >= RUNNING_BYTES_MAX &&
+        omitted("What it prints from here on is shown when it has ended."),
     ];
   }
 }

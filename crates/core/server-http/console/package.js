@@ -1,80 +1,198 @@
-// What a package's format says of it: its versions in order, and the description and README of one.
+// The pages of a package and of one of its versions.
 
-import { Refusal } from "./api.js";
-import { factsOf } from "./artifact.js";
-import { manageIfOffered } from "./calls.js";
-import { card, code, h, omitted } from "./dom.js";
-import { definitions } from "./facts.js";
-import { PAGE } from "./listing.js";
-import { outward, readme } from "./readme.js";
+import { aboutRepository } from "./about.js";
+import { packageActions, versionActions } from "./actions.js";
+import { isInstallable, refusalOf, refusedAmong } from "./admission.js";
+import { details } from "./artifact.js";
+import { blockButton } from "./blocking.js";
+import { contents, firstPage, marksFrom, shownPage } from "./contents.js";
+import { describe, versionsOf, withFormat } from "./description.js";
+import { card, failure, h, section } from "./dom.js";
+import { readEntries, referenceOf } from "./entries.js";
+import { groupsOf } from "./group.js";
+import { affectedVersions, flawsOf } from "./guards.js";
+import { heading } from "./heading.js";
+import { installation } from "./installing.js";
+import { placeOf } from "./listing.js";
+import { Deadline } from "./waiting.js";
 
-/** @import { Content, Json } from "./dom.js" */
+/** @import { Read } from "./contents.js" */
+/** @import { Described } from "./description.js" */
+/** @import { Content, View } from "./dom.js" */
+/** @import { Entry } from "./entries.js" */
+/** @import { Query } from "./listing.js" */
+/** @import { ContentEntry } from "./types/openapi.d.ts" */
+/** @import { Repository } from "./types/plugins.d.ts" */
 
-/** Then the core's list is shown without the format's word. */
-const WAIT_MS = 3000;
-const OPEN_DEPENDENCIES_MAX = 12;
-const LICENSE_CHARS_MAX = 120;
+/**
+ * A version with its files, the main one first.
+ * @typedef {{ package: string, version: string, files: ContentEntry[] }} Chosen
+ */
 
-/** To another plugin, these paths may mean anything. @param {Json} about */
-const isFormat = ({ presentation }) => presentation?.actions?.fetched?.endsWith("upstream");
+/** So many of the highest versions are tried for one that the user can install. */
+const TRIED_MAX = 10;
 
-/** The highest first. None if the plugin does not tell. @param {Json} about @param {string} name @returns {Promise<Json[] | null>} */
-export async function versionsOf(about, name) {
-  if (!isFormat(about)) return [];
-  const late = new Promise((resolve) => setTimeout(resolve, WAIT_MS, null));
-  return Promise.race([manageIfOffered(about, "versions", { package: name }).then((answer) => answer?.versions ?? [], () => null), late]);
-}
+/** @param {View} view @param {Repository} about @param {Query} query @returns {Promise<Content>} */
+export async function packagePage(view, about, query) {
+  const name = query.package;
+  query.sort ??= "version";
+  const versions = versionsOf(about, name);
+  const groups = groupsOf(about, name);
+  /** @type {Read} */
+  const read = async (chosen) => withFormat(await readEntries(about, chosen), (await versions) ?? [], chosen);
+  const page = await firstPage(view, query, read);
+  const moved = page.total === 0 && (await inMember(view, about, query));
+  if (moved) return packagePage(moved.view, moved.about, moved.query);
 
-/** Adds the format's marks to a page of the core. Its order counts only if it knows all that is stored.
- * @param {Json} page @param {Json[]} versions @param {Record<string, string>} query @returns {Json} */
-export function withFormat(page, versions, { sort, filter = "", offset = "0" }) {
-  const matching = versions.filter(({ name }) => name.toLowerCase().includes(filter.toLowerCase()));
-  const known = new Map(versions.map((one) => [one.name, one]));
-  const isWhole = matching.length === page.total && page.entries.every((/** @type {Json} */ { name }) => known.has(name));
-  /** @type {Json[]} */
-  const entries = isWhole && sort === "version" ? matching.slice(Number(offset), Number(offset) + PAGE) : page.entries;
-  return { ...page, entries: entries.map((one) => ({ kind: "version", ...known.get(one.name), ...one })) };
-}
-
-/** For RPMs, for formats of other people, and while a plugin is away. @param {Json} facts */
-function summaryOfFacts(facts) {
-  const text = (/** @type {unknown} */ value) => (typeof value === "string" ? value : "");
-  const needed = ["dependencies", "requires", "requires_dist", "require"].map((key) => facts[key]).find((value) => value && typeof value === "object") ?? [];
-  const dependencies = Object.entries(needed).map(([name, one]) => (Array.isArray(needed) ? text(one) || `${one?.name} ${one?.version ?? ""}` : `${name} ${text(one)}`));
-  return {
-    description: text(facts.description), license: text(facts.license), keywords: [facts.keywords].flat().filter(text),
-    links: [facts.homepage].filter(text).map((url) => ["Homepage", url]), dependencies: dependencies.length > 0 ? [["Dependencies", dependencies]] : [],
-  };
-}
-
-/** @param {Json} summary */
-function details({ license, links, keywords, dependencies }) {
-  /** @param {[string, string[]]} kind @param {number} position */
-  const needs = ([title, all], position) => h("details", { open: position === 0 && all.length <= OPEN_DEPENDENCIES_MAX && "" },
-    h("summary", {}, `${title} (${all.length})`), h("ul", {}, all.map((one) => h("li", {}, code(one)))));
-  const facts = definitions([
-    ["Licence", license.length > LICENSE_CHARS_MAX ? h("details", {}, h("summary", {}, `${license.split("\n")[0].slice(0, LICENSE_CHARS_MAX)}…`), license) : license],
-    ...links.map((/** @type {string[]} */ [title, url]) => [title, outward(url, url.replace(/^https:\/\//, ""))]),
-    ["Keywords", keywords.length > 0 && keywords.map((/** @type {string} */ word) => [h("span", { class: "badge" }, word), " "])],
+  const isTop = !query.filter && !query.offset && query.sort === "version";
+  const highest = isTop ? page : await read({ view: "packages", package: name, sort: "version" });
+  const offer = versionToOffer(about, name, highest.entries);
+  const usage = offer.then(async ({ chosen, notes }) => {
+    if (!chosen) return notes;
+    // A client may need just the file that is refused, as it needs a jar beside its POM.
+    const refusal = refusalOf(referenceOf(chosen.files[0]));
+    return [notes, await installation(view, about, chosen, await groups), await refusal];
+  });
+  const affected = affectedVersions(view.session, about.repository, name);
+  const deadline = new Deadline();
+  const [described, commands, marks, unchecked] = await Promise.all([
+    placed(
+      deadline,
+      offer.then(({ chosen }) => chosen && describe(about, chosen)),
+    ),
+    deadline.place(usage),
+    marksFrom(deadline, affected),
+    // Without this error, a list without marks would look like one without flaws.
+    deadline.place(affected.then(() => null)),
   ]);
-  return (facts || dependencies.length > 0) && card("summary", facts, dependencies.map(needs));
+  // Versions that were published here may be below the highest page.
+  const hasOwnVersions = highest.entries.some((one) => !one.is_fetched) || highest.next !== null;
+  const list = [
+    h("h2", {}, "Versions"),
+    (await versions) === null &&
+      card("warn", "The plugin does not answer, so yanked and deprecated versions are not marked."),
+    unchecked,
+    contents(view, about, { query, page, read, marks, orders: ["version", "newest", "oldest", "largest"] }),
+  ];
+  return [
+    heading(about, query, packageActions(about, name, hasOwnVersions)),
+    described.description,
+    commands,
+    columns(described, list),
+    deadline.end,
+  ];
 }
 
-/** The three parts of a page. @param {Json} about @param {Json} subject @param {URLSearchParams} main Its main file.
- * @returns {Promise<{ description: Content, details: Content, readme: Content }>} */
-export async function describe(about, { package: name, version }, main) {
-  let cause = "";
-  const answer = isFormat(about) && (await manageIfOffered(about, "about", { package: name, version }).catch((error) => {
-    // The page names a refusal elsewhere.
-    if (!(error instanceof Refusal && [401, 403].includes(error.status))) cause = error.message;
+/** @param {View} view @param {Repository} about @param {Query} query @returns {Promise<Content>} */
+export async function versionPage(view, about, query) {
+  const release = { package: query.package, version: query.version };
+  const groups = groupsOf(about, release.package);
+  const page = await firstPage(view, query, (chosen) => readEntries(about, chosen));
+  const moved = page.total === 0 && (await inMember(view, about, query));
+  if (moved) return versionPage(moved.view, moved.about, moved.query);
+  if (page.entries.length === 0) return [heading(about, query, null), shownPage(about, query, page, {})];
+
+  const chosen = { ...release, files: page.entries.toSorted((one, other) => other.bytes - one.bytes) };
+  const references = chosen.files.map(referenceOf);
+  const isWhole = page.entries.length === page.total && !page.is_partial && !query.filter;
+  const main = await details(view.session, references).catch((error) => ({
+    notice: null,
+    isRefused: false,
+    rest: failure(error),
   }));
-  const { summary, readme: text } = answer?.about ?? { summary: summaryOfFacts(await factsOf(main)) };
-  return {
-    description: summary.description && h("p", { class: "lead" }, summary.description),
-    details: details(summary),
-    readme: [
-      cause && omitted(`Cannot show a README: ${cause}`),
-      text && [h("h2", {}, `README of ${version}`), readme(text.tokens), text.is_cut && omitted("The rest is too long to show.")],
-    ],
-  };
+  const usage = async () =>
+    (!main.notice || (await isInstallable(references))) && installation(view, about, chosen, await groups);
+  const flaws = affectedVersions(view.session, about.repository, release.package).then((all) =>
+    flawsOf(all.get(release.version)),
+  );
+  const deadline = new Deadline();
+  const [described, commands, knownFlaws, buttons, refused] = await Promise.all([
+    placed(deadline, describe(about, chosen, main.isRefused)),
+    deadline.place(usage()),
+    deadline.place(flaws),
+    // A promotion of what is refused would fail.
+    versionActions({ ...about, may_copy: about.may_copy && !main.isRefused }, release, isWhole ? page : null).catch(
+      failure,
+    ),
+    main.isRefused ? refusedAmong(references) : undefined,
+  ]);
+  return [
+    heading(about, query, [blockButton(view.session, about, release), buttons]),
+    described.description,
+    main.notice,
+    commands,
+    knownFlaws,
+    section("Files", shownPage(about, query, page, { refused })),
+    columns(described, null),
+    section(`About ${chosen.files[0].name.split("/").pop()}`, main.rest),
+    deadline.end,
+  ];
+}
+
+/** A group shows a package on the page of the member that has it, so this changes the URL to that page.
+ * @param {View} view @param {Repository} group @param {Query} query */
+async function inMember(view, group, query) {
+  if (group.source !== "group") return null;
+  const { entries } = await readEntries(group, { view: "packages", filter: query.package, sort: "name" });
+  const member = entries.find(({ name }) => name === query.package)?.member;
+  if (!member || member === group.repository) return null;
+  const about = await aboutRepository(member);
+  const changed = { ...query, through: group.repository };
+  if (!view.signal.aborted) history.replaceState(null, "", `#/${placeOf(member, changed)}`);
+  return { view: { ...view, rest: member, query: new URLSearchParams(changed) }, about, query: changed };
+}
+
+/** @param {Deadline} deadline @param {Promise<Described | undefined>} coming @returns {Promise<Described>} */
+async function placed(deadline, coming) {
+  // One of the parts is enough to show a failure.
+  const quiet = coming.catch(() => undefined);
+  const [description, readme, summary] = await Promise.all([
+    deadline.place(quiet.then((parts) => parts?.description)),
+    deadline.place(coming.then((parts) => parts?.readme)),
+    deadline.place(quiet.then((parts) => parts?.summary)),
+  ]);
+  return { description, readme, summary };
+}
+
+/** @param {Described} described @param {Content} aside */
+const columns = ({ readme, summary }, aside) =>
+  h("div", { class: "package" }, h("div", {}, readme), h("div", {}, summary, aside));
+
+/** The lower, the sooner it is offered. @param {Entry} version */
+function rank({ name, tags, mark }) {
+  if (tags?.includes("latest")) return 0;
+  if (mark && ["deprecated", "retracted", "incomplete", "hidden"].includes(mark.word)) return 3;
+  return /[-.\d](alpha|beta|pre|preview|rc)(\b|\d)/i.test(name) ? 2 : 1;
+}
+
+/** The tag `latest`, or else the highest version that can be installed. The notes say what was passed over.
+ * @param {Repository} about @param {string} name @param {Entry[]} all The highest first.
+ * @returns {Promise<{ chosen?: Chosen, notes: Content }>} */
+async function versionToOffer(about, name, all) {
+  const own = all.filter((one) => !one.is_fetched);
+  const candidates = (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other));
+  const passed = [];
+  let withheld;
+  let chosen;
+  for (const { name: version, mark, is_fetched: isFetched } of candidates.slice(0, TRIED_MAX)) {
+    const { entries: files } = await readEntries(about, { view: "packages", package: name, version, sort: "largest" });
+    const isUnusable = isFetched && (mark?.word === "yanked" || mark?.word === "withheld");
+    if (!isUnusable && (await isInstallable(files.map(referenceOf)))) {
+      chosen = { package: name, version, files };
+      break;
+    }
+    if (mark?.word === "withheld") withheld ??= card("warn", mark.reason);
+    else passed.push(version);
+  }
+  const hidesUpstream = own.length > 0 && own.length < all.length;
+  const notes = [
+    withheld,
+    passed.length > 0 && card("warn", `Yanked, or refused to you: ${passed.join(", ")}.`),
+    hidesUpstream &&
+      card(
+        "warn",
+        "This name is published here, so clients get the upstream's versions only if the repository merges it.",
+      ),
+  ];
+  return { chosen, notes };
 }

@@ -1,33 +1,36 @@
 // Shows the last sync of a mirror, or how the upstream of a cache has last answered.
 
+import { inWords } from "./advice.js";
 import { get, isOutage } from "./api.js";
-import { manage } from "./calls.js";
+import { manage, queryFor } from "./calls.js";
 import { fileCount, list } from "./dialog.js";
-import { card, h, when } from "./dom.js";
+import { card, h, messageOf, when } from "./dom.js";
 
-/** @import { Content, Json } from "./dom.js" */
+/** @import { Content } from "./dom.js" */
+/** @import { Repository, SyncStatus } from "./types/plugins.d.ts" */
 
 const PROGRESS_MS = 2000;
 
-/** Several parts of a page want it, and share their `repository`. @type {WeakMap<Json, Promise<Json | null>>} */
+/**
+ * Several parts of a page want it, and share their `repository`.
+ * @type {WeakMap<Repository, Promise<SyncStatus | null>>}
+ */
 const statuses = new WeakMap();
 
-/** @param {Json} repository */
+/** @param {Repository} repository */
 export function syncStatus(repository) {
   const status = statuses.get(repository) ?? ask(repository);
   statuses.set(repository, status);
   return status;
 }
 
-/** @param {Json} repository @returns {Promise<Json | null>} None without an upstream. */
+/** @param {Repository} repository @returns {Promise<SyncStatus | null>} None without an upstream. */
 async function ask(repository) {
-  const call = `last-sync?${new URLSearchParams({ repository: repository.repository })}`;
   if (repository.is_snapshot || (repository.plugin && !repository.presentation?.sync)) return null;
-  return (await (repository.plugin ? manage(repository, "GET", call) : get(call))).sync_status ?? null;
+  if (!repository.plugin) return (await get("last-sync", { repository: repository.repository })).sync_status;
+  const answer = await manage(repository, "GET", `last-sync?${queryFor(repository)}`);
+  return /** @type {{ sync_status?: SyncStatus | null }} */ (answer).sync_status ?? null;
 }
-
-/** @param {Json | null} status */
-export const isMirror = (status) => typeof status?.syncing === "boolean";
 
 /** Not every browser reads Beskar's `2026-01-15 12:00:00 UTC`. @param {string} time */
 const at = (time) => when(time.replace(/ (.*) UTC$/, "T$1Z"));
@@ -35,15 +38,23 @@ const at = (time) => when(time.replace(/ (.*) UTC$/, "T$1Z"));
 /** @param {...Content} content */
 const line = (...content) => h("p", {}, content);
 
-/** @param {Json} status */
+/** @param {SyncStatus} status */
 function mirror(status) {
-  const { syncing, start_time: started, end_time: ended, success_time: succeeded, sync_error: error, skipped = [], skipped_count: count = 0 } = status;
+  const {
+    syncing,
+    start_time: started,
+    end_time: ended,
+    success_time: succeeded,
+    sync_error: error,
+    skipped = [],
+    skipped_count: count = 0,
+  } = status;
   const progress = `${status.synced_files ?? 0} of ${fileCount(status.total_files ?? 0)}`;
   const headline = () => {
-    if (syncing) return ["Syncing", started && [" since ", at(started)], `: ${progress}.`];
-    if (error) return ["The last sync failed", ended && [" on ", at(ended)], `: ${error}`];
-    if (ended) return ["Last synced on ", at(ended), `: ${progress}.`];
-    return started ? ["The sync of ", at(started), " was interrupted."] : "Never synced.";
+    if (syncing) return ["Syncing", started && [", begun ", at(started)], `: ${progress}.`];
+    if (error) return ["The last sync failed", ended && [" ", at(ended)], `: ${inWords(error)}`];
+    if (ended) return ["Last synced ", at(ended), `: ${progress}.`];
+    return started ? ["The sync that began ", at(started), " was interrupted."] : "Never synced.";
   };
   const isWhole = ended && !count && !status.partly_published;
   return card(
@@ -51,28 +62,57 @@ function mirror(status) {
     line(h("strong", {}, "Mirror. "), headline()),
     status.partly_published
       ? line("Clients may see parts of two states until a sync succeeds.")
-      : (error || !ended) && succeeded && line("Clients see the state of ", at(succeeded), "."),
-    count > 0 && h("details", {}, h("summary", {}, `Skipped ${count} that could not be read`), list(skipped), count > skipped.length && `and ${count - skipped.length} more`),
+      : (error || !ended) && succeeded && line("Clients see what was synced ", at(succeeded), "."),
+    count > 0 &&
+      h(
+        "details",
+        {},
+        h("summary", {}, `Skipped ${count} that could not be read`),
+        list(skipped),
+        count > skipped.length && `and ${count - skipped.length} more`,
+      ),
   );
 }
 
-/** @param {Json} status */
+/** @param {SyncStatus} status */
 function cache({ success_time: succeeded, error_time: failed, sync_error: error, state, withdrawn = [] }) {
-  const hasRecovered = Date.parse(succeeded) > Date.parse(failed);
+  const hasRecovered = Date.parse(succeeded ?? "") > Date.parse(failed ?? "");
   const isOffline = state === "offline";
   const isFailing = error && !hasRecovered && !isOffline;
   const tone = isFailing ? "bad" : error || isOffline || withdrawn.length > 0 ? "warn" : succeeded && "good";
-  const contact = succeeded ? ["The upstream last answered on ", at(succeeded), "."] : `The upstream has not ${error ? "answered" : "been asked"} since the last start.`;
+  const contact = succeeded
+    ? ["The upstream last answered ", at(succeeded), "."]
+    : `The upstream has not ${error ? "answered" : "been asked"} since the last start.`;
   return card(
     `sync ${tone || ""}`,
-    line(h("strong", {}, "Cache. "), contact, h("span", { class: "faint" }, " If several cores or plugin instances run, this shows only the requests of the one that answered.")),
-    error && line(hasRecovered ? "An earlier request failed" : "The last request failed", failed && [" on ", at(failed)], `: ${error}`),
+    line(
+      h("strong", {}, "Cache. "),
+      contact,
+      h(
+        "span",
+        { class: "faint" },
+        " If several cores or plugin instances run, this shows only the requests of the one that answered.",
+      ),
+    ),
+    error &&
+      line(
+        hasRecovered ? "An earlier request failed" : "The last request failed",
+        failed && [" ", at(failed)],
+        `: ${inWords(error)}`,
+      ),
     isOffline && line("The repository is offline: clients get only what is stored."),
-    withdrawn.length > 0 && [line("The upstream has taken down these versions, which are still stored here:"), list(withdrawn)],
+    withdrawn.length > 0 && [
+      line("The upstream has taken down these versions, which are still stored here:"),
+      list(withdrawn),
+    ],
   );
 }
 
-/** Never throws. It renews itself only while a sync runs, or its plugin is away. @param {Json} repository @returns {Promise<Content>} */
+/**
+ * Never throws. It renews itself only while a sync runs, or its plugin is away.
+ * @param {Repository} repository
+ * @returns {Promise<Content>}
+ */
 export async function syncState(repository) {
   const box = h("div");
   const follow = () => {
@@ -82,13 +122,13 @@ export async function syncState(repository) {
   const renew = async () => {
     try {
       const status = await syncStatus(repository);
-      box.replaceChildren(status ? (isMirror(status) ? mirror : cache)(status) : "");
+      box.replaceChildren(status ? (typeof status.syncing === "boolean" ? mirror : cache)(status) : "");
       if (status?.syncing) setTimeout(follow, PROGRESS_MS);
     } catch (error) {
-      box.replaceChildren(card("sync warn", `Cannot ask for the state of an upstream: ${error instanceof Error ? error.message : error}`));
+      box.replaceChildren(card("sync warn", `Cannot ask for the state of an upstream: ${messageOf(error)}`));
       if (isOutage(error)) setTimeout(follow, PROGRESS_MS);
     }
   };
   await renew();
-  return box;
+  return box.textContent ? box : null;
 }

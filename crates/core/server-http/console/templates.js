@@ -2,10 +2,25 @@
 
 import { visible } from "./dom.js";
 
-/** @import { Json } from "./dom.js" */
-/** @typedef {{ title: string, step: string, text: string, note?: string, file?: string }} Command */
-/** @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean>, prompts: boolean }} Values
- * `own` are inserted as they are. `foreign` are users' texts. Without `prompts`, readers replace a word in capitals. */
+/** @import { Session } from "./types/openapi.d.ts" */
+/** @import { Actions, Command, Repository } from "./types/plugins.d.ts" */
+
+/** @typedef {{ name: string, stored?: string | null }} StoredFile */
+/** What a page is about. With no property, it is the whole repository.
+ * @typedef {object} Subject
+ * @property {string} [package]
+ * @property {string} [version]
+ * @property {StoredFile[]} [files] Those of the version, with the main one first.
+ * @property {string} [name] That of a file.
+ * @property {string | null} [stored] Where the registry has the file or the image.
+ * @property {string | null} [tag]
+ * @property {string | null} [digest]
+ * @property {string | null} [artifact_type] */
+/**
+ * @typedef {{ own: Map<string, string>, foreign: Map<string, string | undefined>, conditions: Map<string, boolean>,
+ * prompts: boolean }} Values `own` are inserted as they are. `foreign` are users' texts. Without `prompts`, readers
+ * replace a word in capitals.
+ */
 
 const TOKEN = "${GOSSAMER_TOKEN:?}";
 export const TOKEN_IN_FILE = "YOUR_TOKEN";
@@ -40,22 +55,24 @@ const CLIENTS = {
   ],
 };
 
-/** @param {Json} subject */
+/** @param {Subject} subject */
 function clientOf({ artifact_type: type }) {
   if (!type || /image\.(config|index)|container\.image|manifest\.list/.test(type)) return "podman";
   return type.startsWith("application/vnd.cncf.helm.config.") ? "helm" : "oras";
 }
 
-/** @param {Json} repository @param {Json} subject @returns {Command[]} */
+/** @param {Repository} repository @param {Subject} subject @returns {Command[]} */
 function registryCommands(repository, subject) {
   const client = clientOf(subject);
   const [login, pull, push] = CLIENTS[client];
-  const docker = " Docker logs in and pulls in the same way{if http}, without --tls-verify, if {host} is among its insecure-registries{end}.";
-  return [
-    { title: "Log in", step: "login", text: login, note: `An access token works as the password.${client === "podman" ? docker : ""}` },
-    ...(subject.tag || subject.digest ? [{ title: "Pull", step: "use", text: pull }] : []),
-    ...(repository.plugin ? [] : [{ title: "Push", step: "publish", text: push }]),
-  ];
+  const docker =
+    " Docker logs in and pulls in the same way{if http}, without --tls-verify, if {host} is among its insecure-registries{end}.";
+  const note = `An access token works as the password.${client === "podman" ? docker : ""}`;
+  /** @type {Command[]} */
+  const all = [{ title: "Log in", step: "login", text: login, note }];
+  if (subject.tag || subject.digest) all.push({ title: "Pull", step: "use", text: pull });
+  if (!repository.plugin) all.push({ title: "Push", step: "publish", text: push });
+  return all;
 }
 
 /** Replaces an earlier token, since clients differ in which of two they take. go looks for the host with its port.
@@ -80,16 +97,27 @@ function idOf(name, { host }) {
   return `${escaped}-${host.replace(/[^a-z\d]+/g, "-")}`;
 }
 
-/** @param {Json} file @param {Json} actions */
-export const isFetched = ({ stored }, { fetched }) => Boolean(fetched && stored?.endsWith(fetched));
+/** @param {{ stored?: string | null }} file @param {Actions | undefined} actions */
+export const isFetched = ({ stored }, actions) => Boolean(actions?.fetched && stored?.endsWith(actions.fetched));
 
-/** Commands that come without lines for files expect the shell to ask for the token and for other values. @param {Json} repository */
-const hasPrompts = ({ presentation }) => Boolean(presentation?.commands.every((/** @type {Command} */ one) => !one.file));
+/**
+ * Commands that come without lines for files expect the shell to ask for the token and for other values.
+ * @param {Repository} repository
+ */
+const hasPrompts = ({ presentation }) => Boolean(presentation?.commands.every((one) => !one.file));
 
 /** @param {string} segment */
-const encoded = (segment) => encodeURIComponent(segment).replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+const encoded = (segment) =>
+  encodeURIComponent(segment).replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** @param {URL} core @param {Json} session @param {Json} repository @param {Json} subject @param {boolean} login @returns {Values} */
+/**
+ * @param {URL} core
+ * @param {Session} session
+ * @param {Repository} repository
+ * @param {Subject} subject
+ * @param {boolean} login
+ * @returns {Values}
+ */
 function valuesOf(core, session, repository, subject, login) {
   const url = core.href + repository.repository;
   const name = repository.presentation ? repository.repository.split("/").slice(2).join("/") : repository.repository;
@@ -123,12 +151,30 @@ function valuesOf(core, session, repository, subject, login) {
   const http = core.protocol === "http:";
   const user = session.principal !== "anonymous";
   const file = subject.files?.[0] ?? subject;
-  const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions ?? {});
-  const after = (/** @type {Json} */ one) => `-${one.name?.split("/").pop()}`.split(`-${subject.version}`).pop();
-  const endings = (subject.files ?? []).map(after).filter((/** @type {string} */ rest) => rest.startsWith(".")).map((/** @type {string} */ rest) => [rest, true]);
-  const conditions = { login, anonymous: !login, user, http, https: !http, version: Boolean(subject.version), directory: Boolean(foreign.directory), own: isOwn, hostname: true };
+  const isOwn = Boolean(file.stored) && !isFetched(file, repository.presentation?.actions);
+  const after = (/** @type {StoredFile} */ one) =>
+    `-${one.name?.split("/").pop()}`.split(`-${subject.version}`).pop() ?? "";
+  const endings = (subject.files ?? []).map(after).filter((rest) => rest.startsWith("."));
+  const conditions = {
+    login,
+    anonymous: !login,
+    user,
+    http,
+    https: !http,
+    version: Boolean(subject.version),
+    directory: Boolean(foreign.directory),
+    own: isOwn,
+    hostname: true,
+  };
   const prompts = hasPrompts(repository);
-  return { prompts, own: new Map(Object.entries(own)), foreign: new Map(Object.entries(foreign)), conditions: new Map([...Object.entries(conditions), ...endings]) };
+  return {
+    prompts,
+    own: new Map(Object.entries(own)),
+    foreign: new Map(Object.entries(foreign)),
+    conditions: new Map(
+      Object.entries({ ...conditions, ...Object.fromEntries(endings.map((ending) => [ending, true])) }),
+    ),
+  };
 }
 
 /** What is left of a template by its conditions. One of a later release is false.
@@ -138,7 +184,13 @@ function chosen(template, { conditions }) {
   const open = [];
   let text = "";
   for (const piece of template.split(/(\{if [^{}]*\}|\{else\}|\{end\})/)) {
-    if (piece.startsWith("{if ")) open.push(piece.slice(4, -1).split(" or ").some((name) => conditions.get(name)));
+    if (piece.startsWith("{if "))
+      open.push(
+        piece
+          .slice(4, -1)
+          .split(" or ")
+          .some((name) => conditions.get(name)),
+      );
     else if (piece === "{else}") open.push(!open.pop());
     else if (piece === "{end}") open.pop();
     else if (open.every(Boolean)) text += piece;
@@ -158,6 +210,7 @@ function word(text, before) {
 
 /** @param {string} template @param {Values} values @param {boolean} [isFile] @returns {string | null} */
 function filled(template, values, isFile) {
+  /** @type {Map<string, string>} */
   const questions = new Map();
   /** @param {string} name @param {string} [otherwise] */
   const ask = (name, otherwise) => {
@@ -193,14 +246,16 @@ function scopeOf({ text }) {
 }
 
 /** Those that fit the subject best. A package is asked for if there is nothing else.
- * @param {Command[]} commands @param {Json} subject */
+ * @param {Command[]} commands @param {Subject} subject */
 function fitting(commands, subject) {
   const scopes = [subject.name && "file", subject.package && "package", "repository", "package"];
-  return scopes.map((scope) => commands.filter((one) => scopeOf(one) === scope)).find((found) => found.length > 0) ?? [];
+  return (
+    scopes.map((scope) => commands.filter((one) => scopeOf(one) === scope)).find((found) => found.length > 0) ?? []
+  );
 }
 
 /** The commands of a page, each list in the order in which to run it.
- * @param {URL} core @param {Json} session @param {Json} repository @param {Json} subject
+ * @param {URL} core @param {Session} session @param {Repository} repository @param {Subject} subject
  * @returns {{ setup: Command[], use: Command[], publish: Command[] }} */
 export function offered(core, session, repository, subject) {
   if (!/^[\w%:./~[\]-]+$/.test(core.href + repository.repository)) return { setup: [], use: [], publish: [] };
@@ -213,7 +268,8 @@ export function offered(core, session, repository, subject) {
     const values = valuesOf(core, session, repository, subject, login);
     const all = commands.map((one) => {
       const text = filled(one.text, values, Boolean(one.file));
-      const note = text === null ? "No command is offered, since this name is not safe to paste." : filled(one.note ?? "", values);
+      const note =
+        text === null ? "No command is offered, since this name is not safe to paste." : filled(one.note ?? "", values);
       return { ...one, text: text ?? "", note: note ?? "", file: one.file && (filled(one.file, values) ?? "") };
     });
     return all.filter(({ text, note }) => text || note);
@@ -227,5 +283,9 @@ export function offered(core, session, repository, subject) {
   const login = render(of("login"), true);
   if (use.length + publish.length === 0) return { setup: [], use, publish };
   if (isPrivate) return { setup: [...token, ...render(of("setup"), true), ...login], use, publish };
-  return { setup: render(of("setup"), false), use, publish: isUser && publish.length > 0 ? [...token, ...login, ...publish] : publish };
+  return {
+    setup: render(of("setup"), false),
+    use,
+    publish: isUser && publish.length > 0 ? [...token, ...login, ...publish] : publish,
+  };
 }

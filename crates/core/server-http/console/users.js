@@ -3,10 +3,25 @@
 import { changePassword, get, remove } from "./api.js";
 import { action, badge, card, empty, failure, form, h, path, table } from "./dom.js";
 import { definitions } from "./facts.js";
-import { change, check, create, fileBadge, formButton, input, isOfFile, resourcePath, secret, titled, typed, words } from "./forms.js";
+import {
+  change,
+  check,
+  create,
+  fileBadge,
+  formButton,
+  input,
+  isOfFile,
+  secret,
+  suggestingSeveral,
+  titled,
+  typed,
+  words,
+} from "./forms.js";
 import { counted } from "./listing.js";
+import { fixed } from "./suggestions.js";
 
-/** @import { Json, View } from "./dom.js" */
+/** @import { View } from "./dom.js" */
+/** @import { RuleResource, UserResource } from "./types/openapi.d.ts" */
 
 const SHOWN_MAX = 100;
 
@@ -18,7 +33,9 @@ function passwordFields() {
   field.addEventListener("input", () => {
     const length = [...(field.querySelector("input")?.value ?? "")].length;
     const isShort = length > 0 && length < PASSWORD_CHARACTERS_MIN;
-    warning.textContent = isShort ? `A password of fewer than ${PASSWORD_CHARACTERS_MIN} characters is easy to guess.` : "";
+    warning.textContent = isShort
+      ? `A password of fewer than ${PASSWORD_CHARACTERS_MIN} characters is easy to guess.`
+      : "";
   });
   return [field, check("They must change it at their first login", "temporary", true)];
 }
@@ -26,45 +43,93 @@ function passwordFields() {
 /** @param {URLSearchParams} values */
 const password = (values) => ({ password: values.get("password"), password_is_temporary: values.has("temporary") });
 
-/** @param {string[]} [groups] */
-const groupsField = (groups) => input("Groups", { name: "groups", value: groups?.join(", ") }, "Teams and rules can name them, as group/NAME.");
+/** @param {string[]} known The groups of all users. @param {string[]} [groups] */
+const groupsField = (known, groups) =>
+  suggestingSeveral(
+    "Groups",
+    { name: "groups", value: groups?.join(", ") },
+    fixed(known),
+    "Teams and rules can name them, as group/NAME.",
+  );
 
-const newUser = () => formButton("New user", "Create", () => [input("Name", { name: "name", required: "" }), passwordFields(), groupsField()],
-  (values) => create("users", typed(values, "name") ?? "", { ...password(values), groups: words(values, "groups") }));
+/** @param {string[]} knownGroups */
+const newUser = (knownGroups) =>
+  formButton(
+    "New user",
+    "Create",
+    () => [input("Name", { name: "name", required: "" }), passwordFields(), groupsField(knownGroups)],
+    (values) => create("users", typed(values, "name") ?? "", { ...password(values), groups: words(values, "groups") }),
+  );
 
-/** @param {Json} user */
-function buttons(user) {
+/** @param {UserResource} user @param {string[]} knownGroups */
+function buttons(user, knownGroups) {
   const { name, disabled } = user;
-  const set = (/** @type {Json} */ fields) => change("users", name, (stored) => Object.assign(stored, fields));
+  /** @param {Partial<UserResource>} fields */
+  const set = (fields) => change("users", name, (stored) => Object.assign(stored, fields));
   const isOurs = !isOfFile(user) && !name.includes("/");
-  return h("div", { class: "row" },
+  return h(
+    "div",
+    { class: "row" },
     isOurs && formButton("Password", "Save", passwordFields, (values) => set(password(values))),
-    isOurs && formButton("Groups", "Save", () => groupsField(user.groups), (values) => set({ groups: words(values, "groups") })),
+    isOurs &&
+      formButton(
+        "Groups",
+        "Save",
+        () => groupsField(knownGroups, user.groups),
+        (values) => set({ groups: words(values, "groups") }),
+      ),
     disabled
       ? action("Enable", `Let ${name} log in again?`, () => set({ disabled: false }))
       : action("Disable", `Lock ${name} out? Their sessions and tokens end.`, () => set({ disabled: true })),
-    isOurs && action("Delete", `Delete the user ${name} with their tokens and roles?`, () => remove(resourcePath("users", name))));
+    isOurs &&
+      action("Delete", `Delete the user ${name} with their tokens and roles?`, () => remove("users/{name}", { name })),
+  );
 }
 
 /** @param {View} view */
 export async function users({ session, query }) {
-  const [{ users: all }, { rules }] = await Promise.all([get("users"), get("rules")]);
+  const [{ users: all = [] }, { rules = [] }] = await Promise.all([get("users"), get("rules")]);
+  const knownGroups = [...new Set(all.flatMap((user) => user.groups ?? []))].sort();
   const filter = query.get("filter")?.toLowerCase() ?? "";
-  const matching = all.filter((/** @type {Json} */ { name }) => name.toLowerCase().includes(filter));
-  /** @param {Json} user */
+  const matching = all.filter(({ name }) => name.toLowerCase().includes(filter));
+  /** @param {UserResource} user */
   const row = (user) => [
-    [path(user.name), " ", isOfFile(user) && fileBadge(), user.disabled && badge("disabled"), user.password_is_temporary && badge("temporary password")],
-    user.groups?.join(", "), ...(session.may_administer ? [buttons(user)] : []),
+    [
+      path(user.name),
+      " ",
+      isOfFile(user) && fileBadge(),
+      user.disabled && badge("disabled"),
+      user.password_is_temporary && badge("temporary password"),
+    ],
+    user.groups?.join(", "),
+    ...(session.may_administer ? [buttons(user, knownGroups)] : []),
   ];
-  /** @param {Json} one */
-  const rule = (one) => [[one.name, " ", isOfFile(one) && fileBadge()], ...[one.principals, one.repositories, one.actions].map((list) => path(list.join(", ")))];
+  /** @param {RuleResource} one */
+  const rule = (one) => [
+    [one.name, " ", isOfFile(one) && fileBadge()],
+    ...[one.principals, one.repositories, one.actions].map((list) => path(list.join(", "))),
+  ];
   return [
-    titled("h1", "Users", session.may_administer && newUser()),
-    session.sso.length > 0 && h("p", { class: "faint" }, "People with single sign-on need no account here. Add them or their group to a team."),
-    all.length > SHOWN_MAX && form({ role: "search" }, (values) => location.assign(`#/users?${values}`), input("Filter by name", { name: "filter", value: filter })),
-    table(["User", "Groups", ...(session.may_administer ? ["Change"] : [])], matching.slice(0, SHOWN_MAX).map(row), empty("There is no such user.")),
-    matching.length > SHOWN_MAX && h("p", { class: "faint" }, `${counted(matching.length - SHOWN_MAX, "more user")} are not shown.`),
-    rules.length > 0 && [h("h2", {}, "Rights besides those of teams"), table(["Rule", "For", "Repositories", "Rights"], rules.map(rule))],
+    titled("h1", "Users", session.may_administer && newUser(knownGroups)),
+    session.sso.length > 0 &&
+      h("p", { class: "faint" }, "People with single sign-on need no account here. Add them or their group to a team."),
+    all.length > SHOWN_MAX &&
+      form(
+        { role: "search" },
+        (values) => location.assign(`#/users?${values}`),
+        input("Filter by name", { name: "filter", value: filter }),
+      ),
+    table(
+      ["User", "Groups", ...(session.may_administer ? ["Change"] : [])],
+      matching.slice(0, SHOWN_MAX).map(row),
+      empty("There is no such user."),
+    ),
+    matching.length > SHOWN_MAX &&
+      h("p", { class: "faint" }, `${counted(matching.length - SHOWN_MAX, "more user")} are not shown.`),
+    rules.length > 0 && [
+      h("h2", {}, "Rights besides those of teams"),
+      table(["Rule", "For", "Repositories", "Rights"], rules.map(rule)),
+    ],
   ];
 }
 
@@ -76,11 +141,15 @@ export function passwordForm(name, known, done) {
     if (values.get("new") !== values.get("again")) throw new Error("The two new passwords differ.");
     await changePassword(name, known ?? values.get("old") ?? "", values.get("new") ?? "");
   };
-  return form({ class: "login" }, (values) => save(values).then(done, (error) => said.replaceChildren(failure(error))),
+  return form(
+    { class: "login" },
+    (values) => save(values).then(done, (error) => said.replaceChildren(failure(error))),
     known === null && secret("Present password", { name: "old", required: "", autocomplete: "current-password" }),
     secret("New password", { name: "new", required: "" }),
     secret("New password again", { name: "again", required: "" }),
-    h("button", { type: "submit" }, "Change password"), said);
+    h("button", { type: "submit" }, "Change password"),
+    said,
+  );
 }
 
 /** @param {View} view */
@@ -90,7 +159,19 @@ export async function account({ session }) {
   if (name) box.append(passwordForm(name, null, () => box.replaceChildren(card("good", "Your password is changed."))));
   return [
     h("h1", {}, "Your account"),
-    card("", definitions([["Name in teams", session.principal], ["Groups", session.groups.map((/** @type {string} */ group) => `group/${group}`).join(", ")]])),
-    name ? [h("h2", {}, "Password"), h("p", { class: "faint" }, "A change ends your other sessions and your access tokens."), box] : empty("This login has no password here."),
+    card(
+      "",
+      definitions([
+        ["Name in teams", session.principal],
+        ["Groups", session.groups.map((group) => `group/${group}`).join(", ")],
+      ]),
+    ),
+    name
+      ? [
+          h("h2", {}, "Password"),
+          h("p", { class: "faint" }, "A change ends your other sessions and your access tokens."),
+          box,
+        ]
+      : empty("This login has no password here."),
   ];
 }

@@ -1,16 +1,35 @@
-// Webhooks, and how their deliveries fare.
+// The list of webhooks, the page of one, and the form that changes it.
 
+import { FIELDS } from "./advice.js";
 import { get, put, remove } from "./api.js";
+import { deliveries, deliveryStatus } from "./deliveries.js";
 import { dialogButton } from "./dialog.js";
-import { action, badge, command, empty, h, later, path, shownName, table } from "./dom.js";
+import { action, card, command, empty, failure, h, link, live, path, shownName, table } from "./dom.js";
+import { definitions } from "./facts.js";
 import { longNames } from "./formats.js";
-import { choice, currentPage, fileBadge, input, isOfFile, resourcePath, titled, typed, words } from "./forms.js";
-import { counted } from "./listing.js";
-import { mayManage, teamsOf } from "./roles.js";
+import {
+  below,
+  choice,
+  currentPage,
+  fileBadge,
+  input,
+  isOfFile,
+  suggestingSeveral,
+  titled,
+  typed,
+  words,
+} from "./forms.js";
+import { ownedTeams, teamsOf } from "./roles.js";
+import { repositoriesOfTeam } from "./suggestions.js";
 
-/** @import { Content, Json, View } from "./dom.js" */
+/** @import { Step } from "./dialog.js" */
+/** @import { View } from "./dom.js" */
+/** @import { Session, WebhookResource } from "./types/openapi.d.ts" */
 
 const SECRET_BYTES = 32;
+
+/** What the form of a new one begins with. @type {WebhookResource} */
+const NEW = { name: "", url: "", revision: "", derived: false };
 
 /** As Standard Webhooks write it. */
 const newSecret = () => `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(SECRET_BYTES))))}`;
@@ -18,61 +37,129 @@ const newSecret = () => `whsec_${btoa(String.fromCharCode(...crypto.getRandomVal
 /** The rest of a URL may be a secret. @param {string} url */
 const origin = (url) => (URL.canParse(url) ? new URL(url).origin : url);
 
-/** @param {Json} webhook @returns {string | undefined} */
+/** @param {WebhookResource} webhook */
 const patterns = ({ repositories }) => repositories?.map(shownName).join(", ");
 
-/** @param {Json} session @param {Json} stored @param {URLSearchParams} values */
-async function save(session, stored, values) {
-  const url = typed(values, "url") ?? "";
-  const signing = values.get("signing");
-  const hasMoved = origin(url) !== origin(stored.url);
-  if (signing === "kept" && hasMoved) throw new Error("Another receiver needs a new secret.");
-  const secret = signing === "new" ? newSecret() : undefined;
-  const name = stored.name ?? [values.get("team"), typed(values, "name")].filter(Boolean).join("/");
-  await put(resourcePath("webhooks", name), {
-    ...stored, url, secret, unsigned: signing === "none",
-    repositories: typed(values, "repositories") === patterns(stored) ? stored.repositories : await longNames(words(values, "repositories")),
-    allow: session.may_administer ? words(values, "allow") : hasMoved ? [] : stored.allow,
-  });
-  if (!secret) return { page: currentPage() };
-  return { content: [h("p", {}, "Give this secret to the receiver now: it cannot be shown again."), command(secret)], hasChanged: true };
-}
+/** @param {WebhookResource} webhook @returns {string | undefined} */
+const teamOf = ({ name }) => name.match(/^(.+)\//)?.[1];
 
-/** @param {string} label @param {Json} session @param {Json} stored @param {string[][]} owners For a new one. */
-const editor = (label, session, stored, owners) => dialogButton(label, async () => ({
-  content: [
-    !stored.name && [input("Name", { name: "name", required: "" }), choice("Gets the events of", { name: "team" }, owners)],
-    input("URL", { name: "url", type: "url", value: stored.url, required: "" }),
-    input("Only these repositories", { name: "repositories", value: patterns(stored), placeholder: "shop/**, npm/shop" }),
-    choice("Signature", { name: "signing", value: stored.unsigned && "none" },
-      [...(stored.name && !stored.unsigned ? [["kept", "With the present secret"]] : []), ["new", "With a new secret"], ["none", "None"]]),
-    session.may_administer && input("Private networks", { name: "allow", value: stored.allow?.join(", ") }, "A receiver at a private address needs its network here, such as 10.0.0.0/8."),
-  ],
-  button: "Save",
-  next: (values) => save(session, stored, values),
-}));
+/** @param {WebhookResource} webhook */
+const coverage = (webhook) => path(patterns(webhook) ?? (teamOf(webhook) ? "the team's" : "all"));
 
-/** @param {Json} webhook @returns {Promise<Content>} */
-async function status({ name }) {
-  const { failure, dead, dead_reason: reason, is_incomplete: isIncomplete } = await get(resourcePath("webhook-status", name));
+/** @param {View} view */
+export async function webhooks(view) {
+  if (view.rest) return webhookPage(view);
+  const { session } = view;
+  const { webhooks: all = [] } = await get("webhooks");
+  /** @param {WebhookResource} one */
+  const row = async (one) => [
+    link(`webhooks/${one.name}`, path(one.name)),
+    h("span", { class: "name" }, origin(one.url)),
+    coverage(one),
+    await deliveryStatus(one.name).catch(failure),
+    isOfFile(one) ? fileBadge() : [editButton(session, one), " ", deleteButton(one)],
+  ];
+  const mayCreate = session.may_administer || ownedTeams(session).length > 0;
+  const none = mayCreate
+    ? "There is no webhook yet. One tells another system of every push and deletion."
+    : "Only the owners of a team see its webhooks.";
   return [
-    failure ? [badge("failed"), " ", h("span", { class: "lines" }, failure)] : isIncomplete ? "Unknown: a core does not answer" : "Nothing waits",
-    dead > 0 && h("div", { class: "lines" }, `${counted(dead, "event")} given up: ${reason}`),
+    titled("h1", "Webhooks", mayCreate && dialogButton("New webhook", () => editor(session, NEW))),
+    table(
+      ["Webhook", "Receiver", "Repositories", "Deliveries", "Change"],
+      await Promise.all(all.map(row)),
+      empty(none),
+    ),
   ];
 }
 
 /** @param {View} view */
-export async function webhooks({ session }) {
-  const [{ webhooks: all }, teams] = await Promise.all([get("webhooks"), teamsOf(session)]);
-  const owners = teams.filter((team) => mayManage(session, team)).map(({ name }) => [name, `the team ${name}`]);
-  if (session.may_administer) owners.unshift(["", "the whole registry"]);
-  /** @param {Json} one */
-  const row = (one) => [
-    path(one.name), h("span", { class: "name" }, origin(one.url)), path(patterns(one) ?? (one.name.includes("/") ? "the team's" : "all")), later(status(one)),
-    isOfFile(one) ? fileBadge() : [editor("Edit", session, one, []), " ", action("Delete", `Delete the webhook ${one.name}, with the events that wait for it?`, () => remove(resourcePath("webhooks", one.name)))],
-  ];
+async function webhookPage(view) {
+  const { rest: name, session } = view;
+  const [webhook, recent] = await Promise.all([get("webhooks/{name}", { name }), live(view, () => deliveries(name))]);
+  const buttons = isOfFile(webhook) ? fileBadge() : [editButton(session, webhook), deleteButton(webhook)];
   return [
-    titled("h1", "Webhooks", owners.length > 0 && editor("New webhook", session, { revision: "", derived: false }, owners)),
-    table(["Webhook", "Receiver", "Repositories", "Deliveries", "Change"], all.map(row), empty("There is no webhook yet. One tells another system of every push and deletion.")),
+    titled("h1", below(link("webhooks", "Webhooks"), name), buttons),
+    card(
+      "",
+      definitions([
+        ["Receiver", origin(webhook.url)],
+        ["Repositories", coverage(webhook)],
+        [FIELDS["secret-file"], webhook.unsigned ? "none" : "with a secret"],
+        [FIELDS["upstream-allow"], webhook.allow?.join(", ")],
+      ]),
+    ),
+    h("h2", {}, "Recent deliveries"),
+    recent,
   ];
+}
+
+/** @param {Session} session @param {WebhookResource} webhook */
+const editButton = (session, { name }) =>
+  dialogButton("Edit", async () => editor(session, await get("webhooks/{name}", { name })));
+
+/** @param {WebhookResource} webhook */
+const deleteButton = ({ name }) =>
+  action("Delete", `Delete the webhook ${name}, with the events that wait for it?`, async () => {
+    await remove("webhooks/{name}", { name });
+    history.replaceState(null, "", "#/webhooks");
+  });
+
+/** Whose events a new webhook can get. @param {Session} session */
+async function owners(session) {
+  const teams = session.may_administer ? (await teamsOf(session)).map(({ name }) => name) : ownedTeams(session);
+  const ofTeams = teams.map((name) => [name, `the team ${name}`]);
+  return session.may_administer ? [["", "the whole registry"], ...ofTeams] : ofTeams;
+}
+
+/** @param {Session} session @param {WebhookResource} stored @returns {Promise<Step>} */
+async function editor(session, stored) {
+  const owner = stored.name ? null : choice("Gets the events of", { name: "team" }, await owners(session));
+  const team = () => owner?.querySelector("select")?.value || teamOf(stored);
+  return {
+    content: [
+      owner && [input("Name", { name: "name", required: "" }), owner],
+      input("URL", { name: "url", type: "url", value: stored.url, required: "" }),
+      suggestingSeveral(
+        "Only these repositories",
+        { name: "repositories", value: patterns(stored), placeholder: "shop/**, npm/shop" },
+        repositoriesOfTeam(session, team),
+      ),
+      choice(FIELDS["secret-file"], { name: "signing", value: stored.unsigned && "none" }, [
+        ...(stored.name && !stored.unsigned ? [["kept", "With the present secret"]] : []),
+        ["new", "With a new secret"],
+        ["none", "None"],
+      ]),
+      session.may_administer &&
+        input(
+          FIELDS["upstream-allow"],
+          { name: "allow", value: stored.allow?.join(", ") },
+          "A receiver at a private address needs its network here, such as 10.0.0.0/8.",
+        ),
+    ],
+    button: "Save",
+    next: (values) => save(session, stored, values),
+  };
+}
+
+/** @param {Session} session @param {WebhookResource} stored @param {URLSearchParams} values @returns {Promise<Step>} */
+async function save(session, stored, values) {
+  const url = typed(values, "url") ?? "";
+  const signing = values.get("signing");
+  const hasMoved = origin(url) !== origin(stored.url);
+  // The core would take this, drop the secret, and let all events wait.
+  if (signing === "kept" && hasMoved) throw new Error("Another receiver needs a new secret.");
+  const secret = signing === "new" ? newSecret() : undefined;
+  const name = stored.name || [values.get("team"), typed(values, "name")].filter(Boolean).join("/");
+  const hasSamePatterns = typed(values, "repositories") === patterns(stored);
+  const repositories = hasSamePatterns ? stored.repositories : await longNames(words(values, "repositories"));
+  const keptNetworks = hasMoved ? [] : stored.allow;
+  const allow = session.may_administer ? words(values, "allow") : keptNetworks;
+  const wanted = { ...stored, name, url, secret, unsigned: signing === "none", repositories, allow };
+  await put("webhooks/{name}", wanted, { name });
+  if (!secret) return { page: currentPage() };
+  return {
+    content: [h("p", {}, "Give this secret to the receiver now: it cannot be shown again."), command(secret)],
+    hasChanged: true,
+  };
 }

@@ -202,6 +202,12 @@ fn the_session_stays_with_the_plugin(browser: &Browser<'_>) {
         "{outcomes}"
     );
     assert!(redirected.as_str().unwrap().contains("with a redirect"), "{redirected}");
+    let target = |header: &str| {
+        let asking = format!("{CURL} -H '{header}' -o /dev/null -w '%{{redirect_url}}'");
+        browser.site.run(HOST, &format!("{asking} 127.0.0.1:5000/artifacts/static/docs/file"))
+    };
+    assert!(target("Other: 1").ends_with("/docs/file/"));
+    assert_eq!(target("Gossamer-Console: 1"), "");
 }
 
 #[test]

@@ -70,6 +70,7 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
 ) -> Response {
     let mut entry = Entry::begin(&request);
     let is_console = request.headers().contains_key(CONSOLE);
+    let is_for_plugin = request.uri().path().starts_with("/artifacts/");
     let revalidation = (is_console && request.method() == Method::GET)
         .then(|| request.headers().get(header::IF_NONE_MATCH).cloned());
     let mut forged = None;
@@ -95,6 +96,10 @@ pub(super) async fn authenticated<F: Future<Output = Response>>(
     // The console has a form for logging in, and a challenge would make the browser show its own.
     if is_console {
         response.headers_mut().remove(header::WWW_AUTHENTICATE);
+    }
+    // A browser cannot be kept from repeating an upload, with the session, at the path to which a plugin sends it.
+    if is_console && is_for_plugin && response.status().is_redirection() {
+        response.headers_mut().remove(header::LOCATION);
     }
     entry.iter_mut().for_each(|entry| entry.end(&response));
     response
