@@ -19,7 +19,7 @@ impl<'a> Browser<'a> {
         let _driver = site.start(
             HOST,
             "driver.log",
-            "exec unshare --pid --fork --mount-proc --kill-child chromedriver --port=4444",
+            "LANG=C.UTF-8 exec unshare --pid --fork --mount-proc --kill-child chromedriver --port=4444",
         );
         site.until(HOST, "curl -f 127.0.0.1:4444/status");
         let mut browser = Self { site, session: String::new(), _driver };
