@@ -133,13 +133,27 @@ export async function versionPage(view, about, query) {
  * @param {View} view @param {Repository} group @param {Query} query */
 async function inMember(view, group, query) {
   if (group.source !== "group") return null;
-  const { entries } = await readEntries(group, { view: "packages", filter: query.package, sort: "name" });
-  const member = entries.find(({ name }) => name === query.package)?.member;
+  const member = await memberWith(group, query.package);
   if (!member || member === group.repository) return null;
   const about = await aboutRepository(member);
   const changed = { ...query, through: group.repository };
   if (!view.signal.aborted) history.replaceState(null, "", `#/${placeOf(member, changed)}`);
   return { view: { ...view, rest: member, query: new URLSearchParams(changed) }, about, query: changed };
+}
+
+/** Like the group, it prefers a member that has published the package. @param {Repository} group @param {string} name */
+async function memberWith(group, name) {
+  /** @type {ContentEntry[]} */
+  const found = [];
+  /** @type {number | null} */
+  let offset = 0;
+  while (offset !== null) {
+    const page = await readEntries(group, { view: "packages", filter: name, sort: "name", offset: String(offset) });
+    found.push(...page.entries.filter((one) => one.name === name));
+    const hasPassed = found.length > 0 && page.entries.at(-1)?.name !== name;
+    offset = hasPassed ? null : page.next;
+  }
+  return (found.find((one) => !one.is_fetched) ?? found[0])?.member;
 }
 
 /** @param {Deadline} deadline @param {Promise<Described | undefined>} coming @returns {Promise<Described>} */

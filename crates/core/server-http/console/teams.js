@@ -96,7 +96,7 @@ const shareFields = (patterns, quotaBytes) => [
   input(FIELDS.quota, { name: "quota", type: "number", min: 0, step: "any", value: quotaBytes && quotaBytes / GIB }),
 ];
 
-/** Without patterns, the core gives the team its default ones. @param {URLSearchParams} values */
+/** @param {URLSearchParams} values */
 async function share(values) {
   const patterns = await longNames(words(values, "repositories"));
   return {
@@ -107,11 +107,15 @@ async function share(values) {
 
 /** @param {Session} session */
 function newTeam(session) {
-  const placeholder = inShort(session.team_patterns).replaceAll("{team}", "NAME");
+  // The console gives this one also where the core has not adopted it as a default.
+  const usual = [...new Set([...session.team_patterns, "artifacts/*/{team}-*/**"])];
+  const placeholder = inShort(usual).replaceAll("{team}", "NAME");
   const fields = () => [input("Name", { name: "name", required: "" }), shareFields({ placeholder })];
   return formButton("New team", "Create", fields, async (values) => {
     const name = typed(values, "name") ?? "";
-    await create("teams", name, await share(values));
+    const wanted = await share(values);
+    if (wanted.repositories.length === 0) wanted.repositories = usual.map((one) => one.replace("{team}", () => name));
+    await create("teams", name, wanted);
     return `teams/${name}`;
   });
 }

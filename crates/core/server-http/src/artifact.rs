@@ -47,7 +47,7 @@ pub(crate) async fn blob(reader: &Reader<'_>, digest: &Digest) -> Result<Blob, P
     // First, so that the answer does not tell what exists.
     reader.require_old_enough(digest).await?;
     let blob = reader.registry.blob(reader.name(), digest).await.map_err(|error| unread(&error))?;
-    reader.require_blob(digest).await?;
+    reader.require_blob(digest, reader::Purpose::Download).await?;
     Ok(blob)
 }
 

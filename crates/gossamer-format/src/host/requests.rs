@@ -112,7 +112,7 @@ impl Shared {
             (Target::Search(search), true) => self.search(&repository, search, &request.url).boxed().await?,
             (Target::Checksum { algorithm, of }, true) => {
                 let answer =
-                    self.answer_with_checksum(&repository, &algorithm, &of, &request.url, head).boxed();
+                    self.answer_with_checksum(&repository, (&algorithm, &of), &request.url, head).boxed();
                 return tokio::time::timeout(WAIT, answer)
                     .await
                     .unwrap_or_else(|_| self.wait_again(&request));
@@ -252,8 +252,7 @@ impl Shared {
     async fn answer_with_checksum(
         self: &Arc<Self>,
         repository: &Repository,
-        algorithm: &str,
-        of: &Target,
+        (algorithm, of): (&str, &Target),
         url: &str,
         head: &Parts,
     ) -> Result<Response> {
@@ -261,10 +260,8 @@ impl Shared {
             let hex = self.checksum(repository, algorithm, of, url).await?;
             Rendered::new(Document::text(hex)).map(Arc::new)
         };
-        match of {
-            Target::Index(lookup) => self.answer_with_index(lookup, rendering.boxed(), &head.headers).await,
-            _ => rendering.await?.answer(&head.headers),
-        }
+        let Target::Index(lookup) = of else { return rendering.await?.answer(&head.headers) };
+        self.answer_with_index(lookup, rendering.boxed(), &head.headers).await
     }
 
     async fn checksum(

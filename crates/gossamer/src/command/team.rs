@@ -36,7 +36,7 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
             let TeamSet { team, .. } = &options;
             let mut fields = Fields::new();
             let change = Change::read(api, &options).await?;
-            fields.insert("repositories".to_owned(), json!(default_patterns(api, team, &change.own).await?));
+            fields.insert("repositories".to_owned(), json!(default_patterns(api, team).await?));
             change.apply(&mut fields)?;
             let created: Answer<Fields> = of(team).create(fields).await?;
             let patterns: Vec<_> =
@@ -105,19 +105,30 @@ async fn set(
     team.print(output, |_| show(&team.json))
 }
 
-/// What the core gives a new team. The pattern for `TEAM-*` gives way to those of `own` that name such repositories.
-async fn default_patterns(api: &Api, team: &str, own: &[String]) -> anyhow::Result<Vec<String>> {
+/// What the core gives a new team.
+async fn default_patterns(api: &Api, team: &str) -> anyhow::Result<Vec<String>> {
     let session = api.read::<gossamer_server::api::Session>("/api/v1/session").await?.typed;
     // Cores before 0.4.0 do not say it.
     if session.team_patterns.is_empty() {
         return Ok(vec![format!("{team}/**"), format!("artifacts/*/{team}/**")]);
     }
-    let has_suffix = |pattern: &String| {
-        let in_format = pattern.strip_prefix("artifacts/").and_then(|rest| rest.split_once('/'));
-        in_format.is_some_and(|(_, name)| name.starts_with(&format!("{team}-")))
+    Ok(session.team_patterns.iter().map(|pattern| pattern.replace("{team}", team)).collect())
+}
+
+/// Whether a team with the pattern `owned` has all repositories of `pattern`.
+fn covers(owned: &str, pattern: &str) -> bool {
+    let Some((owned, pattern)) = owned.strip_suffix("/**").zip(pattern.strip_suffix("/**")) else {
+        return false;
     };
-    let patterns = session.team_patterns.iter().map(|pattern| pattern.replace("{team}", team));
-    Ok(patterns.filter(|pattern| !has_suffix(pattern) || !own.iter().any(has_suffix)).collect())
+    let is_same_kind = owned.starts_with("artifacts/") == pattern.starts_with("artifacts/");
+    let mut components = pattern.split('/');
+    let has_next = |owned: &str| {
+        components.next().is_some_and(|component| match owned.strip_suffix('*') {
+            Some(start) => component.starts_with(start),
+            None => component == owned,
+        })
+    };
+    is_same_kind && owned.split('/').all(has_next)
 }
 
 /// What `team create` and `team set` change.
@@ -151,7 +162,7 @@ impl Change {
             patterns.retain(|owned| owned != pattern);
         }
         for pattern in &self.own {
-            if !patterns.iter().any(|owned| owned == pattern) {
+            if !patterns.iter().filter_map(Value::as_str).any(|owned| covers(owned, pattern)) {
                 patterns.push(pattern.as_str().into());
             }
         }
@@ -265,4 +276,24 @@ async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
         };
         print::table(["TEAM", "OWNS", "QUOTA", "MEMBERS"], &items(all, "teams").map(row).collect::<Vec<_>>());
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::covers;
+
+    #[test]
+    fn a_pattern_covers_itself_and_narrower_ones() {
+        let names = "artifacts/*/shop-*/**";
+        for pattern in
+            [names, "artifacts/npm/shop-eu/**", "artifacts/*/shop-e*/**", "artifacts/npm/shop-a/b/**"]
+        {
+            assert!(covers(names, pattern), "{pattern}");
+        }
+        for pattern in ["artifacts/npm/shop/**", "artifacts/npm/shop*/**", "artifacts/npm/**", "shop-eu/**"] {
+            assert!(!covers(names, pattern), "{pattern}");
+        }
+        assert!(!covers("artifacts/npm/shop/**", "artifacts/*/shop/**"));
+        assert!(!covers("a*/**", "artifacts/npm/shop/**"));
+    }
 }

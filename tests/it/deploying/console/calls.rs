@@ -76,9 +76,9 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
     publish(&site, "shop-vendor", ("pay", "1.0.0"), "A client for buttons");
     publish(&site, "shop-vendor", ("other", "1.0.0"), "");
     publish(&site, "secret", ("hidden", "1.0.0"), "Secret buttons");
-    site.sh("gossamer repo set npm/shop-inner --include 'npm/shop-vendor=p*'
+    site.sh("gossamer repo set npm/shop-inner --include 'npm/shop-vendor=P*,ui'
         gossamer repo set npm/shop-all --include npm/shop --include npm/shop-inner
-        gossamer repo set npm/wide --include npm/shop-all --include npm/secret --readers authenticated");
+        gossamer repo set npm/wide --include npm/shop-all --include npm/shop --include npm/secret --readers authenticated");
 
     let members = "content/entries?repository=artifacts/npm/wide&view=packages&members=true&sort=name";
     let packages = r#".entries[] | "\(.name)@\(.version):\(.member)""#;
@@ -87,6 +87,9 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
         "pay@1.0.0:artifacts/npm/shop-vendor ui@2.0.0:artifacts/npm/shop"
     );
     assert_eq!(read(&site, "eve", members, packages), "");
+    // A member that is reached in two ways counts once.
+    let bytes = |call: &str| read(&site, "dev", call, r#".entries[] | select(.name == "ui").bytes"#);
+    assert_eq!(bytes(members), bytes("content/entries?repository=artifacts/npm/shop&view=packages"));
     let groups = |package: &str| {
         let call = format!("content/groups?repository=artifacts/npm/shop-vendor&package={package}");
         read(&site, "dev", &call, ".groups[].repository[14:]")
@@ -100,6 +103,7 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
     push_image(&site, "shop/web/manifests/1");
     push_image(&site, "elsewhere/web/manifests/1");
     site.sh("gossamer repo set all --include shop; gossamer rule set all --principals user/dev --repositories 'all/**' --rights pull");
+    assert_eq!(read(&site, "olga", "content/repositories?group=all", ".repositories | length"), "0");
     let listed = |query: &str| {
         let row = r#".repositories[] | "\(.name_in_group // .repository):\(.source):\(.team)""#;
         read(&site, "dev", &format!("content/repositories?sort=name&{query}"), row).replace("artifacts/", "")
@@ -122,6 +126,12 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
     );
     assert_eq!(read(&site, "olga", "session", ".roles.shop, .may_configure"), "owner true");
     assert_eq!(read(&site, "dev", "session", ".roles.shop, .may_configure"), "developer false");
+
+    publish(&site, "shop-vendor", ("ui", "0.1.0"), "");
+    assert_eq!(
+        read(&site, "dev", members, r#".entries[] | select(.name == "ui").member[14:]"#),
+        "shop shop-vendor"
+    );
 }
 
 #[test]
@@ -158,6 +168,7 @@ fn a_link_is_good_for_one_file_and_ends_with_the_rights_and_the_session() {
     site.sh("gossamer block add npm ui@1.0.0 --reason 'it leaks'");
     assert_eq!(status(&first), "403");
     assert!(ask("1.0.0").1.contains("it leaks"));
+    site.eventually(&format!("{CURL} '{API}/activity?team=shop&action=refuse' | grep user/dev"));
     site.sh("gossamer team remove shop user/dev");
     assert_eq!(status(&second), "403");
     site.sh("gossamer team add shop user/dev --role reader");
@@ -212,5 +223,11 @@ fn a_new_team_owns_the_same_by_the_command_and_by_the_api() {
     let owned = |team: &str| site.sh(&format!("{CURL} {API}/teams/{team} | jq -r '.repositories[]' | xargs"));
     assert_eq!(owned("shop"), "shop/** artifacts/*/shop/** artifacts/*/shop-*/**");
     assert_eq!(owned("web"), owned("shop").replace("shop", "web"));
-    assert_eq!(owned("pay"), "pay/** artifacts/*/pay/** artifacts/*/pay-eu/**");
+    assert_eq!(owned("pay"), owned("shop").replace("shop", "pay"));
+
+    site.refuses("gossamer team create shop-eu", "artifacts/*/shop-eu/** and artifacts/*/shop-*/**");
+    site.sh("gossamer team set shop --own web-shop --disown '*/shop-*'; gossamer team create shop-eu");
+    // As a file without patterns is applied.
+    site.sh(&format!("{CURL} -X PUT --json {{}} {API}/teams/shop"));
+    assert_eq!(owned("shop"), "shop/** artifacts/*/shop/**");
 }

@@ -9,7 +9,7 @@ use gossamer_server_api::{Fields, api};
 use serde_json::Value;
 
 use super::facts::{self, Config};
-use super::reader::Reader;
+use super::reader::{Purpose, Reader};
 use crate::content::platforms::index_entries;
 
 const LAYERS_MAX: usize = 500;
@@ -100,7 +100,7 @@ async fn read_json(reader: &Reader<'_>, digest: &Digest) -> Result<Value, String
     if blob.size() > facts::BYTES_MAX {
         return Err("it exceeds 1 MiB".to_owned());
     }
-    reader.require_blob(digest).await.map_err(|problem| problem.detail().to_owned())?;
+    reader.require_blob(digest, Purpose::Description).await.map_err(|problem| problem.detail().to_owned())?;
     let stream = blob.read(0..blob.size()).await.map_err(unread)?;
     let content: Vec<u8> =
         stream.map_ok(Vec::from).try_concat().await.map_err(|_| "the store cannot be read")?;

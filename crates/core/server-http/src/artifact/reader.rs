@@ -36,6 +36,13 @@ pub(super) enum Verdict {
     Failed(String),
 }
 
+/// Why a blob is read. Only the refusal of a download is recorded.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Download,
+    Description,
+}
+
 // === impl Reader ===
 
 impl<'a> Reader<'a> {
@@ -126,13 +133,17 @@ impl<'a> Reader<'a> {
     }
 
     /// Fails unless the user may have the content of the blob.
-    pub(super) async fn require_blob(&self, digest: &Digest) -> Result<(), Problem> {
+    pub(super) async fn require_blob(&self, digest: &Digest, purpose: Purpose) -> Result<(), Problem> {
         self.require_old_enough(digest).await?;
         let Some(admission) = self.admission() else { return Ok(()) };
         let head = self.as_pull("blobs", &digest.to_string());
         let question =
             BlobQuestion { principal: self.principal, repository: self.name(), digest, may_push: false };
-        admission.check_blob(&head, question).await.map_err(|refusal| refusal.problem)
+        let Err(refusal) = admission.check_blob(&head, question).await else { return Ok(()) };
+        if matches!(purpose, Purpose::Download) {
+            admission.count(&refusal);
+        }
+        Err(refusal.problem)
     }
 
     /// The policy also sees the method and the path.

@@ -79,7 +79,6 @@ pub(crate) async fn list(
     Ok(page)
 }
 
-/// What a member has published comes before what any has fetched, as it does for clients.
 async fn read_members(
     reader: &mut Reader<'_>,
     group: &RepositoryName,
@@ -91,7 +90,6 @@ async fn read_members(
         let visible = reader.visible(rows, member.repository.as_str(), None).await;
         parts.extend(visible.into_iter().filter(Place::is_content).map(|part| (part, member.clone())));
     }
-    parts.sort_by_key(|(part, _)| part.is_fetched());
     for (part, member) in parts {
         list.adds_member = Some(member);
         read_files(reader, &part, "", &Grouping::Packages, list).await?;

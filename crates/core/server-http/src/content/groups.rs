@@ -11,7 +11,7 @@ use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::groups::Grouping;
 use gossamer_server_gateway::responses::problem::Problem;
 use gossamer_settings::images::Layout;
-use gossamer_wildcard::Syntax;
+use gossamer_wildcard::is_reserved;
 
 use super::failed;
 use super::parts::Reader;
@@ -24,7 +24,14 @@ const MEMBERS_MAX: usize = 128;
 #[derive(Clone)]
 pub(super) struct Member {
     pub(super) repository: RepositoryName,
-    /// The patterns of each inclusion on the way to it.
+    ways: Vec<Way>,
+}
+
+/// How a group includes a member, perhaps through other groups.
+#[derive(Clone, Default)]
+struct Way {
+    groups: Vec<RepositoryName>,
+    /// The patterns of each inclusion that has any.
     limits: Vec<Vec<String>>,
 }
 
@@ -37,34 +44,41 @@ struct Serving {
 
 impl Member {
     pub(super) fn supplies(&self, package: &str) -> bool {
-        let admits = |patterns: &Vec<String>| patterns.iter().any(|it| Syntax::Package.matches(it, package));
-        self.limits.iter().all(admits)
+        self.ways.iter().any(|way| way.limits.iter().all(|patterns| is_reserved(patterns, package)))
     }
 }
 
 /// The repository itself, and then in their order the members that the caller may pull, also those of nested groups.
+/// Each comes once.
 pub(super) async fn members(reader: &mut Reader<'_>, group: &RepositoryName) -> Result<Vec<Member>, Problem> {
     let gateway = reader.gateway;
-    let mut found = Vec::new();
-    let mut unread = vec![Member { repository: group.clone(), limits: Vec::new() }];
-    while let Some(member) = unread.pop() {
-        if found.len() == MEMBERS_MAX || !reader.may_go_on() {
+    let mut found: Vec<Member> = Vec::new();
+    let mut unread = vec![(group.clone(), Way::default())];
+    let mut visited = 0;
+    while let Some((repository, way)) = unread.pop() {
+        if visited == MEMBERS_MAX || !reader.may_go_on() {
             reader.is_partial = true;
             break;
         }
-        if !gateway.access.may_on_whole(reader.principal, Action::Pull, &member.repository).await {
+        visited += 1;
+        let is_circle = way.groups.contains(&repository);
+        if is_circle || !gateway.access.may_on_whole(reader.principal, Action::Pull, &repository).await {
             continue;
         }
-        if let Some(part) = any_part(gateway, member.repository.as_str()) {
+        if let Some(part) = any_part(gateway, repository.as_str()) {
             let grouping =
                 Grouping::stored(&gateway.registry, &part).await.map_err(|error| failed(&error))?;
-            for (repository, patterns) in grouping.inclusions().into_iter().rev() {
-                let mut limits = member.limits.clone();
-                limits.extend(Some(patterns).filter(|patterns| !patterns.is_empty()));
-                unread.push(Member { repository, limits });
+            for (included, patterns) in grouping.inclusions().into_iter().rev() {
+                let mut further = way.clone();
+                further.groups.push(repository.clone());
+                further.limits.extend(Some(patterns).filter(|patterns| !patterns.is_empty()));
+                unread.push((included, further));
             }
         }
-        found.push(member);
+        match found.iter_mut().find(|member| member.repository == repository) {
+            Some(member) => member.ways.push(way),
+            None => found.push(Member { repository, ways: vec![way] }),
+        }
     }
     Ok(found)
 }

@@ -226,16 +226,16 @@ impl List {
             return;
         }
         let member = self.adds_member.as_ref().map(|member| member.repository.as_str());
-        let group = self.groups.entry(name.to_owned()).or_insert_with(|| {
-            self.grouped_bytes += GROUP_BYTES + 2 * name.len();
+        // Only the format knows which member answers for a name, so each member's package has an entry.
+        let key = member.map_or_else(|| name.to_owned(), |member| format!("{name} {member}"));
+        let key_bytes = key.len();
+        let group = self.groups.entry(key).or_insert_with(|| {
+            self.grouped_bytes += GROUP_BYTES + 2 * key_bytes;
             let mut group = Entry::new(kind, name);
             group.shown.is_fetched = self.adds_fetched;
             group.shown.member = member.map(str::to_owned);
             group
         });
-        if group.shown.member.as_deref() != member {
-            return;
-        }
         if version.is_none_or(|version| group.versions.insert(version.clone())) {
             self.grouped_bytes += version.map_or(0, |version| VERSION_BYTES + version.len());
             *group.shown.count.get_or_insert(0) += 1;

@@ -71,6 +71,11 @@ pub(crate) async fn list(
         if found.len() > end || !reader.may_go_on() {
             break;
         }
+        if let Some(name) = in_group(&name)
+            && !may_pull(gateway, principal, &name).await
+        {
+            continue;
+        }
         if let Some(wanted) = &selection.source {
             let has_plugin = parts.first().is_some_and(|part| has_plugin(gateway, &part.name));
             let source = source::of(gateway, prefixes, (&name, has_plugin), |it| stored.contains(it)).await;
@@ -122,6 +127,11 @@ fn name_in_group(layout: &Layout, group: &str, repository: &str) -> Option<Strin
         members.iter().filter_map(|member| Some(format!("{group}/{}", below(repository, member)?)));
     let leads_here = |found: Candidates| found.all.iter().any(|it| it.repository.as_str() == repository);
     names.find(|name| layout.candidates(name).is_some_and(leads_here))
+}
+
+async fn may_pull(gateway: &Gateway, principal: &Principal, name: &str) -> bool {
+    let Ok(name) = name.parse() else { return false };
+    gateway.access.may(principal, Action::Pull, &name).await
 }
 
 async fn teams_shown_to(gateway: &Gateway, principal: &Principal) -> Arc<TeamShares> {

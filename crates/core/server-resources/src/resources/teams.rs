@@ -99,8 +99,11 @@ impl Draft<'_> {
         };
         if team.repositories.is_empty() {
             // A file that was applied before the default was adopted still means the same.
-            let is_earlier = present.repositories == teams::default_patterns(name, false);
-            let has_names = self.view().state.defaults.contains(&SafeDefault::TeamNames) && !is_earlier;
+            let is_new = present.repositories.is_empty();
+            let had_names =
+                teams::default_patterns(name, true).iter().all(|it| present.repositories.contains(it));
+            let is_adopted = self.view().state.defaults.contains(&SafeDefault::TeamNames);
+            let has_names = is_adopted && (is_new || had_names);
             team.repositories = teams::default_patterns(name, has_names);
         }
         if !is_administrator
@@ -212,8 +215,11 @@ impl Draft<'_> {
             let overlaps =
                 |theirs: &[OwnedNames]| theirs.iter().any(|one| owned.iter().any(|own| own.overlaps(one)));
             if let Some((other, _)) = all.iter().find(|(other, theirs)| other != name && overlaps(theirs)) {
+                let patterns = |name: &str| state.team(name).map_or(&[][..], |team| &team.repositories);
+                let (own, theirs) = first_overlap(patterns(name), patterns(other)).unwrap_or_default();
                 return Err(Error::Conflict(format!(
-                    "the teams {name} and {other} would own the same repositories"
+                    "the teams {name} and {other} would own the same repositories, by their patterns {own} and \
+                     {theirs}: take the wider one from its team"
                 )));
             }
         }
@@ -274,6 +280,14 @@ fn parse_role(word: &str) -> Result<Role, Error> {
     role.ok_or_else(|| {
         Error::invalid(format!("{word:.80} is no role: write reader, developer, maintainer or owner"))
     })
+}
+
+fn first_overlap<'a>(ours: &'a [String], theirs: &'a [String]) -> Option<(&'a str, &'a str)> {
+    let parse = |pattern: &str| pattern.parse::<OwnedNames>().ok();
+    let overlap = |one, other| parse(one).zip(parse(other)).is_some_and(|(one, other)| one.overlaps(&other));
+    let mut pairs =
+        ours.iter().flat_map(|one| theirs.iter().map(move |other| (one.as_str(), other.as_str())));
+    pairs.find(|(one, other)| overlap(one, other))
 }
 
 fn check_patterns(patterns: &[String]) -> Result<(), Error> {

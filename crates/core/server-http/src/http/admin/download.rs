@@ -19,6 +19,7 @@ use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, field, query};
 use crate::artifact::{self, Reader};
 use crate::http::authenticate::{self, login};
+use crate::http::logs::Actor;
 use crate::http::problem::Problem;
 
 /// What file systems allow.
@@ -103,5 +104,6 @@ pub(super) async fn download(
     response.headers_mut().insert(CONTENT_DISPOSITION, value(disposition));
     let answered = Answered { head: &head, user: &user, status: response.status() };
     answered.count(&admin.gateway.registry, &target.stored, Served::Content(target.digest));
+    response.extensions_mut().insert(Actor(Some(user)));
     Ok(response)
 }

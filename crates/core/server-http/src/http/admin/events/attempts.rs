@@ -15,8 +15,9 @@ use gossamer_server_resources::resources::Resources;
 use http::{Request, StatusCode};
 use tokio::time::timeout;
 
-use super::failed;
+use super::described::Described;
 use super::webhooks::{ANSWER_MAX, LETTERS_READ, find};
+use super::{Interests, failed};
 use crate::content::shown_name;
 use crate::http::admin::input::{BodyOf, bad, body, field};
 use crate::http::admin::{Admin, other_cores};
@@ -88,11 +89,18 @@ async fn replay(admin: &Admin, subscriber: &SubscriberName, sequence: Sequence) 
     let registry = &admin.gateway.registry;
     let from = EventsFilter { from: Some(sequence.previous()), ..EventsFilter::default() };
     let listed = registry.list_events(&from, 1).await.map_err(|error| failed(&error))?;
-    let event = listed.items.into_iter().find(|item| item.sequence == sequence).and_then(|item| item.event);
-    let Some(event) = event.filter(|event| admin.events.sinks.wants(subscriber, &event.head())) else {
+    let missing = || {
         let detail = format!("the log no longer has the event {sequence}, or it is not for this webhook");
-        return Err(Problem::new(StatusCode::NOT_FOUND, detail));
+        Problem::new(StatusCode::NOT_FOUND, detail)
     };
+    let listed = listed.items.into_iter().find(|item| item.sequence == sequence).ok_or_else(missing)?;
+    let interests = Interests::now(admin);
+    let (described, _) =
+        Described::read(registry, &interests.snapshot, listed).await.map_err(|error| failed(&error))?;
+    let is_taken = interests.takes(subscriber, &described);
+    let event =
+        described.listed.event.filter(|event| is_taken && interests.is_for(subscriber, &event.head()));
+    let event = event.ok_or_else(missing)?;
     let due = registry.make_due(subscriber, vec![(event.repository, sequence)], LetterCause::Replay);
     due.await.map_err(|error| failed(&error))
 }
