@@ -404,6 +404,7 @@ fn refused_download(problem: &Problem, head: &Parts, question: Question<'_>) -> 
     let package = package::Package::of(repository, manifest);
     let mut download =
         RefusedDownload::new(problem, principal, asked, package).filter(|_| head.method.is_safe())?;
+    download.member = Some(owner_key(repository)).filter(|member| *member != asked).map(str::to_owned);
     download.tag = tags.first().filter(|_| repository.plugin().is_none()).map(Tag::to_string);
     Some(download)
 }

@@ -10,8 +10,15 @@ import { manageIfOffered } from "./calls.js";
 const settings = new WeakMap();
 
 /** @param {string} repository */
-export const aboutRepository = (repository) =>
-  /** @type {Promise<Repository>} */ (get("content/repository", { repository }));
+export async function aboutRepository(repository) {
+  const about = /** @type {Repository} */ (await get("content/repository", { repository }));
+  if (about.presentation && about.team && about.may_copy && !about.may_configure) {
+    const session = await get("session");
+    // In a team, promoting takes a maintainer.
+    if (about.team in session.roles && !session.may_configure) about.presentation.actions.promote = null;
+  }
+  return about;
+}
 
 /** Stands in for the core's answer where a name of images has stored nothing.
  * @param {string} repository @param {Partial<Repository>} known @returns {Repository} */

@@ -36,8 +36,8 @@ const mayCopy = ({ may_copy: mayCreate, presentation }, verb) =>
   mayCreate && Boolean(presentation?.actions[verb]) && offers(presentation?.verbs, verb);
 
 /** @param {Repository} about @param {ContentEntries | null} whole A page of its whole list, if one is at hand.
- * @returns {Promise<Content>} */
-export async function repositoryActions(about, whole) {
+ * @param {Promise<unknown[]>} groups Those that include it. @returns {Promise<Content>} */
+export async function repositoryActions(about, whole, groups) {
   const mayDelete = about.rights.includes("delete");
   if (!about.plugin)
     return mayDelete && (about.is_snapshot || about.rights.includes("administer")) && repositoryDeletion(about);
@@ -46,10 +46,13 @@ export async function repositoryActions(about, whole) {
   const isGroup = about.source === "group";
   const own = isGroup && about.may_copy ? await readEntries({ ...about, source: "own" }, { view: "packages" }) : whole;
   const hasContent = !own || own.total + own.others > 0;
+  const isOnlyFetched = about.source === "cache" && own?.next === null && own.entries.every((one) => one.is_fetched);
+  // The core keeps a repository for as long as a group includes it.
+  const isDeletable = mayDelete && (await groups).length === 0;
   return [
-    hasContent && mayCopy(about, "promote") && promotion(about, "everything", []),
+    hasContent && !isOnlyFetched && mayCopy(about, "promote") && promotion(about, "everything", []),
     hasContent && mayCopy(about, "snapshot") && !about.is_snapshot && snapshot(about),
-    mayDelete && (about.is_snapshot ? declared?.snapshot : declared?.delete_repository) && repositoryDeletion(about),
+    isDeletable && (about.is_snapshot ? declared?.snapshot : declared?.delete_repository) && repositoryDeletion(about),
   ];
 }
 

@@ -98,4 +98,8 @@ export function inWords(text) {
 }
 
 /** For the core's warnings, which have neither a capital nor a full stop. @param {string} text */
-export const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, "")}.`;
+export function sentence(text) {
+  const beginsWithName = /^\S*[/@:]\S/.test(text);
+  const first = beginsWithName ? text.charAt(0) : text.charAt(0).toUpperCase();
+  return `${first}${text.slice(1).replace(/\.$/, "")}.`;
+}

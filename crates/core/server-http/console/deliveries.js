@@ -66,6 +66,6 @@ export async function deliveries(name) {
 
 /** @param {string} name @param {WebhookDelivery} delivery */
 function repeatButton(name, { sequence }) {
-  const question = `Send the event ${sequence} again? It has the same id, so the receiver may drop it as a duplicate.`;
+  const question = `Send the event ${sequence} again? The receiver will take it as a new one.`;
   return action("Send again", question, () => post("webhook-deliveries/{name}", { sequence }, { name }));
 }

@@ -103,7 +103,12 @@ function fields(guard) {
   const thresholds = [["", "nothing"], ...offered.map((one) => [one, thresholdInWords(one)])];
   const unrated = guard.refuse?.includes("unrated") ? "refuse" : guard.report?.includes("unrated") && "report";
   return [
-    choice(FIELDS.refuse, { name: "refuse", value: thresholdOf(guard.refuse) }, thresholds),
+    choice(
+      FIELDS.refuse,
+      { name: "refuse", value: thresholdOf(guard.refuse) },
+      thresholds,
+      "What cannot be checked is refused too, such as all packages if the registry has no advisories.",
+    ),
     choice(
       FIELDS["report-only"],
       { name: "report", value: thresholdOf(guard.report) },

@@ -67,6 +67,9 @@ function rpms({ about, target }) {
     async plan(values) {
       const other = files.chosen().find(({ name }) => !/\.s?rpm$/.test(name));
       if (other) throw new Error(`${other.name} is no RPM: its name must end with .rpm.`);
+      // Lists take an RPM's package and version from its name.
+      const renamed = files.chosen().find(({ name }) => !/^.+-[^-]+-[^-]+\.\w+\.s?rpm$/.test(name));
+      if (renamed) throw new Error(`Give ${renamed.name} its usual name, such as hello-1.0-1.noarch.rpm.`);
       const uploads = files.chosen().map((file) => ({
         file,
         path: filled("/{repository}/repo/{name}", { repository: ownName(about), name: file.name }),

@@ -70,7 +70,7 @@ export async function guard({ rest, query, session }) {
     blockTable(shown, filter, mayChange),
     titled("h2", "Waivers", mayChange && newWaiver(name)),
     waiverTable(shown, filter, mayChange),
-    seesActivity && [h("h2", {}, "Refused downloads"), later(refusals(name))],
+    seesActivity && [h("h2", {}, "Refused downloads"), later(refusals(name, about?.team, session))],
   ];
 }
 
@@ -149,15 +149,20 @@ function waiverTable({ name, waivers }, filter, mayChange) {
 
 // === refused downloads ===
 
-/** Those in the guard's repositories, whichever guard has refused them. @param {string} name */
-async function refusals(name) {
-  const team = teamOfGuard(name);
+/** @param {string} name @param {string | null | undefined} owner The team of its repository. @param {Session} session */
+async function refusals(name, owner, session) {
+  const team = teamOfGuard(name) || owner;
+  // A refusal through a group is recorded for the group, so the filter for a repository would miss it.
   /** @type {Record<string, string>} */
-  const place = team ? { team } : isPattern(name) ? {} : { repository: name };
+  const place = team ? { team } : isPattern(name) || session.may_observe ? {} : { repository: name };
   const { entries, next } = await get("activity", { ...place, action: "refuse" });
-  // The activity has no filter for a pattern, so the text before its first wildcard must do.
-  const beginning = isPattern(name) ? name.split("*")[0] : "";
-  const found = entries.filter(({ repository }) => `${repository}/`.startsWith(beginning));
+  /** For a pattern, the text before its first wildcard must do. @param {string | null | undefined} repository */
+  const isCovered = (repository) =>
+    isPattern(name) ? `${repository}/`.startsWith(name.split("*")[0]) : repository === name;
+  const found = entries.filter(
+    ({ repository, after }) =>
+      teamOfGuard(name) || isCovered(repository) || isCovered(/** @type {{ member?: string }} */ (after)?.member),
+  );
   const all = link(`activity?${new URLSearchParams({ ...place, action: "refuse" })}`, "Earlier refusals");
   return [
     refusalTable(found.slice(0, REFUSALS_MAX), empty("No download was refused lately.")),

@@ -71,16 +71,24 @@ function byVersion(answer, repository) {
   return found;
 }
 
-/** @param {Session} session @param {string} repository @param {{ package: string } | { digest: string }} subject */
-async function viewed(session, repository, subject) {
-  const found = byVersion(await ask(session, { repository, ...subject }), repository);
+/** @param {Session} session @param {string} repository @param {{ package: string } | { digest: string }} subject
+ * @param {string} [group] Its guards count too. */
+async function viewed(session, repository, subject, group = repository) {
+  const places = [...new Set([group, repository])];
+  const answers = await Promise.all(places.map((place) => ask(session, { repository: place, ...subject })));
+  const found = new Map(answers.flatMap((answer) => [...byVersion(answer, repository)]));
+  for (const [name, version] of byVersion(answers[0], repository)) {
+    if (found.get(name)?.status === "allowed") found.set(name, version);
+  }
   const about = found.size > 0 ? await get("content/repository", { repository }).catch(noneIfRefused) : null;
   if (about) found.forEach((version) => (version.viewer = { session, about }));
   return found;
 }
 
-/** The affected versions of a package, by their names. @param {Session} session @param {string} repository @param {string} name */
-export const affectedVersions = (session, repository, name) => viewed(session, repository, { package: name });
+/** The affected versions of a package, by their names.
+ * @param {Session} session @param {string} repository @param {string} name @param {string} group Through which it installs. */
+export const affectedVersions = (session, repository, name, group) =>
+  viewed(session, repository, { package: name }, group);
 
 /** The affected images of a repository, by their digests. @param {Session} session @param {string} repository */
 export const affectedImages = async (session, repository) => byVersion(await ask(session, { repository }), repository);
@@ -136,7 +144,7 @@ function flawTable(version) {
   ];
   const head = ["Advisory", "Severity", "About", "Fixed in", ...(useful.length > 0 ? ["Waiver"] : [])];
   return [
-    h("h2", {}, "Known flaws"),
+    h("h2", {}, "Known vulnerabilities"),
     h("p", {}, "Status: ", mark(version.status), version.scanned && ["Scanned ", when(version.scanned), "."]),
     table(head, flaws.slice(0, ROWS_MAX).map(row), empty("The scan has found none.")),
     flaws.length > ROWS_MAX && omitted(`Only the gravest ${ROWS_MAX} of ${flaws.length} are shown.`),
@@ -150,7 +158,7 @@ function sums({ by_severity: bySeverity, by_status: byStatus, nothing_checked: n
   const total = Object.values(byStatus).reduce((sum, count) => sum + count, 0);
   const severities = SEVERITIES.filter((word) => bySeverity[word]).map((word) => mark(word, bySeverity[word]));
   const statuses = Object.entries(byStatus).map(([word, count]) => mark(word, count));
-  const none = nothingChecked ? "Nothing was checked for flaws." : "Nothing that was checked is known to be affected.";
+  const none = nothingChecked ? "Nothing was checked for vulnerabilities." : "Nothing that was checked is known to be affected.";
   return [
     total === 0
       ? empty(none)
@@ -164,7 +172,7 @@ export function teamFlaws(session, team) {
   const all = link(`affected?${new URLSearchParams({ team })}`, "Show the affected versions");
   /** @param {Affected | null} answer */
   const describe = (answer) => answer && [sums(answer), answer.versions.length > 0 && h("p", {}, all)];
-  return [h("h2", {}, "Known flaws"), later(ask(session, { team }).then(describe))];
+  return [h("h2", {}, "Known vulnerabilities"), later(ask(session, { team }).then(describe))];
 }
 
 /** @param {AffectedVersion} one */

@@ -13,18 +13,25 @@ import { failure, h, nodes, omitted, shownName } from "./dom.js";
  * @type {Map<string, string>} */
 const lastChosen = new Map();
 
+/** The repository whose URL the commands name at first.
+ * @param {View} view @param {Repository} about @param {ContentGroup[]} groups The best first. */
+export function chosenGroup(view, about, groups) {
+  const names = [...groups.map(({ repository }) => repository), about.repository];
+  const wanted = [view.query.get("through"), lastChosen.get(about.repository)].find(
+    (name) => name && names.includes(name),
+  );
+  if (wanted) lastChosen.set(about.repository, wanted);
+  // An image's own name always works, and clients are set up for a group itself.
+  return wanted ?? (about.plugin && about.source !== "group" ? names[0] : about.repository);
+}
+
 /** The commands, and with groups the choice between them.
  * @param {View} view @param {Repository} about @param {Subject} subject @param {ContentGroup[]} groups The best first.
  * @returns {Promise<Content>} */
 export async function installation(view, about, subject, groups) {
   if (groups.length === 0) return direct(view, about, subject);
   const names = [...groups.map(({ repository }) => repository), about.repository];
-  const wanted = [view.query.get("through"), lastChosen.get(about.repository)].find(
-    (name) => name && names.includes(name),
-  );
-  if (wanted) lastChosen.set(about.repository, wanted);
-  // An image's own name always works, and a group is a front door itself.
-  const first = wanted ?? (about.plugin && about.source !== "group" ? names[0] : about.repository);
+  const first = chosenGroup(view, about, groups);
   /** @param {string} name */
   const render = (name) => {
     const group = groups.find(({ repository }) => repository === name);

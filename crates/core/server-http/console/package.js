@@ -12,7 +12,7 @@ import { readEntries, referenceOf } from "./entries.js";
 import { groupsOf } from "./group.js";
 import { affectedVersions, flawsOf } from "./guards.js";
 import { heading } from "./heading.js";
-import { installation } from "./installing.js";
+import { chosenGroup, installation } from "./installing.js";
 import { placeOf } from "./listing.js";
 import { Deadline } from "./waiting.js";
 
@@ -21,7 +21,7 @@ import { Deadline } from "./waiting.js";
 /** @import { Content, View } from "./dom.js" */
 /** @import { Entry } from "./entries.js" */
 /** @import { Query } from "./listing.js" */
-/** @import { ContentEntry } from "./types/openapi.d.ts" */
+/** @import { AffectedVersion, ContentEntry, ContentGroup } from "./types/openapi.d.ts" */
 /** @import { Repository } from "./types/plugins.d.ts" */
 
 /**
@@ -46,14 +46,14 @@ export async function packagePage(view, about, query) {
 
   const isTop = !query.filter && !query.offset && query.sort === "version";
   const highest = isTop ? page : await read({ view: "packages", package: name, sort: "version" });
-  const offer = versionToOffer(about, name, highest.entries);
+  const affected = affectedThrough(view, about, name, groups);
+  const offer = affected.catch(() => new Map()).then((known) => versionToOffer(about, name, highest.entries, known));
   const usage = offer.then(async ({ chosen, notes }) => {
     if (!chosen) return notes;
     // A client may need just the file that is refused, as it needs a jar beside its POM.
     const refusal = refusalOf(referenceOf(chosen.files[0]));
     return [notes, await installation(view, about, chosen, await groups), await refusal];
   });
-  const affected = affectedVersions(view.session, about.repository, name);
   const deadline = new Deadline();
   const [described, commands, marks, unchecked] = await Promise.all([
     placed(
@@ -102,9 +102,7 @@ export async function versionPage(view, about, query) {
   }));
   const usage = async () =>
     (!main.notice || (await isInstallable(references))) && installation(view, about, chosen, await groups);
-  const flaws = affectedVersions(view.session, about.repository, release.package).then((all) =>
-    flawsOf(all.get(release.version)),
-  );
+  const flaws = affectedThrough(view, about, release.package, groups).then((all) => flawsOf(all.get(release.version)));
   const deadline = new Deadline();
   const [described, commands, knownFlaws, buttons, refused] = await Promise.all([
     placed(deadline, describe(about, chosen, main.isRefused)),
@@ -128,6 +126,10 @@ export async function versionPage(view, about, query) {
     deadline.end,
   ];
 }
+
+/** @param {View} view @param {Repository} about @param {string} name @param {Promise<ContentGroup[]>} groups */
+const affectedThrough = async (view, about, name, groups) =>
+  affectedVersions(view.session, about.repository, name, chosenGroup(view, about, await groups));
 
 /** A group shows a package on the page of the member that has it, so this changes the URL to that page.
  * @param {View} view @param {Repository} group @param {Query} query */
@@ -181,8 +183,9 @@ function rank({ name, tags, mark }) {
 
 /** The tag `latest`, or else the highest version that can be installed. The notes say what was passed over.
  * @param {Repository} about @param {string} name @param {Entry[]} all The highest first.
+ * @param {Map<string, AffectedVersion>} affected
  * @returns {Promise<{ chosen?: Chosen, notes: Content }>} */
-async function versionToOffer(about, name, all) {
+async function versionToOffer(about, name, all, affected) {
   const own = all.filter((one) => !one.is_fetched);
   const candidates = (own.length > 0 ? own : all).toSorted((one, other) => rank(one) - rank(other));
   const passed = [];
@@ -191,7 +194,8 @@ async function versionToOffer(about, name, all) {
   for (const { name: version, mark, is_fetched: isFetched } of candidates.slice(0, TRIED_MAX)) {
     const { entries: files } = await readEntries(about, { view: "packages", package: name, version, sort: "largest" });
     const isUnusable = isFetched && (mark?.word === "yanked" || mark?.word === "withheld");
-    if (!isUnusable && (await isInstallable(files.map(referenceOf)))) {
+    const isRefusedInGroup = affected.get(version)?.through && affected.get(version)?.status === "refused";
+    if (!isUnusable && !isRefusedInGroup && (await isInstallable(files.map(referenceOf)))) {
       chosen = { package: name, version, files };
       break;
     }

@@ -2,7 +2,7 @@
 // repository that was deleted.
 
 import { resourceOf, withoutImages } from "./about.js";
-import { get } from "./api.js";
+import { Refusal, get } from "./api.js";
 import { commands } from "./commands.js";
 import { deletions } from "./deleted.js";
 import { code, empty, h, link, path, section, shownName, size, table, when } from "./dom.js";
@@ -38,6 +38,13 @@ export async function withoutContent(view) {
   if (!resource) return onlyDeleted(title, lost);
   const [usage, facts] = await Promise.all([commands(session, about, {}), overview(session, about)]);
   return [title, empty("This name has no images yet. It is listed after the first push."), lost, usage, facts];
+}
+
+/** Those who may pull through a cache or a group have no right to its own name.
+ * @param {View} view @param {unknown} error The answer for that name. */
+export async function isListedPrefix(view, error) {
+  if (!(error instanceof Refusal && error.status === 403) || view.rest.startsWith("artifacts/")) return false;
+  return ["cache", "group"].includes((await rowOf(view))?.source ?? "");
 }
 
 /** @param {Content} title @param {Content} lost */

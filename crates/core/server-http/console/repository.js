@@ -13,7 +13,7 @@ import { heading } from "./heading.js";
 import { installation } from "./installing.js";
 import { address, overview } from "./overview.js";
 import { packagePage, versionPage } from "./package.js";
-import { withoutContent } from "./prefix.js";
+import { isListedPrefix, withoutContent } from "./prefix.js";
 import { mayPromoteImages } from "./selection.js";
 import { syncState } from "./sync.js";
 import { uploadButton } from "./uploading.js";
@@ -34,7 +34,7 @@ export async function repository(view) {
   try {
     about = await aboutRepository(view.rest);
   } catch (error) {
-    const page = isMissing(error) && (await withoutContent(view));
+    const page = (isMissing(error) || (await isListedPrefix(view, error))) && (await withoutContent(view));
     if (!page) throw error;
     return page;
   }
@@ -94,7 +94,7 @@ async function topPage(view, about, query) {
   );
   const [upload, buttons, state, facts, usage, marks, mayPromote] = await Promise.all([
     deadline.place(uploadButton(about, "")),
-    repositoryActions(about, query.filter ? null : page),
+    repositoryActions(about, query.filter ? null : page, groups),
     deadline.place(syncState(about)),
     deadline.place(overview(session, about, groups)),
     deadline.place(isOfImages ? commands : commands.then((content) => section("Use this repository", content))),

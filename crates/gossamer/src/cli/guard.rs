@@ -9,7 +9,7 @@ const HEADING: &str = "Guard";
 // The command that has these needs a group `lists`, and a flag `--remove`.
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 pub(crate) struct GuardFlags {
-    /// Refuse public packages and images that have a flaw of this severity or a higher one. May be repeated.
+    /// Refuse public packages and images that have a vulnerability of this severity or a higher one. May be repeated.
     #[arg(long, value_name = "SEVERITY", group = "lists", value_delimiter = ',', help_heading = HEADING)]
     #[arg(value_parser = ["malware", "critical", "high", "medium", "low", "unrated"])]
     pub refuse: Vec<String>,
@@ -75,7 +75,7 @@ pub(crate) enum Advisories {
         /// Name of the source.
         name: String,
     },
-    /// List the stored versions and images that have a flaw or are refused, with their last download.
+    /// List the stored versions and images that have a vulnerability or are refused, with their last download.
     Affected {
         /// Only those with this advisory, by its id or an alias.
         advisory: Option<String>,

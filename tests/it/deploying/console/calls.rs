@@ -114,6 +114,7 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
     );
     assert_eq!(listed("source=group&filter=wide"), "npm/wide:group:null");
     assert_eq!(listed("group=all"), "all/web:own:shop");
+    assert_eq!(listed("prefixes=true&source=group&filter=OCI"), "all:group:null");
     assert_eq!(
         read(&site, "dev", "content/groups?repository=shop/web", ".groups[].name_in_group"),
         "all/web"

@@ -155,6 +155,6 @@ fn affected_versions_are_marked_and_summed_up_for_their_team() {
     browser.script("location.hash = '#/repositories/artifacts/npm/web'");
     browser.shows("guards", "dd", "team:web refuses malware");
     browser.script("location.hash = '#/affected?repository=artifacts/npm/shop'");
-    let unchecked = browser.shows("unchecked", "p", "Nothing was checked for flaws.");
+    let unchecked = browser.shows("unchecked", "p", "Nothing was checked for vulnerabilities.");
     assert!(unchecked.contains("published here were not checked"), "{unchecked}");
 }

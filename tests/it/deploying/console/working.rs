@@ -97,6 +97,26 @@ fn blocking(browser: &Browser<'_>, install: &str) {
     browser.site.sh(install);
 }
 
+fn the_guard_of_the_group_counts_too(browser: &Browser<'_>) {
+    let site = browser.site;
+    site.sh("gossamer block add npm ui@2.0.0 --repo npm/shop-all --reason 'not yet'
+        gossamer block add npm pay --repo npm/shop-vendor --reason 'it is unpaid'");
+    browser.script("location.hash = '#/repositories/artifacts/npm/shop?package=ui'");
+    browser.is_accessible("refused-in-group", "td//span", "refused");
+    assert!(text(browser, ".commands > .command pre").ends_with("/shop-all/ ui@1.0.0"));
+    site.refuses(
+        &format!("{CURL} 127.0.0.1:5000/artifacts/npm/shop-all/pay/-/pay-1.0.0.tgz >&2"),
+        "it is unpaid",
+    );
+    site.eventually(&format!("{CURL} '127.0.0.1:5000/api/v1/activity?action=refuse' | grep unpaid"));
+    browser.script("location.hash = '#/guard/artifacts/npm/shop-vendor'");
+    assert!(
+        !browser
+            .shows("through-a-group", "td[@data-title = 'What']", "npm/shop-all pay")
+            .contains("ui 2.0.0")
+    );
+}
+
 fn undoing(browser: &Browser<'_>) {
     let document = format!("{CURL} 127.0.0.1:5000/artifacts/npm/shop-all/ui");
     browser.script("location.hash = '#/repositories/artifacts/npm/shop?package=ui'");
@@ -137,4 +157,5 @@ fn a_developer_installs_uploads_and_downloads_and_an_owner_blocks_and_undoes() {
     log_in(&browser, "olga");
     blocking(&browser, &format!("{npm}; cd app; {command}"));
     undoing(&browser);
+    the_guard_of_the_group_counts_too(&browser);
 }

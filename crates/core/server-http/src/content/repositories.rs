@@ -50,7 +50,8 @@ pub(crate) async fn list(
     let rows = reader.candidates("").await?;
     let stored: HashSet<_> =
         rows.iter().filter(|_| selection.source.is_some()).map(|row| row.name.clone()).collect();
-    let mut grouped = by_repository(gateway, rows, Some(prefixes).filter(|_| selection.has_prefixes));
+    let prefix_names = if selection.has_prefixes { names_of(prefixes) } else { Vec::new() };
+    let mut grouped = by_repository(gateway, rows, &prefix_names);
     let teams = teams_shown_to(gateway, principal).await;
     let team_of = |repository: &str| teams.owner(repository).map(|share| share.team.to_string());
     let in_group = |repository: &str| name_in_group(prefixes.1?, selection.group.as_deref()?, repository);
@@ -84,7 +85,10 @@ pub(crate) async fn list(
                 continue;
             }
         }
-        found.extend(summary(&mut reader, &filter, parts).await);
+        // Rights such as those for `hub/**` hold below a prefix, and not for its own name.
+        let is_prefix = prefix_names.iter().any(|prefix| prefix.as_str() == name);
+        let is_usable = is_prefix && may_pull(gateway, principal, &format!("{name}/image")).await;
+        found.extend(summary(&mut reader, &filter, parts, is_usable).await);
     }
     let next = (found.len() > end).then_some(end);
     let mut repositories: Vec<_> = found.into_iter().skip(offset).take(length).collect();
@@ -101,19 +105,22 @@ pub(crate) async fn list(
 fn by_repository(
     gateway: &Gateway,
     rows: Vec<RepositoryRow>,
-    prefixes: Option<Prefixes<'_>>,
+    prefixes: &[RepositoryName],
 ) -> Vec<(String, Vec<RepositoryRow>)> {
     let mut grouped: BTreeMap<String, Vec<RepositoryRow>> = BTreeMap::new();
     for row in rows {
         grouped.entry(repository_of(gateway, &row.name).to_owned()).or_default().push(row);
     }
     // A cache or a group of images has nothing under its own name.
-    let (caches, layout) = prefixes.unwrap_or_default();
-    let groups = layout.iter().flat_map(|layout| layout.groups()).filter_map(|group| group.parse().ok());
-    for name in caches.iter().flat_map(|caches| caches.prefixes()).map(|(name, _)| name).chain(groups) {
+    for name in prefixes.iter().cloned() {
         grouped.entry(name.to_string()).or_insert(vec![RepositoryRow { name, bytes: 0, pushed: None }]);
     }
     grouped.into_iter().collect()
+}
+
+fn names_of((caches, layout): Prefixes<'_>) -> Vec<RepositoryName> {
+    let groups = layout.iter().flat_map(|layout| layout.groups()).filter_map(|group| group.parse().ok());
+    caches.iter().flat_map(|caches| caches.prefixes()).map(|(name, _)| name).chain(groups).collect()
 }
 
 fn has_plugin(gateway: &Gateway, stored: &RepositoryName) -> bool {
@@ -197,10 +204,12 @@ pub(crate) async fn describe(
     Ok(answer.build())
 }
 
+/// A prefix that the caller may use is listed even without a part that they see.
 async fn summary(
     reader: &mut Reader<'_>,
     filter: &Filter,
     parts: Vec<RepositoryRow>,
+    is_usable_prefix: bool,
 ) -> Option<api::RepositorySummary> {
     let place = Place::of(reader.gateway, parts.first()?.name.clone());
     let label = place.label();
@@ -215,7 +224,7 @@ async fn summary(
     }
     let (pushed, bytes) = totals(&visible);
     // A plugin deletes a repository by its tags, and the empty parts stay until a collection.
-    if visible.is_empty() || (pushed.is_none() && place.presentation.is_some()) {
+    if (visible.is_empty() && !is_usable_prefix) || (pushed.is_none() && place.presentation.is_some()) {
         return None;
     }
     let Place { repository, plugin, .. } = place;

@@ -27,7 +27,9 @@ pub(super) async fn run(
     let answer = ask(api, &query).await?;
     guard::warn(&answer.typed.warnings);
     answer.print(output, |affected| match affected.versions.as_slice() {
-        [] if affected.nothing_checked => println!("Nothing that you may pull was checked for flaws."),
+        [] if affected.nothing_checked => {
+            println!("Nothing that you may pull was checked for vulnerabilities.")
+        }
         [] if affected.is_partial => {}
         [] => println!("Nothing that was checked is known to be affected."),
         versions => {

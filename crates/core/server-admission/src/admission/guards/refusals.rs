@@ -30,6 +30,8 @@ pub(crate) struct RefusedDownload {
     user: String,
     /// As the client has named it, which may be a group.
     repository: String,
+    /// The one that stores it, if that is another.
+    pub(crate) member: Option<String>,
     /// With its version.
     package: Option<(String, String)>,
     file: Option<String>,
@@ -64,6 +66,7 @@ impl RefusedDownload {
         (problem.code() == Code::Guard).then(|| Self {
             user: user.name().into_owned(),
             repository: repository.to_owned(),
+            member: None,
             file: package.as_ref().map(|package| package.file.clone()),
             package: package.map(|package| (package.name, package.version)),
             tag: None,
@@ -79,11 +82,15 @@ impl RefusedDownload {
 
     /// Its record is an `ActivityEntry` of the admin API.
     fn entry(&self, team: Option<String>, now: OffsetDateTime) -> HistoryEntry {
-        let Self { user, repository, package, file, tag, reason } = self;
+        let Self { user, repository, member, package, file, tag, reason } = self;
         let (package, version) = package.clone().unzip();
+        let after = match member {
+            Some(member) => json!({ "reason": reason, "member": member }),
+            None => json!({ "reason": reason }),
+        };
         let record = json!({
             "time": now.unix_timestamp(), "user": user, "action": "refuse", "team": team, "repository": repository,
-            "package": package, "version": version, "file": file, "tag": tag, "after": { "reason": reason },
+            "package": package, "version": version, "file": file, "tag": tag, "after": after,
         });
         let item = format!("refusal/{}", self.key().hex());
         HistoryEntry { team, repository: Some(repository.clone()), item, record: record.to_string() }
@@ -113,8 +120,10 @@ impl Guards {
         let now = OffsetDateTime::now_utc();
         let mut day = self.day();
         if day.admits(download, now.date()) {
-            let team =
-                self.registry.team_shares().owner(&download.repository).map(|share| share.team.to_string());
+            let shares = self.registry.team_shares();
+            let share =
+                shares.owner(&download.repository).or_else(|| shares.owner(download.member.as_ref()?));
+            let team = share.map(|share| share.team.to_string());
             day.unwritten.push(download.entry(team, now));
             self.refusals.noted.notify_one();
         }
@@ -156,6 +165,7 @@ mod tests {
 
     fn download(user: usize, version: usize, file: &str) -> RefusedDownload {
         RefusedDownload {
+            member: None,
             user: format!("user/{user}"),
             repository: "artifacts/npm/all".to_owned(),
             package: Some(("a".to_owned(), version.to_string())),
