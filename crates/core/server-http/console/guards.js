@@ -158,7 +158,9 @@ function sums({ by_severity: bySeverity, by_status: byStatus, nothing_checked: n
   const total = Object.values(byStatus).reduce((sum, count) => sum + count, 0);
   const severities = SEVERITIES.filter((word) => bySeverity[word]).map((word) => mark(word, bySeverity[word]));
   const statuses = Object.entries(byStatus).map(([word, count]) => mark(word, count));
-  const none = nothingChecked ? "Nothing was checked for vulnerabilities." : "Nothing that was checked is known to be affected.";
+  const none = nothingChecked
+    ? "Nothing was checked for vulnerabilities."
+    : "Nothing that was checked is known to be affected.";
   return [
     total === 0
       ? empty(none)
