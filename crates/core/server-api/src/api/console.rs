@@ -52,7 +52,7 @@ requests! {
 
     struct NewDownloadLink {
         stored: String,
-        /// That of the file's content.
+        /// The digest of the file's content.
         digest: String,
         /// Under which a browser saves it.
         name: String,

@@ -65,7 +65,7 @@ requests! {
     }
 
     struct RepeatDelivery {
-        /// That of the event.
+        /// The number of the event.
         sequence: u64,
     }
 }
@@ -98,7 +98,7 @@ answers! {
         time_ms: i64,
         /// `delivered`, `failed` if it is tried again, or `given_up`.
         outcome: String,
-        /// Of the receiver's answer, if it has given one.
+        /// The status of the receiver's answer, if it has given one.
         status: Option<u16>,
         /// The beginning of that answer, or why there was none.
         answer: String,

@@ -5405,7 +5405,7 @@ export interface components {
             sequence: number;
             /**
              * Format: uint16
-             * @description Of the receiver's answer, if it has given one.
+             * @description The status of the receiver's answer, if it has given one.
              * @default null
              */
             status: number | null;
@@ -6799,7 +6799,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    /** @description That of the file's content. */
+                    /** @description The digest of the file's content. */
                     digest: string;
                     /** @description Under which a browser saves it. */
                     name: string;
@@ -10523,7 +10523,7 @@ export interface operations {
                 "application/json": {
                     /**
                      * Format: uint64
-                     * @description That of the event.
+                     * @description The number of the event.
                      */
                     sequence: number;
                 };

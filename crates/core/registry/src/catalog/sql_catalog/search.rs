@@ -20,7 +20,7 @@ const REPOSITORY: &str = "(SELECT id FROM repositories WHERE name = ?1)";
 /// What [`entry`] reads after the digest of the manifest.
 const COLUMNS: &str = "t.sequence, t.name, f.name, f.naming, f.digest, f.size, f.package, f.version, f.facts";
 
-/// Of a description: a sentence or two.
+/// The search keeps this much of a description, which is a sentence or two.
 const DESCRIPTION_CHARS_MAX: usize = 200;
 
 /// An older core moves a tag without its rows.

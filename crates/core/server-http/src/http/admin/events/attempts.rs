@@ -27,7 +27,7 @@ use crate::http::problem::Problem;
 /// Served only to other cores.
 pub(super) const OF_CORE: &str = "/api/v1/sink-attempts";
 
-/// Of attempts, and also of the events that were given up before those.
+/// The most attempts that a list has. It has as many of the events that were given up before those.
 const LISTED_MAX: usize = 50;
 
 type Shared = State<(Arc<Admin>, Arc<Resources>)>;
