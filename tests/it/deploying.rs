@@ -8,6 +8,7 @@ mod chart;
 mod checking;
 mod console;
 mod cores;
+mod directories;
 mod file_calls;
 mod findings;
 mod first_hour;

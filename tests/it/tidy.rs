@@ -245,6 +245,7 @@ const WALLS: &[(&str, &[&str])] = &[
     ("argon2", &["gossamer-access"]),
     ("bcrypt", &["gossamer-access"]),
     ("jsonwebtoken", &["gossamer-access"]),
+    ("ldap3", &["gossamer-access"]),
     ("async-nats", &["gossamer-sinks"]),
     ("foca", &["gossamer-cluster"]),
     ("kube", &["gossamer-compute"]),

@@ -10,6 +10,8 @@ mod shell;
 mod teams;
 mod working;
 
+pub(super) use working::with_npm;
+
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use serde_json::{Value, json};

@@ -1,5 +1,7 @@
 //! Single sign-on as the manual sets it up, with a real provider and behind a proxy.
 
+mod keycloak;
+
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use gossamer_tests::tool;

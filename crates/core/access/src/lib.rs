@@ -3,6 +3,8 @@
 pub mod accounts;
 pub mod certificate;
 pub mod jws;
+#[doc(hidden)]
+pub mod ldap;
 mod logins;
 pub mod oidc;
 pub mod password;

@@ -1,7 +1,7 @@
 //! Checks names and passwords against the accounts file. Each pair is hashed once and remembered, only a few are hashed
 //! at a time, and an unknown user takes as long as a known one.
 
-mod result_cache;
+pub(crate) mod result_cache;
 
 use std::collections::HashMap;
 use std::path::PathBuf;

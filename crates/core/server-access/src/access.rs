@@ -17,6 +17,7 @@ mod credentials;
 pub mod defaults;
 pub mod deferred;
 mod delegation;
+mod directories;
 mod index;
 mod last_login;
 mod links;
@@ -47,6 +48,7 @@ mod tokens;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
+use gossamer_access::ldap::Rejected;
 use gossamer_access::oidc::InvalidIssuer;
 use gossamer_access::{KnownUser, WatchError, Watched};
 use gossamer_identity::Identity;
@@ -65,6 +67,8 @@ pub use compat::{Config, Rule, RuleAction};
 pub use config::{Mode, TokensConfig};
 pub use credentials::Credentials;
 pub use delegation::{Delegation, Purpose};
+#[doc(hidden)]
+pub use directories::{DirectoryOutage, Lookup};
 pub use last_login::LastLogin;
 pub use login::{Login, Refusal, RefusalKind};
 pub use missing::Missing;
@@ -122,7 +126,7 @@ pub enum AccessError {
     Authz(#[from] AuthzError),
     #[error("cannot use the accounts file")]
     Accounts(#[from] WatchError),
-    #[error("cannot use access.issuers")]
+    #[error("cannot use an issuer")]
     Issuer(#[from] InvalidIssuer),
 }
 
@@ -165,6 +169,8 @@ pub struct Access {
     parts: parts::PartFinder,
     store: Store,
     throttle: Throttle,
+    /// It outlasts a reload.
+    rejected: Arc<Rejected>,
     uses: access_tokens::Uses,
     creating_token: tokio::sync::Mutex<()>,
     /// Changes with `tls.client_authorities`.
@@ -215,6 +221,7 @@ impl Access {
             parts: parts::PartFinder::default(),
             store: Store::default(),
             throttle: Throttle::default(),
+            rejected: Arc::default(),
             uses: access_tokens::Uses::default(),
             creating_token: tokio::sync::Mutex::default(),
             client_authorities: None,
@@ -269,6 +276,9 @@ impl Access {
         let Principal::User(user) = principal else { return Some(principal.clone()) };
         if self.rules.load().managed.is_disabled(principal) {
             return None;
+        }
+        if let Some(directory) = user.directory() {
+            return self.rules.load().directories.named(directory).map(|_| principal.clone());
         }
         let has_issuer = |(issuer, _): &(&str, &str)| self.rules.load().issuers.contains(issuer);
         match user.kind {

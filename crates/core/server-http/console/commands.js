@@ -87,7 +87,7 @@ async function settingUp(session, repository, steps) {
 
 /** @param {Session} session @param {boolean} needsCertificate @returns {Command} */
 function logIn({ principal }, needsCertificate) {
-  const user = principal.match(/^user\/([\w.@+-]+)$/)?.[1];
+  const user = principal.match(/^(?:user|ldap\/[\w-]+)\/([\w.@+-]+)$/)?.[1];
   const withoutName = principal.startsWith("oidc/") ? "--sso" : "--token-file FILE";
   const words = ["gossamer login", core.href.slice(0, -1), user ? `--user ${user}` : withoutName];
   if (needsCertificate) words.push("--ca tls.pem");

@@ -54,7 +54,7 @@ function setRole(team, values) {
 export function addButton(session, { name, members }) {
   // The robot of another team can work only there.
   const candidates = principalNames(session, (one) => !Object.hasOwn(members, one) && !/^robot\/.*\//.test(one));
-  const hint = "Such as bob or group/dev. With single sign-on, oidc/ISSUER/SUBJECT or group/ISSUER/GROUP.";
+  const hint = "Such as bob or group/dev. Otherwise group/ISSUER/GROUP, oidc/ISSUER/SUBJECT or ldap/DIRECTORY/NAME.";
   const fields = () => [
     suggesting("User or group", { name: "member", required: "" }, candidates, hint),
     roleField("developer"),

@@ -32,7 +32,7 @@ pub(crate) enum Team {
     Add {
         /// Name of the team.
         team: String,
-        /// `user/NAME`, `group/NAME`, `group/ISSUER/NAME`, `oidc/ISSUER/SUBJECT`, `certificate/NAME`, `robot/NAME`, or the
+        /// `user/NAME`, `group/NAME`, `group/ISSUER/NAME`, `oidc/ISSUER/SUBJECT`, `ldap/DIRECTORY/NAME`, `certificate/NAME`, `robot/NAME`, or the
         /// team's own `robot/TEAM/NAME`.
         member: String,
         /// What the member may do.

@@ -26,15 +26,15 @@ pub(crate) enum UserCommand {
     /// once, and another person can get the name.
     #[command(name = "delete", alias = "remove")]
     Remove {
-        /// Name of the user, or `oidc/ISSUER/SUBJECT` for a user of single sign-on.
+        /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`.
         name: String,
     },
-    /// Give a name of single sign-on, with its roles, to the next person who signs in with it.
+    /// Give a name of single sign-on or of a directory, with its roles, to the next person who signs in with it.
     Rebind {
-        /// `oidc/ISSUER/SUBJECT`, or `oidc/ISSUER/*` for all names of the issuer.
+        /// `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`. In place of the last part, `*` stands for all names.
         name: String,
     },
-    /// Lock out any user, also one of a file or a provider. Their sessions and tokens end, and their jobs
+    /// Lock out any user, also one of a file, a provider or a directory. Their sessions and tokens end, and their jobs
     /// start no more runs.
     Disable {
         /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `robot/NAME`.
@@ -53,6 +53,11 @@ pub(crate) enum UserCommand {
     },
     /// List the users and their groups.
     List,
+    /// Show what a login with a name would find: the directory's entry, its groups and its roles, or the step that fails.
+    Lookup {
+        /// The name, as the user would type it.
+        name: String,
+    },
 }
 
 #[derive(Debug, Args)]

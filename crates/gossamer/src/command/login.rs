@@ -27,6 +27,7 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
         gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
     };
     let ca = ca.as_deref().map(read).transpose()?;
+    let has_password = user.is_some();
     let token = match user {
         Some(user) => Some(format!("{user}:{}", password::read_known(password_file.as_deref())?)),
         None => token_file.as_deref().map(read).transpose()?.map(|token| token.trim().to_owned()),
@@ -41,6 +42,9 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
         login.token = Some(sso::sign_in(&Api::with(&address, login.clone())?, issuer).await?);
     }
     check(&address, &mut login, new_password_file.as_deref()).await?;
+    if has_password {
+        replace_password_of_directory(&address, &mut login).await?;
+    }
     let mut logins = Logins::read()?; // a sign-in can take minutes
     let earlier = logins.cores.insert(address.clone(), login);
     logins.current = Some(address.clone());
@@ -78,6 +82,22 @@ async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path
     let new = password::read(new_password_file)?;
     catalog::change_own(&api, name, old, &new).await?;
     login.token = Some(format!("{name}:{new}"));
+    Ok(())
+}
+
+/// A company's password opens more than this registry, so a session is stored in its place.
+async fn replace_password_of_directory(address: &str, login: &mut Login) -> anyhow::Result<()> {
+    let api = Api::with(address, login.clone())?;
+    // Cores that lack the call have no directory either.
+    let session = match api.read::<Session>("/api/v1/session").await {
+        Err(error) if Failure::is_not_found(&error) => return Ok(()),
+        read => read?.typed,
+    };
+    if session.principal.starts_with("ldap/") && session.access_token.is_none() {
+        let begun: Session = api.call(api.request(Method::POST, "/api/v1/session")).await?.typed;
+        login.token = Some(begun.token.context("the core has begun no session")?);
+        login.is_session = true;
+    }
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! `gossamer user`: edits a core's accounts file on the same machine, or else the users of a running core.
 
 pub(super) mod catalog;
+mod lookup;
 pub(super) mod password;
 
 use std::fmt::Display;
@@ -33,6 +34,7 @@ pub(super) async fn run(user: User, address: &str, output: Output) -> anyhow::Re
         UserCommand::Disable { .. }
         | UserCommand::Enable { .. }
         | UserCommand::Rebind { .. }
+        | UserCommand::Lookup { .. }
         | UserCommand::Import { .. } => {
             bail!(ONLY_AT_CORE)
         }

@@ -32,6 +32,7 @@ const CORE: &[Struct] = &[
     ("access.issuers[].", "core/access/src/oidc/config.rs", "Issuer"),
     ("access.issuers[].", "core/server-access/src/access/settings.rs", "IssuerExtras"),
     ("access.sso[].", "core/server-access/src/access/sso/config.rs", "Config"),
+    ("access.ldap[].", "core/access/src/ldap/config.rs", "Config"),
     ("admission.", "core/server-admission/src/admission.rs", "Config"),
     ("gateway.", "core/server/src/settings.rs", "Gateway"),
     ("gateway.mounts[].", "core/policy/src/table/mounts.rs", "Mount"),

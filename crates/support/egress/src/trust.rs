@@ -10,6 +10,7 @@ use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore};
 
 /// What [`Trust::in_this_process`] has set.
@@ -70,6 +71,22 @@ impl Trust {
 
     pub fn apply(&self, builder: ClientBuilder) -> ClientBuilder {
         builder.tls_backend_preconfigured(self.0.clone())
+    }
+
+    /// For other protocols than HTTP. Trusts only `authorities`, or without them what HTTP clients do. `own` is the
+    /// client's certificate and key. All are in PEM format.
+    #[doc(hidden)]
+    pub fn client_config(
+        authorities: Option<&str>,
+        own: Option<(&str, &str)>,
+    ) -> Result<ClientConfig, Box<dyn std::error::Error + Send + Sync>> {
+        let trust = match authorities {
+            Some(pem) => Self::only(pem)?,
+            None => Self::of_process().map_or_else(Self::of_system, Ok)?,
+        };
+        let Some((chain, key)) = own else { return Ok(trust.0) };
+        let certified = crate::settings::certified(chain, key)?;
+        Ok(trust.presenting(Arc::new(SingleCertAndKey::from(certified))).0)
     }
 
     /// The same, with a certificate of the client.

@@ -11,7 +11,7 @@ use crate::deploying::browser::Browser;
 use crate::deploying::{CURL, site};
 
 /// Puts node and npm on the path of a shell.
-fn with_npm() -> Option<String> {
+pub(in crate::deploying) fn with_npm() -> Option<String> {
     let clients =
         std::env::var_os("GOSSAMER_NPM_TOOLS").or_else(|| tool::skip("npm's clients are not installed"))?;
     let (node, clients) = (tool::find_node("typescript")?, PathBuf::from(clients));

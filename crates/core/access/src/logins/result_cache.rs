@@ -20,11 +20,17 @@ const RIGHT_FOR: Duration = Duration::from_secs(600);
 const WRONG_FOR: Duration = Duration::from_secs(30);
 
 /// Stands for a name, a hash and a password. Derived with a secret of this process, so it is useless elsewhere.
-pub(super) type Key = [u8; 32];
+pub(crate) type Key = [u8; 32];
+
+/// Makes keys.
+pub(crate) struct Keys {
+    secret: [u8; 32],
+}
 
 /// A bounded cache of results.
+#[derive(Default)]
 pub(super) struct ResultCache {
-    secret: [u8; 32],
+    keys: Keys,
     answers: Mutex<HashMap<Key, Answer>>,
 }
 
@@ -34,16 +40,40 @@ struct Answer {
     until: Instant,
 }
 
-// === impl ResultCache ===
+// === impl Keys ===
 
-impl ResultCache {
-    pub(super) fn key<const N: usize>(&self, parts: [&str; N]) -> Key {
+impl Keys {
+    pub(crate) fn of<const N: usize>(&self, parts: [&str; N]) -> Key {
         let mut hash = Sha256::new().chain_update(self.secret);
         for part in parts {
             hash.update((part.len() as u64).to_be_bytes());
             hash.update(part);
         }
         hash.finalize().into()
+    }
+}
+
+impl Default for Keys {
+    fn default() -> Self {
+        let mut secret = [0; 32];
+        // Without randomness, the keys are plain hashes. For the life of one process that is no worse than the accounts
+        // file itself.
+        getrandom::fill(&mut secret).unwrap_or_default();
+        Self { secret }
+    }
+}
+
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Keys(..)")
+    }
+}
+
+// === impl ResultCache ===
+
+impl ResultCache {
+    pub(super) fn key<const N: usize>(&self, parts: [&str; N]) -> Key {
+        self.keys.of(parts)
     }
 
     pub(super) fn get(&self, key: &Key, now: Instant) -> Option<bool> {
@@ -65,16 +95,6 @@ impl ResultCache {
         }
         let until = now + if right { RIGHT_FOR } else { WRONG_FOR };
         answers.insert(key, Answer { right, until });
-    }
-}
-
-impl Default for ResultCache {
-    fn default() -> Self {
-        let mut secret = [0; 32];
-        // Without randomness, the keys are plain hashes. For the life of one process that is no worse than the accounts
-        // file itself.
-        getrandom::fill(&mut secret).unwrap_or_default();
-        Self { secret, answers: Mutex::default() }
     }
 }
 

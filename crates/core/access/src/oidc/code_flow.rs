@@ -268,6 +268,9 @@ fn token_error(
     let advice = if code == Some("invalid_client") { "; check client_id and client_secret_file" } else { "" };
     let text = format!("{url} returned {status} and {reason}{advice}");
     match errors::meaning(status, code, is_refresh) {
+        Meaning::Ended if code == Some(errors::NOT_ALLOWED) => {
+            FlowError::Ended(format!("{reason}; at Keycloak, the user needs the role offline_access"))
+        }
         Meaning::Ended => FlowError::Ended(reason),
         Meaning::Ambiguous => FlowError::Ambiguous(text),
         Meaning::Outage => FlowError::Provider(text.into()),

@@ -113,6 +113,11 @@ pub fn is_access_token(text: &str) -> bool {
     Secret::parse(text).is_some()
 }
 
+/// Whether the text was probably meant as an access token.
+pub(super) fn has_token_prefix(text: &str) -> bool {
+    text.contains(PREFIX)
+}
+
 fn is_id(text: &str) -> bool {
     text.len() == 2 * ID_BYTES && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

@@ -69,6 +69,10 @@ impl Access {
         } else if name == TOKEN_USER && !rules.issuers.is_empty() {
             return self.by_issuer(&parse(password)?).await;
         }
+        if let Some(login) = self.by_directory(&rules, Attempt::new(name, password, client)).await {
+            let login = login.map_err(|refusal| refusal.of_account(loggable(&rules, name, password)))?;
+            return self.admit(login);
+        }
         let known = self.check_password(name, password, client).await?;
         if rules.managed.is_temporary(&known.account) {
             return Err(Refusal::ended(TEMPORARY).with_code(Code::TemporaryPassword).of_account(name));
@@ -99,28 +103,11 @@ impl Access {
 
     async fn by_account(&self, rules: &Rules, attempt: Attempt<'_>) -> Result<KnownUser, Refusal> {
         let wrong = |reason| Refusal::wrong("password", reason);
-        let busy = |reason| Refusal::new(RefusalKind::Busy, "busy", reason);
         if !rules.has_accounts() {
             return Err(wrong("it is no valid token, and there are no accounts"));
         }
-        let now = Instant::now();
-        // A password that was right skips the queue. Without this, it could be guessed as fast as requests are refused.
-        let admitted = self.throttle.admission(&attempt, now.into_std());
-        let admitted = admitted
-            .ok_or_else(|| busy("too many passwords come from this address: wait, or use an access token"))?;
-        if admitted > now.into_std() {
-            sleep_until(admitted.into()).await;
-        }
-        let now = Instant::now();
-        match self.throttle.turn(&attempt, now.into_std()) {
-            Some(turn) if turn > now.into_std() => sleep_until(turn.into()).await,
-            Some(_) => {}
-            None => {
-                return Err(busy(
-                    "too many wrong passwords come from this address: wait, or use an access token",
-                ));
-            }
-        }
+        self.await_admission(&attempt).await?;
+        self.await_turn(&attempt).await?;
         let checked =
             rules.logins.check_against(attempt.name, rules.find(attempt.name), attempt.password).await;
         let known = checked.map_err(|TooBusy| busy("too many passwords are waiting to be checked"))?;
@@ -130,6 +117,19 @@ impl Access {
             None if rules.find(attempt.name).is_some() => Err(wrong("the password is wrong")),
             None => Err(wrong("there is no such account")),
         }
+    }
+
+    /// A password that was right skips the queue of [`await_turn`](Self::await_turn). Without this, it could be guessed
+    /// as fast as requests are refused.
+    pub(super) async fn await_admission(&self, attempt: &Attempt<'_>) -> Result<(), Refusal> {
+        let admitted = self.throttle.admission(attempt, Instant::now().into_std());
+        await_time(admitted, "too many passwords come from this address: wait, or use an access token").await
+    }
+
+    pub(super) async fn await_turn(&self, attempt: &Attempt<'_>) -> Result<(), Refusal> {
+        let turn = self.throttle.turn(attempt, Instant::now().into_std());
+        await_time(turn, "too many wrong passwords come from this address: wait, or use an access token")
+            .await
     }
 
     async fn by_token(&self, text: &str) -> Result<Login, Refusal> {
@@ -177,6 +177,19 @@ impl Access {
         let client_authorities = path.map(|path| Watched::open(vec![path.to_owned()], parse)).transpose()?;
         Ok(Self { client_authorities, ..self })
     }
+}
+
+/// `time` is none if too many wait already.
+async fn await_time(time: Option<std::time::Instant>, crowded: &str) -> Result<(), Refusal> {
+    let time = Instant::from(time.ok_or_else(|| busy(crowded))?);
+    if time > Instant::now() {
+        sleep_until(time).await;
+    }
+    Ok(())
+}
+
+pub(super) fn busy(reason: &str) -> Refusal {
+    Refusal::new(RefusalKind::Busy, "busy", reason)
 }
 
 /// Changes with the settings that decide who the users of an issuer are.

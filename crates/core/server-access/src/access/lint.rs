@@ -9,7 +9,7 @@ use gossamer_wildcard::Syntax;
 use super::settings::{OWN_NAMESPACE, Right, Rule, Settings};
 
 /// The prefixes of the names that patterns are matched against.
-const KINDS: [&str; 6] = ["user/", "robot/", "group/", "oidc/", "certificate/", "plugin/"];
+const KINDS: [&str; 7] = ["user/", "robot/", "group/", "oidc/", "ldap/", "certificate/", "plugin/"];
 
 /// Principals without a prefix.
 const SINGLE: [&str; 4] = ["anonymous", "authenticated", "admin", "core"];
@@ -190,6 +190,7 @@ fn is_limited_admin(rule: &Rule) -> bool {
 
 fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> bool {
     let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.base.name));
+    let issuers = issuers.chain(settings.ldap.iter().map(|directory| format!("ldap/{}/a", directory.name)));
     let others = [(settings.accounts.is_some(), "user/a"), (accepts_certificates, "certificate/a")];
     let namesakes =
         issuers.chain(others.iter().filter(|(exists, _)| *exists).map(|(_, name)| (*name).to_owned()));
@@ -207,11 +208,15 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
         let start = pattern.contains('*').then(|| literal_start(pattern));
         let is_open = start.is_some_and(|start| KINDS.iter().any(|kind| kind.starts_with(start)));
         let may_match = SINGLE.contains(&pattern) || (is_open && may_span(pattern));
-        let forms = "write user/NAME, robot/NAME, group/NAME, oidc/ISSUER/SUBJECT, certificate/NAME, plugin/NAME, anonymous or \
-                     authenticated";
+        let forms = "write user/NAME, robot/NAME, group/NAME, oidc/ISSUER/SUBJECT, ldap/DIRECTORY/NAME, \
+                     certificate/NAME, plugin/NAME, anonymous or authenticated";
         return (!may_match).then(|| forms.to_owned());
     };
     let (first, is_nested) = name.split_once('/').map_or((name, false), |(first, _)| (first, true));
+    let is_directory = settings.ldap.iter().any(|directory| directory.name == first);
+    if kind == "ldap/" || (kind == "group/" && is_nested && is_directory) {
+        return why_nobody_in_directory(name, is_directory);
+    }
     let is_issuer = first.contains('*') || settings.issuers.iter().any(|issuer| issuer.base.name == first);
     let is_account = kind == "user/" || (kind == "group/" && !may_span(name));
     let why = match kind {
@@ -226,7 +231,9 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
         "oidc/" | "group/"
             if (is_nested || kind == "oidc/") && !is_issuer && (kind, first) != ("group/", "certificate") =>
         {
-            format!("access.issuers has no issuer named {first:?}")
+            let directory = kind == "group/" && !settings.ldap.is_empty();
+            let besides = if directory { ", and access.ldap no such directory" } else { "" };
+            format!("access.issuers has no issuer named {first:?}{besides}")
         }
         "group/"
             if is_nested
@@ -243,6 +250,25 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
         _ => return None,
     };
     Some(why)
+}
+
+/// `pattern` follows `ldap/` or `group/`. `is_directory` says whether its first part names one.
+fn why_nobody_in_directory(pattern: &str, is_directory: bool) -> Option<String> {
+    let (directory, name) = pattern.split_once('/').unwrap_or((pattern, ""));
+    if !may_span(pattern) || pattern.ends_with('/') {
+        Some(
+            "write ldap/DIRECTORY/NAME or group/DIRECTORY/NAME; `*` does not match a slash, `**` does"
+                .to_owned(),
+        )
+    } else if !is_directory && !directory.contains('*') {
+        Some(format!("access.ldap has no directory named {directory:?}"))
+    } else if name.contains(",dc=") || name.contains(",DC=") {
+        Some("write the name, as `gossamer user lookup` shows it, and not the DN".to_owned())
+    } else if name != name.to_lowercase() {
+        Some(format!("a directory's users and groups are written in lower case: {:?}", name.to_lowercase()))
+    } else {
+        None
+    }
 }
 
 fn literal_start(pattern: &str) -> &str {

@@ -42,6 +42,8 @@ pub struct Refusal {
     /// For metrics.
     word: &'static str,
     reason: String,
+    /// Only the log gets it.
+    cause: Option<String>,
     account: Option<String>,
 }
 
@@ -53,7 +55,7 @@ pub enum RefusalKind {
     Ended,
     /// Too many passwords wait to be checked.
     Busy,
-    /// The catalog or the provider does not answer.
+    /// The catalog, the provider or the directory does not answer.
     Unavailable,
 }
 
@@ -81,7 +83,7 @@ impl From<Login> for Authenticated {
 
 impl Refusal {
     pub(super) fn new(kind: RefusalKind, word: &'static str, reason: impl Display) -> Self {
-        Self { kind, code: None, word, reason: reason.to_string(), account: None }
+        Self { kind, code: None, word, reason: reason.to_string(), cause: None, account: None }
     }
 
     pub fn wrong(word: &'static str, reason: impl Display) -> Self {
@@ -98,6 +100,10 @@ impl Refusal {
 
     pub(super) fn with_code(self, code: Code) -> Self {
         Self { code: Some(code), ..self }
+    }
+
+    pub(super) fn caused_by(self, cause: impl Display) -> Self {
+        Self { cause: Some(cause.to_string()), ..self }
     }
 
     pub(super) fn of_account(self, account: impl Into<String>) -> Self {
@@ -131,6 +137,7 @@ impl Refusal {
             account = self.account.as_deref(),
             client = client.map(display),
             reason = self.reason,
+            cause = self.cause.as_deref(),
             "Refused credentials"
         );
     }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::authz::{self, Question};
 use super::defaults::SafeDefault;
+use super::principal::LDAP;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
 use super::{Access, Action, AuthzError, Principal, Refusal, User, UserKind, lint, user};
@@ -227,7 +228,7 @@ impl Access {
         let managed = self.managed();
         let mut names: BTreeSet<_> = managed.teams.members(team).collect();
         // Only a sign-in tells all groups of such a member, so it may be in any that has been given a right.
-        if names.iter().any(|name| name.starts_with("group/") || name.starts_with("oidc/")) {
+        if names.iter().any(|name| ["group/", "oidc/", LDAP].iter().any(|kind| name.starts_with(kind))) {
             let pattern = format!("{repository}/**");
             let readers = managed.readers.iter().filter(|rule| rule.repositories.contains(&pattern));
             let named = readers.chain(&managed.rules).flat_map(|rule| &rule.principals);

@@ -1,4 +1,4 @@
-//! Binds each name of single sign-on to the first person who comes with it, so that a later namesake gets no roles.
+//! Binds each name of single sign-on or of a directory to the first person who comes with it, so that a later namesake gets no roles.
 //!
 //! A person is a stamp of the provider's own id for them. A name that passes on, also an account's, is *opened*.
 
@@ -66,6 +66,17 @@ impl Access {
             self.store.forget::<BoundName>(name);
         }
         Ok(has_lost)
+    }
+
+    /// Why [`claim_name`](Self::claim_name) would refuse the person.
+    pub(super) async fn why_name_is_taken(
+        &self,
+        name: &str,
+        person: &str,
+    ) -> Result<Option<String>, StoreError> {
+        let bound = self.store.get::<BoundName>(name).await?.map(|stored| stored.record);
+        let Some(mut bound) = bound.filter(|bound| !bound.is_of(person)) else { return Ok(None) };
+        Ok(bound.pass_to(person, now()).err().map(Refusal::into_reason))
     }
 
     /// Whether what was done under the name at `time` may have been another person's doing.
@@ -139,15 +150,14 @@ impl Access {
         self.store.put(name, BoundName::open(name, now())).await
     }
 
-    /// Opens all bound names of an issuer, and counts them.
-    pub async fn open_names_of(&self, issuer: &str) -> Result<usize, StoreError> {
+    /// Opens all bound names that begin with `prefix`, such as `oidc/company/`, and counts them.
+    pub async fn open_names_of(&self, prefix: &str) -> Result<usize, StoreError> {
         self.adopt_names_once().await?;
-        let prefix = format!("oidc/{issuer}/");
-        let mut after = prefix.clone();
+        let mut after = prefix.to_owned();
         let mut count = 0;
         loop {
             let mut page = self.store.page::<BoundName>(None, &after).await?;
-            page.retain(|stored| stored.id.starts_with(&prefix));
+            page.retain(|stored| stored.id.starts_with(prefix));
             let Some(last) = page.last() else { return Ok(count) };
             after.clone_from(&last.id);
             page.retain(|stored| !stored.record.is_open());

@@ -13,6 +13,13 @@ use super::{Action, Restrictions};
 /// Programs match on [`UserKind`], so a robot is a user with a password whose name begins so, as no account's can.
 pub(super) const ROBOT: &str = "robot/";
 
+/// What the principals of a directory's users begin with.
+pub(super) const LDAP: &str = "ldap/";
+
+/// For the same reason, a directory's user is an issuer's whose name begins so, as no issuer's can. Policies that know
+/// an issuer's users therefore know these too.
+const OF_DIRECTORY: &str = "ldap:";
+
 /// The principal on whose behalf a request is made. The listener or `http::authenticate` puts it into the
 /// request's extensions; a request without one is refused.
 ///
@@ -49,7 +56,7 @@ pub struct User {
 pub enum UserKind {
     /// By a password of the accounts file.
     Password,
-    /// By a token of a configured issuer.
+    /// By a token of a configured issuer, or by the password of a directory.
     Oidc,
     /// By a client certificate.
     Certificate,
@@ -82,7 +89,7 @@ pub enum Holder {
 /// The text does not name a principal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a principal is anonymous, admin, core, plugin/<name>, user/<name>, robot/<name>, oidc/<issuer>/<subject> or certificate/<name>"
+    "a principal is anonymous, admin, core, plugin/<name>, user/<name>, robot/<name>, oidc/<issuer>/<subject>, ldap/<directory>/<name> or certificate/<name>"
 )]
 pub struct InvalidPrincipal;
 
@@ -97,7 +104,10 @@ impl Principal {
             Self::Plugin(name) => Cow::Owned(format!("plugin/{name}")),
             Self::Core => Cow::Borrowed("core"),
             Self::User(user) if user.is_robot() => Cow::Owned(user.name.clone()),
-            Self::User(user) => Cow::Owned([user.kind.prefix(), "/", &user.name].concat()),
+            Self::User(user) => Cow::Owned(match user.name_in_directory() {
+                Some(name) => [LDAP, name].concat(),
+                None => [user.kind.prefix(), "/", &user.name].concat(),
+            }),
             Self::Scoped(scoped) => scoped.holder.owner().name(),
         }
     }
@@ -121,6 +131,16 @@ impl Principal {
             Self::Scoped(scoped) => scoped.holder.groups(),
             Self::Anonymous | Self::Admin | Self::Plugin(_) | Self::Core => &[],
         }
+    }
+
+    /// The groups as teams and rules name them after `group/`. Keycloak's `/dev` is `company//dev` only to policies.
+    #[doc(hidden)]
+    pub fn group_names(&self) -> Vec<String> {
+        let plain = |group: &String| match group.split_once('/') {
+            Some((issuer, path)) => format!("{issuer}/{}", path.strip_prefix('/').unwrap_or(path)),
+            None => group.clone(),
+        };
+        self.groups().iter().map(plain).collect()
     }
 
     /// The principal without the restrictions of a token of the token server, where it could ask for another. Those of
@@ -255,9 +275,14 @@ impl FromStr for Principal {
                 groups: Vec::new(),
             })));
         }
+        if rest.is_empty() || rest.chars().any(char::is_control) {
+            return Err(InvalidPrincipal);
+        } else if name.starts_with(LDAP) {
+            return Ok(Self::User(Arc::new(User::vouched_for(name, Vec::new()))));
+        }
         let kinds = [UserKind::Password, UserKind::Oidc, UserKind::Certificate];
         let kind = kinds.into_iter().find(|kind| kind.prefix() == prefix).ok_or(InvalidPrincipal)?;
-        if rest.is_empty() || rest.chars().any(char::is_control) {
+        if kind == UserKind::Oidc && rest.starts_with(OF_DIRECTORY) {
             return Err(InvalidPrincipal);
         }
         Ok(Self::User(Arc::new(User { kind, name: rest.to_owned(), groups: Vec::new() })))
@@ -275,6 +300,25 @@ impl User {
     pub(super) fn team(&self) -> Option<&str> {
         let name = self.name.strip_prefix(ROBOT).filter(|_| self.is_robot())?;
         name.split_once('/').map(|(team, _)| team)
+    }
+
+    /// `DIRECTORY/NAME`.
+    fn name_in_directory(&self) -> Option<&str> {
+        self.name.strip_prefix(OF_DIRECTORY).filter(|_| self.kind == UserKind::Oidc)
+    }
+
+    /// The name of the directory, if this is a user of one.
+    pub(super) fn directory(&self) -> Option<&str> {
+        self.name_in_directory()?.split('/').next()
+    }
+
+    /// The user of a provider or a directory who has this principal.
+    pub(super) fn vouched_for(principal: &str, groups: Vec<String>) -> Self {
+        let name = match principal.strip_prefix(LDAP) {
+            Some(name) => [OF_DIRECTORY, name].concat(),
+            None => principal.strip_prefix("oidc/").unwrap_or_default().to_owned(),
+        };
+        Self { kind: UserKind::Oidc, name, groups }
     }
 
     pub(super) fn of_issuer(holder: gossamer_access::oidc::Holder) -> Self {

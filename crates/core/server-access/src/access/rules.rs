@@ -9,6 +9,7 @@ use gossamer_policy::Policies;
 use gossamer_server_base::warn;
 
 use super::authz::{Authz, Grants};
+use super::directories::Directories;
 use super::managed::Managed;
 use super::memo::Memo;
 use super::settings::{Right, Settings, oidc_issuers, token_files};
@@ -25,6 +26,7 @@ pub struct Rules {
     pub(super) logins: Arc<Logins>,
     pub(super) issuers: Arc<Issuers>,
     pub(super) providers: Arc<[Provider]>,
+    pub(super) directories: Arc<Directories>,
     pub(super) token_days_max: u16,
     pub(super) has_observers: bool,
     /// Whether the core is private, and a rule or a setting lets anonymous clients into some repository.
@@ -61,6 +63,7 @@ impl Rules {
             logins: Arc::new(settings.accounts.clone().map_or_else(Logins::without_file, Logins::open)?),
             providers: Provider::all(&settings.sso, &issuers)?.into(),
             issuers: Arc::new(issuers),
+            directories: Arc::new(Directories::open(settings)?),
             token_days_max: settings.token_days_max.0,
             has_observers: settings.rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
             is_partly_public: settings.is_partly_public(&settings.rules),

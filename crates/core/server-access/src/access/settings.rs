@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use gossamer_access::oidc;
+use gossamer_access::{ldap, oidc};
 use gossamer_disk::Extended;
 use serde::de::value;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -55,6 +55,9 @@ pub struct Settings {
     pub issuers: Vec<Issuer>,
     /// The issuers at which people sign in.
     pub sso: Vec<sso::Config>,
+    /// The directories whose users log in with their password. The first that has a name decides.
+    #[doc(hidden)]
+    pub ldap: Vec<ldap::Config>,
     /// The longest lifetime of a new access token. With 0, nobody can create access tokens.
     pub token_days_max: TokenDays,
     /// The core as the token server of Docker's protocol.
@@ -80,9 +83,9 @@ impl Default for TokenDays {
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Rule {
-    /// Who gets the rights: `user/NAME`, `robot/NAME`, `group/NAME`, `oidc/ISSUER/SUBJECT`, `group/ISSUER/GROUP`,
-    /// `certificate/NAME`, `anonymous`, or `authenticated` for every user. Names may contain `*` and `**`. Example:
-    /// `["group/dev"]`.
+    /// Who gets the rights: `user/NAME`, `robot/NAME`, `group/NAME`, `oidc/ISSUER/SUBJECT`, `ldap/DIRECTORY/NAME`,
+    /// `group/ISSUER/GROUP`, `certificate/NAME`, `anonymous`, or `authenticated` for every user. Names may contain `*`
+    /// and `**`. Example: `["group/dev"]`.
     pub principals: Vec<String>,
     /// The repositories in which the rule applies. `*` matches within one part of a name, `**` also matches slashes,
     /// and `${user}` stands for the user's name. Example: `["team/**"]`.

@@ -1,8 +1,11 @@
 //! Single sign-on: signs people in at a provider, and keeps what it has last said of them for their sessions and tokens.
+//! The users of a directory are kept in the same way.
 
 mod census;
 mod config;
 mod deployers;
+mod directory;
+mod issuer;
 mod recheck;
 #[cfg(test)]
 mod tests;
@@ -14,7 +17,7 @@ use gossamer_access::jws::{Refused, Unverified};
 pub use gossamer_access::oidc::code_flow::Flow;
 use gossamer_access::oidc::code_flow::{FlowError, GrantedUser};
 use gossamer_node::Chain;
-use gossamer_server_base::{random, warn};
+use gossamer_server_base::{info, random, warn};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -23,15 +26,16 @@ use url::Url;
 pub use config::Config;
 pub(super) use config::Provider;
 
+use self::issuer::Issuer;
 use super::login::{Credential, stamp};
 use super::store::Record;
 use super::tokens::ID_BYTES;
-use super::{Access, Login, Principal, Refusal, RefusalKind, Rules, StoreError, User, UserKind, now};
+use super::{Access, Login, Principal, Refusal, RefusalKind, Rules, StoreError, User, now};
 
 /// How long `doctor` waits for the records of the users.
 const CENSUS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a provider has last said of a user. Times are in seconds since 1970.
+/// What a provider or a directory has last said of a user. Times are in seconds since 1970.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SignedIn {
     /// The name of the principal.
@@ -103,8 +107,7 @@ impl SignedIn {
     }
 
     pub(super) fn principal(&self) -> Principal {
-        let name = self.name.strip_prefix("oidc/").unwrap_or_default().to_owned();
-        Principal::User(Arc::new(User { kind: UserKind::Oidc, name, groups: self.groups.clone() }))
+        Principal::User(Arc::new(User::vouched_for(&self.name, self.groups.clone())))
     }
 
     fn login(&self, id: String) -> Login {
@@ -116,11 +119,18 @@ impl SignedIn {
         }
     }
 
-    fn holds(&self, provider: &Provider) -> bool {
+    /// Ends the sessions, and suspends the access tokens until the next sign-in.
+    fn end(&mut self, reason: &str) {
+        info!(user = self.name, reason, "Ended the sessions of a user, and suspended the access tokens");
+        self.id = None;
+        self.refresh_token = None;
+    }
+
+    fn holds(&self, issuer: Issuer<'_>) -> bool {
         self.id.is_some()
             && !self.is_suspended()
-            && self.claims_stamp == provider.claims_stamp
-            && now().saturating_sub(self.confirmed) < provider.config.unconfirmed_seconds_max.into()
+            && self.claims_stamp == issuer.claims_stamp()
+            && now().saturating_sub(self.confirmed) < issuer.unconfirmed_seconds_max()
     }
 }
 
@@ -143,17 +153,6 @@ impl From<FlowError> for Refusal {
     }
 }
 
-impl Rules {
-    fn provider(&self, issuer: &str) -> Result<&Provider, Refusal> {
-        let provider = self.providers.iter().find(|provider| provider.config.issuer == issuer);
-        provider.ok_or_else(|| Refusal::ended("access.sso does not have this issuer"))
-    }
-
-    fn provider_of(&self, principal: &str) -> Result<&Provider, Refusal> {
-        self.provider(principal.split('/').nth(1).unwrap_or_default())
-    }
-}
-
 impl Access {
     /// The names of the issuers at which people can sign in.
     #[doc(hidden)]
@@ -167,9 +166,7 @@ impl Access {
         let rules = self.rules.load_full();
         let probes: Vec<_> = rules.providers.iter().map(|provider| provider.client.probe()).collect();
         let (probes, censuses) =
-            tokio::join!(futures::future::join_all(probes), timeout(CENSUS_TIMEOUT, self.censuses(&rules)));
-        // A catalog that does not answer has a finding of its own.
-        let censuses = censuses.ok().and_then(Result::ok).unwrap_or_default();
+            tokio::join!(futures::future::join_all(probes), self.censuses_for_doctor(&rules));
         let mut outages = Vec::new();
         for (provider, probe) in rules.providers.iter().zip(probes) {
             let issuer = &provider.config.issuer;
@@ -180,6 +177,11 @@ impl Access {
             outages.extend(reasons.iter().map(|reason| format!("{issuer}: {reason}")));
         }
         outages
+    }
+
+    /// A catalog that does not answer has a finding of its own.
+    pub(super) async fn censuses_for_doctor(&self, rules: &Rules) -> recheck::Censuses {
+        timeout(CENSUS_TIMEOUT, self.censuses(rules)).await.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// Where a browser signs in.
@@ -216,7 +218,7 @@ impl Access {
         }
         self.claim_name(&user.name, &user.stamp, now()).await?;
         if let Some(earlier) = self.store.get::<SignedIn>(&user.name).await? {
-            let holds = earlier.record.holds(provider);
+            let holds = earlier.record.holds(Issuer::Provider(provider));
             user.inherit(earlier.record, holds);
         }
         if provider.config.recheck_seconds().is_none() {
@@ -243,7 +245,7 @@ impl Access {
         let rules = self.rules.load_full();
         rules.admit(holder)?;
         let name = holder.name();
-        let Ok(provider) = rules.provider_of(&name) else { return Ok(()) };
+        let Ok(Issuer::Provider(provider)) = rules.issuer_of(&name) else { return Ok(()) };
         let subject = token.claims().get("sub").and_then(Value::as_str).ok_or(Refused::Claim("sub"))?;
         let issued = token.claims().get("iat").and_then(Value::as_u64).unwrap_or_else(now);
         // Boxed, because the future of every request would otherwise have room for it.
@@ -252,7 +254,7 @@ impl Access {
 
     /// For a token that was issued in exchange for an issuer's, and so does not say which person it is for.
     pub(super) async fn check_name_kept(&self, name: &str, issued: u64) -> Result<(), Refusal> {
-        let has_sign_on = self.rules.load().provider_of(name).is_ok();
+        let has_sign_on = self.rules.load().issuer_of(name).is_ok();
         if has_sign_on && self.has_passed_on(name, issued).await? {
             return Err(Refusal::ended("an administrator has freed the user's name since: log in again"));
         }
@@ -284,17 +286,20 @@ impl Access {
     /// The user with this principal, if the provider still confirms them and the name is still theirs.
     pub(super) async fn signed_in(&self, name: &str) -> Result<Arc<SignedIn>, Refusal> {
         let rules = self.rules.load_full();
-        let provider = rules.provider_of(name)?;
+        let issuer = rules.issuer_of(name)?;
         if let Some(user) = self.store.recent::<SignedIn>(name).await?
-            && user.holds(provider)
+            && user.holds(issuer)
             && !self.has_lost_name(name, &user.stamp).await?
         {
             return Ok(user);
         }
         // The user may be about to sign in at another core, and to come here next.
         self.store.forget::<SignedIn>(name);
-        Err(Refusal::ended(format_args!(
-            "{name} must sign in again, in the console or with `gossamer login --sso`"
-        )))
+        Err(Refusal::ended(match issuer {
+            Issuer::Provider(_) => {
+                format!("{name} must sign in again, in the console or with `gossamer login --sso`")
+            }
+            Issuer::Directory(_) => format!("{name} must log in again with their password"),
+        }))
     }
 }

@@ -22,7 +22,7 @@ const VERIFIED_MAX: usize = 4_096;
 const BELIEVED_SECONDS: u64 = 10;
 
 /// How long a login to the console lasts.
-const SESSION_SECONDS: u64 = 8 * 60 * 60;
+pub(super) const SESSION_SECONDS: u64 = 8 * 60 * 60;
 
 /// A token with this scope has all rights of its holder. The token server never grants it.
 const SESSION: &str = "session";

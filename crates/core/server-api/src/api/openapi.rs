@@ -49,7 +49,11 @@ const OPERATIONS: &[Operation] = &[
     ),
     with::<RebindUsers, ResourceChanges>(
         "post rebind-users 200",
-        "Gives names of single sign-on, with their roles, to whoever signs in with them next",
+        "Gives names of single sign-on or of a directory, with their roles, to whoever signs in with them next",
+    ),
+    with::<UserLookupQuery, UserLookup>(
+        "get lookup-user 200",
+        "What a login with a name would find. Only for administrators",
     ),
     with::<ImportUsers, ResourceChanges>(
         "post import-users 200",

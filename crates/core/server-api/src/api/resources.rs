@@ -130,7 +130,12 @@ requests! {
     }
 
     struct RebindUsers {
-        /// `oidc/ISSUER/SUBJECT`, or `oidc/ISSUER/*` for all names of an issuer with single sign-on.
+        /// `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`. In place of the last part, `*` stands for all names.
+        name: String,
+    }
+
+    struct UserLookupQuery {
+        /// As the user would type it.
         name: String,
     }
 
@@ -186,6 +191,25 @@ answers! {
         /// For `apply`: the changes by other means that it undoes, one line each.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         undone: Vec<String>,
+    }
+
+    /// What a login with a name would find, as far as it gets. No password is checked.
+    struct UserLookup {
+        /// The name of the entry in `access.ldap`. None for a local user.
+        directory: Option<String>,
+        /// The URL of the server that has answered.
+        server: Option<String>,
+        /// The DN of the user.
+        entry: Option<String>,
+        principal: Option<String>,
+        groups: Vec<String>,
+        /// By team.
+        roles: BTreeMap<String, String>,
+        may_administer: bool,
+        /// `name`, `connect`, `service-account`, `search`, `filter`, `entry`, `groups` or `admit`.
+        failed_step: Option<String>,
+        /// Why that step fails.
+        reason: Option<String>,
     }
 
     struct ResourceChange {

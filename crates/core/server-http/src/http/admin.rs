@@ -21,6 +21,7 @@ pub(super) mod guards;
 mod inboxes;
 mod input;
 mod last_sync;
+mod lookup;
 mod members;
 pub mod other_cores;
 mod plugins;

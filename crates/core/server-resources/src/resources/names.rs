@@ -6,7 +6,7 @@ use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api};
 use time::OffsetDateTime;
 
-use super::release::of_provider;
+use super::release::is_bindable;
 use super::{Error, Kind, Request, Resources, audit, history_entry, users};
 
 /// In place of a subject, it stands for all names of an issuer.
@@ -18,8 +18,7 @@ impl Resources {
         by: &Principal,
         name: &str,
     ) -> Result<api::ResourceChanges, Error> {
-        let is_of_provider = of_provider(&self.access.files(), name).is_some();
-        let is_bound = is_of_provider && self.access.knows_name(name).await?;
+        let is_bound = is_bindable(&self.access.files(), name) && self.access.knows_name(name).await?;
         self.change(Request::of(by), &|draft, caller| {
             draft.is_name_bound = is_bound;
             draft.delete(caller, Kind::User, name)
@@ -57,15 +56,13 @@ impl Resources {
 
     /// Returns what follows from it, as a sentence.
     async fn open_names(&self, name: &str) -> Result<String, Error> {
-        let files = self.access.files();
-        let Some((issuer, subject)) = of_provider(&files, name) else {
+        if !is_bindable(&self.access.files(), name) {
             return Err(Error::invalid(
-                "only names of single sign-on are bound: write oidc/ISSUER/NAME or oidc/ISSUER/*, with an issuer of \
-                 access.sso",
+                "only names of single sign-on and of directories are bound: write oidc/ISSUER/NAME with an issuer of \
+                 access.sso, or ldap/DIRECTORY/NAME. * stands for all names",
             ));
-        };
-        if subject == ALL {
-            let count = self.access.open_names_of(&issuer.name).await?;
+        } else if name.splitn(3, '/').nth(2) == Some(ALL) {
+            let count = self.access.open_names_of(name.trim_end_matches(ALL)).await?;
             return Ok(format!(
                 "names that go with their roles to the next person who signs in with them: {count}. Delete the users \
                  who have left"

@@ -9,17 +9,24 @@ use super::state::{Kind, Record};
 use super::{Error, users};
 
 /// The issuer and its name for the user, if people sign in there.
-pub(super) fn of_provider<'a>(files: &'a Files, principal: &'a str) -> Option<(&'a Issuer, &'a str)> {
+fn of_provider<'a>(files: &'a Files, principal: &'a str) -> Option<(&'a Issuer, &'a str)> {
     let (issuer, subject) = principal.strip_prefix("oidc/")?.split_once('/')?;
     let has_sign_on = files.settings.sso.iter().any(|sso| sso.issuer == issuer);
     let found = files.settings.issuers.iter().find(|known| has_sign_on && known.base.name == issuer)?;
     Some((&found.base, subject))
 }
 
+/// Whether such a name is bound to a person: it is one of single sign-on, or of a directory.
+pub(super) fn is_bindable(files: &Files, principal: &str) -> bool {
+    let named = principal.strip_prefix("ldap/").and_then(|name| name.split_once('/'));
+    let is_of_directory = named.is_some_and(|(name, _)| files.settings.ldap.iter().any(|it| it.name == name));
+    is_of_directory || of_provider(files, principal).is_some()
+}
+
 impl Draft<'_> {
-    /// Whether it is the name of an account or of single sign-on. A pattern in a rule is nobody's name.
+    /// Whether it is the name of an account, or a bindable one. A pattern in a rule is nobody's name.
     pub(super) fn is_of_person(&self, name: &str) -> bool {
-        !name.contains('*') && (!name.contains('/') || of_provider(self.files, name).is_some())
+        !name.contains('*') && (!name.contains('/') || is_bindable(self.files, name))
     }
 
     /// It also works for a user of whom only grants are left, as after their line was removed from the accounts file.

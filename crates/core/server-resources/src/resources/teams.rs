@@ -175,7 +175,7 @@ impl Draft<'_> {
         if !(is_group || is_user) || member.contains('*') || member.len() > PRINCIPAL_BYTES_MAX {
             return Err(Error::invalid(format!(
                 "{member:.80} cannot be a member: write user/NAME, group/NAME, group/ISSUER/NAME, oidc/ISSUER/SUBJECT, \
-                 certificate/NAME or {own_robots}NAME, without wildcards"
+                 ldap/DIRECTORY/NAME, certificate/NAME or {own_robots}NAME, without wildcards"
             )));
         }
         let is_robot_of_team = member.strip_prefix("robot/").is_some_and(|name| name.contains('/'));

@@ -206,7 +206,7 @@ impl Draft<'_> {
             || !matches!(name.parse(), Ok(Principal::User(_)))
         {
             return Err(Error::invalid(
-                "a user is NAME, oidc/ISSUER/SUBJECT, certificate/NAME or robot/NAME, without wildcards",
+                "a user is NAME, oidc/ISSUER/SUBJECT, ldap/DIRECTORY/NAME, certificate/NAME or robot/NAME, without wildcards",
             ));
         }
         let is_new = self.view().user_document(name).is_none();

@@ -24,10 +24,11 @@ use crate::settings::sections::{Written, section_of};
 const FIXED_IN_ACCESS: [&str; 2] = ["access.tokens", "access.admin_token_file"];
 
 /// The sections that must be the same on all cores, or the answer to a request depends on the core that gets it.
-const SHARED: [&str; 14] = [
+const SHARED: [&str; 15] = [
     "access.accounts",
     "access.anonymous_pull",
     "access.issuers",
+    "access.ldap",
     "access.mode",
     "access.policy",
     "access.rules",

@@ -125,6 +125,12 @@ impl Settings {
             files.push(("join.issuers.ca", issuer.base.ca.as_mut()));
             files.push(("join.issuers.token_file", issuer.extra.token_file.as_mut()));
         }
+        for directory in &mut self.access.ldap {
+            files.push(("access.ldap.bind_password_file", directory.bind_password_file.as_mut()));
+            files.push(("access.ldap.ca", directory.ca.as_mut()));
+            files.push(("access.ldap.certificate", directory.certificate.as_mut()));
+            files.push(("access.ldap.key", directory.key.as_mut()));
+        }
         for sso in &mut self.access.sso {
             files.push(("access.sso.client_secret_file", sso.client_secret_file.as_mut()));
         }

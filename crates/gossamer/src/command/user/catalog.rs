@@ -65,6 +65,7 @@ pub(super) async fn run(
             resource::print_changes(&api.call(request).await?, false, output)
         }
         UserCommand::List => list(api, output).await,
+        UserCommand::Lookup { name } => super::lookup::run(api, name, output).await,
         UserCommand::Import { dry_run } => {
             let read = |path: &Path| {
                 gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
@@ -141,6 +142,8 @@ async fn passwd(options: UserPassword, api: &Api, output: Output) -> anyhow::Res
     let UserPassword { name, password, temporary, old_password_file } = options;
     let session: Session = api.read("/api/v1/session").await?.typed;
     let own = session.principal.strip_prefix("user/");
+    let meant = name.as_deref().unwrap_or(&session.principal);
+    ensure!(!meant.starts_with("ldap/"), "the password of {meant} is the directory's: change it there");
     let name = name
         .as_deref()
         .map(account)

@@ -5,11 +5,10 @@ use reqwest::StatusCode;
 /// Of a reason. Entra ID's have about 300, followed by ids of the request.
 const REASON_CHARS_MAX: usize = 400;
 
-/// The codes besides `invalid_grant` with which providers refuse one user's refresh token.
-const REFRESH_REFUSALS: [&str; 6] = [
+/// The further codes with which providers refuse one user's refresh token.
+const REFRESH_REFUSALS: [&str; 5] = [
     // Dex sends this for a token that is revoked or has expired.
     "invalid_request",
-    "access_denied",
     // Entra ID sends these if its policies no longer admit the user without a new sign-in.
     "interaction_required",
     "consent_required",
@@ -17,6 +16,9 @@ const REFRESH_REFUSALS: [&str; 6] = [
     // Google sends this if an administrator has barred the user from the application.
     "admin_policy_enforced",
 ];
+
+/// Keycloak's code for a user who lacks the role `offline_access`.
+pub(super) const NOT_ALLOWED: &str = "not_allowed";
 
 /// What an error says about the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +35,7 @@ pub(super) fn meaning(status: StatusCode, code: Option<&str>, is_refresh: bool) 
         _ if is_passing => Meaning::Outage,
         None | Some("temporarily_unavailable" | "invalid_client") => Meaning::Outage,
         Some(_) if status.is_server_error() => Meaning::Ambiguous,
-        Some("invalid_grant") => Meaning::Ended,
+        Some("invalid_grant" | "access_denied" | NOT_ALLOWED) => Meaning::Ended,
         Some(code) if is_refresh && REFRESH_REFUSALS.contains(&code) => Meaning::Ended,
         Some(_) => Meaning::Ambiguous,
     }
@@ -81,6 +83,9 @@ mod tests {
             );
         }
         assert_eq!(meaning(StatusCode::BAD_REQUEST, Some("invalid_request"), false), Meaning::Ambiguous);
+        for code in ["not_allowed", "access_denied"] {
+            assert_eq!(meaning(StatusCode::BAD_REQUEST, Some(code), false), Meaning::Ended, "{code}");
+        }
     }
 
     #[test]

@@ -27,7 +27,8 @@ impl Access {
         let checked = self.by_password(name, password, client).await;
         let is_unchecked = checked.as_ref().is_err_and(|refusal| refusal.kind == RefusalKind::Wrong)
             && Secret::parse(password).is_none()
-            && !self.rules.load().has_accounts();
+            && !self.rules.load().has_accounts()
+            && self.rules.load().directories.all.is_empty();
         if is_unchecked && self.may_everywhere(&Principal::Anonymous, Action::Administer).await {
             return Ok(Login::stamped(Principal::Anonymous, None));
         }

@@ -134,8 +134,8 @@ async fn opening_an_issuer_opens_each_of_its_names_once_and_no_other() {
         assert!(catalog.admits(name, name).await, "{name}");
     }
     catalog.sign_in("oidc/company/ann", "ann").await;
-    assert_eq!(catalog.core().open_names_of("company").await.unwrap(), 4);
-    assert_eq!(catalog.core().open_names_of("company").await.unwrap(), 0);
+    assert_eq!(catalog.core().open_names_of("oidc/company/").await.unwrap(), 4);
+    assert_eq!(catalog.core().open_names_of("oidc/company/").await.unwrap(), 0);
     for name in own.into_iter().chain(others) {
         assert_eq!(catalog.admits(name, "moved").await, own.contains(&name), "{name}");
         assert!(!catalog.admits(name, "third").await, "{name}");

@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::SignedIn;
+use crate::access::principal::LDAP;
 
 /// Errors in a row, while the provider works for others, after which a user is suspended.
 const STRIKES_MAX: u8 = 5;
@@ -22,7 +23,7 @@ pub(super) struct Failure {
 
 /// How the rechecks of one provider's users stand. It is read from the catalog, so all cores agree on it.
 #[derive(Default)]
-pub(super) struct Census {
+pub(in crate::access) struct Census {
     confirmed: usize,
     failing: usize,
     /// The name of a failing user, and the reason.
@@ -33,7 +34,7 @@ pub(super) struct Census {
 impl Census {
     /// Counts a user who has access.
     pub(super) fn add(&mut self, user: &SignedIn, recheck_seconds: u64, now: u64) {
-        if user.refresh_token.is_none() {
+        if user.refresh_token.is_none() && !user.name.starts_with(LDAP) {
             self.without_token += 1;
         } else if let Some(failure) = &user.failure {
             self.failing += 1;
@@ -49,7 +50,7 @@ impl Census {
     }
 
     /// Why users could have left without losing their access, one sentence each.
-    pub(super) fn problems(&self) -> Vec<String> {
+    pub(in crate::access) fn problems(&self) -> Vec<String> {
         let Self { failing, example, without_token, .. } = self;
         let mut problems = Vec::new();
         if let Some((name, reason)) = example {

@@ -66,7 +66,7 @@ impl Access {
         stamp: &str,
     ) -> Result<Option<Principal>, String> {
         let name = deployer.name();
-        if self.rules.load().provider_of(&name).is_err() {
+        if self.rules.load().issuer_of(&name).is_err() {
             return Ok(None);
         }
         if self.rules.load().managed.is_disabled(deployer) {

@@ -1,4 +1,4 @@
-//! Asks providers again about the users who have a session, an access token or jobs, so that these follow the directory.
+//! Asks providers and directories again about the users who have a session, an access token or jobs.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -6,12 +6,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use gossamer_access::oidc::code_flow::FlowError;
 use gossamer_node::Chain;
-use gossamer_server_base::{info, warn};
+use gossamer_server_base::warn;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::census::Census;
-use super::{Provider, SignedIn};
+use super::{Issuer, Provider, SignedIn};
 use crate::access::access_tokens::AccessToken;
 use crate::access::store::Stored;
 use crate::access::{Access, Rules, StoreError, now};
@@ -27,15 +27,14 @@ const LOOK_SECONDS_MAX: u64 = 30;
 const PARALLEL_MAX: usize = 8;
 
 /// By the name of the issuer.
-type Censuses = HashMap<String, Census>;
+pub(in crate::access) type Censuses = HashMap<String, Census>;
 
 impl Access {
     /// Finishes the questions that it has begun, because their answers replace the refresh tokens.
     pub(in crate::access) async fn recheck_users(&self, closing: &CancellationToken) {
         while !closing.is_cancelled() {
             let rules = self.rules.load_full();
-            let shortest =
-                rules.providers.iter().filter_map(|provider| provider.config.recheck_seconds()).min();
+            let shortest = rules.rechecked_issuers().filter_map(Issuer::recheck_seconds).min();
             if shortest.is_some() {
                 let _logged = self.recheck_due(&rules, closing).await;
             }
@@ -45,10 +44,10 @@ impl Access {
         }
     }
 
-    /// Counts the users who have access, at each provider that is asked again.
+    /// Counts the users who have access, at each issuer that is asked again.
     pub(super) async fn censuses(&self, rules: &Rules) -> Result<Censuses, StoreError> {
         let mut censuses = Censuses::new();
-        if rules.providers.is_empty() {
+        if rules.rechecked_issuers().next().is_none() {
             return Ok(censuses);
         }
         let mut after = String::new();
@@ -57,11 +56,11 @@ impl Access {
             let Some(last) = page.last() else { return Ok(censuses) };
             after.clone_from(&last.id);
             for stored in &page {
-                if let Ok(provider) = rules.provider_of(&stored.id)
-                    && let Some(seconds) = provider.config.recheck_seconds()
-                    && stored.record.holds(provider)
+                if let Ok(issuer) = rules.issuer_of(&stored.id)
+                    && let Some(seconds) = issuer.recheck_seconds()
+                    && stored.record.holds(issuer)
                 {
-                    let census = censuses.entry(provider.config.issuer.clone()).or_default();
+                    let census = censuses.entry(issuer.name().to_owned()).or_default();
                     census.add(&stored.record, seconds, now());
                 }
             }
@@ -93,8 +92,8 @@ impl Access {
         censuses: &Censuses,
         stored: &mut Stored<SignedIn>,
     ) -> Result<(), StoreError> {
-        let Ok(provider) = rules.provider_of(&stored.id) else { return Ok(()) };
-        let Some(seconds) = provider.config.recheck_seconds().filter(|_| stored.record.id.is_some()) else {
+        let Ok(issuer) = rules.issuer_of(&stored.id) else { return Ok(()) };
+        let Some(seconds) = issuer.recheck_seconds().filter(|_| stored.record.id.is_some()) else {
             return Ok(());
         };
         let is_needed = now() < stored.record.sessions_end
@@ -109,11 +108,9 @@ impl Access {
             return Ok(());
         }
         let user = &mut stored.record;
-        if let Some(token) = user.refresh_token.clone()
-            && let Err(error) = user.refresh(provider, &token).await
-        {
-            let is_working = censuses.get(&provider.config.issuer).is_some_and(Census::is_provider_working);
-            user.note_error(&error, is_working);
+        match issuer {
+            Issuer::Provider(provider) => user.ask_provider(provider, censuses.get(issuer.name())).await,
+            Issuer::Directory(directory) => user.ask_directory(directory).await,
         }
         let lease_end = std::mem::replace(&mut user.next_check, now() + seconds);
         // It gives way to a sign-in that came meanwhile.
@@ -136,6 +133,14 @@ impl Access {
 }
 
 impl SignedIn {
+    async fn ask_provider(&mut self, provider: &Provider, census: Option<&Census>) {
+        if let Some(token) = self.refresh_token.clone()
+            && let Err(error) = self.refresh(provider, &token).await
+        {
+            self.note_error(&error, census.is_some_and(Census::is_provider_working));
+        }
+    }
+
     async fn refresh(&mut self, provider: &Provider, token: &str) -> Result<(), FlowError> {
         let mut grant = provider.client.refresh(token).await?;
         // Whatever fails from here on, the provider may accept only the new one.
@@ -161,15 +166,7 @@ impl SignedIn {
             FlowError::Ended(_)
             | FlowError::Claims(_)
             | FlowError::Excluded { .. }
-            | FlowError::TooManyGroups => {
-                info!(
-                    user = self.name,
-                    reason, "Ended the sessions of a user, and suspended the access tokens"
-                );
-                self.id = None;
-                self.refresh_token = None;
-                return;
-            }
+            | FlowError::TooManyGroups => return self.end(&reason),
         };
         if self.note_failure(reason.clone(), is_strike) {
             warn!(

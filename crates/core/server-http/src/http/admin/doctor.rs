@@ -55,10 +55,11 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let health = extensions.get::<Arc<Health>>().map(Arc::as_ref);
-    let (observations, of_plugins, providers, of_members, of_tokens, of_cores, of_resources) = tokio::join!(
+    let (observations, of_plugins, providers, directories, of_members, of_tokens, of_cores, of_resources) = tokio::join!(
         consult(&admin.cluster, examiner),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
+        admin.gateway.access.directory_outages(),
         members::reports(&admin, caches, health),
         tokens::warnings(&admin),
         async { cores::finding(&admin.cluster, Arc::clone(&health?.configuration)).await },
@@ -94,6 +95,15 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
         // user has failed, or the provider gave no refresh token for that recheck.
         finding(&admin, "provider-unavailable", outage, advice)
     }));
+    for outage in directories {
+        let advice = "Check the server, and `access.ldap`. `gossamer user lookup NAME` shows which step of a login fails.";
+        let list = if outage.is_total { &mut findings } else { &mut warnings };
+        // Fault `directory-unavailable`: No server of an LDAP directory can be used, or the core's last recheck of a
+        // user has failed. While another server answers, this is a warning.
+        list.extend(
+            outage.reasons.iter().map(|reason| finding(&admin, "directory-unavailable", reason, advice)),
+        );
+    }
     // Fault `access-rule`: An access rule cannot work as it is written.
     findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
         finding(

@@ -123,7 +123,7 @@ fn principal(
             Ok((Principal::User(Arc::new(User { groups, ..User::clone(&user) })), true))
         }
         _ if !groups.is_empty() => {
-            Err(invalid("groups can be given only for oidc/… and certificate/… users"))
+            Err(invalid("groups can be given only for oidc/…, ldap/… and certificate/… users"))
         }
         Some(Principal::User(user)) => {
             Ok(access.account(&user.name).map_or((Principal::User(user), false), |known| (known, true)))

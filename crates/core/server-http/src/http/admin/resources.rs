@@ -78,6 +78,7 @@ pub(in crate::http) fn router(
         .route("/api/v1/plugin-rollouts/{name}", post(boxed(resources, roll_out)))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
         .route("/api/v1/rebind-users", post(boxed(resources, rebind)))
+        .route("/api/v1/lookup-user", get(boxed(access, super::lookup::user)))
         .route_layer(from_fn_with_state(Arc::clone(access), refuse_visitors))
         .route("/api/v1/password", post(boxed(&both, change_password)).layer(small))
         .route("/api/v1/exchange", post(boxed(&both, exchange)).layer(small))

@@ -74,7 +74,7 @@ async fn describe(access: &Access, login: &Login) -> api::Session {
     }
     Fields::<api::Session> {
         principal: principal.name().into_owned(),
-        groups: principal.groups().to_vec(),
+        groups: principal.group_names(),
         namespace: principal.own_namespace(),
         may_administer,
         may_configure: may_administer || may_configure,

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::path::Path;
 
 use gossamer_access::Logins;
+use gossamer_access::ldap::Directory;
 use gossamer_access::oidc::Issuers;
 use gossamer_node::Chain;
 
@@ -22,6 +23,10 @@ pub(super) fn check_of(key: &str) -> Option<Check> {
         "access.accounts" => |_, path| outcome(Logins::open(path.to_owned())),
         "access.admin_token_file" => |_, path| outcome(Administrators::supplied(path)),
         "access.issuers.jwks" | "access.issuers.token_file" => issuers,
+        "access.ldap.bind_password_file"
+        | "access.ldap.ca"
+        | "access.ldap.certificate"
+        | "access.ldap.key" => directories,
         "access.sso.client_secret_file" => secret,
         "caches.credentials_file" => |settings, _| outcome(cache::open(&settings.caches)),
         "join.issuers.jwks" | "join.issuers.token_file" => {
@@ -41,6 +46,10 @@ fn issuers(settings: &Settings, _: &Path) -> Result<(), String> {
     let issuers = &settings.access.issuers;
     // The addresses were checked when the issuers were adopted.
     outcome(Issuers::with_local(oidc_issuers(issuers), &token_files(issuers), |_| true))
+}
+
+fn directories(settings: &Settings, _: &Path) -> Result<(), String> {
+    settings.access.ldap.iter().try_for_each(|config| outcome(Directory::open(config)))
 }
 
 fn sinks(settings: &Settings, _: &Path) -> Result<(), String> {

@@ -1,0 +1,67 @@
+//! The filters of the searches. Every text of a user or of the directory is escaped here. Pure.
+
+use ldap3::ldap_escape;
+
+use super::entry::{Entry, hex};
+use super::{Config, Kind};
+
+/// Matches the users who log in with this name, whatever the configured filter says of them.
+pub(super) fn user(config: &Config, name: &str) -> String {
+    let named = equals(config.name_attribute(), name);
+    match config.kind {
+        Kind::Openldap => named,
+        Kind::ActiveDirectory => {
+            let by_address =
+                name.contains('@').then(|| equals("userPrincipalName", name)).unwrap_or_default();
+            format!("(&(objectCategory=person)(objectClass=user)(|{named}{by_address}))")
+        }
+    }
+}
+
+/// Matches the groups that a user is in directly. `memberOf` is not used: OpenLDAP has it only with an overlay, and
+/// Active Directory leaves the primary group out of it.
+pub(super) fn groups_of_user(kind: Kind, user: &Entry) -> String {
+    let mut any = has_member(kind, &user.dn);
+    match kind {
+        Kind::Openldap => {
+            any.extend(user.name("uid").map(|uid| equals("memberUid", uid)));
+            any.extend(user.number("gidNumber").map(|number| equals("gidNumber", &number.to_string())));
+        }
+        Kind::ActiveDirectory => any.extend(primary_group(user)),
+    }
+    groups(kind, &any)
+}
+
+/// Matches the groups that any of these groups is in directly.
+pub(super) fn groups_of_groups(kind: Kind, dns: &[String]) -> String {
+    groups(kind, &dns.iter().map(|dn| has_member(kind, dn)).collect::<String>())
+}
+
+/// Users may be able to give their own entry a `member`, which must not make it a group.
+fn groups(kind: Kind, any: &str) -> String {
+    let class = match kind {
+        Kind::Openldap => {
+            "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup))"
+        }
+        Kind::ActiveDirectory => "(objectClass=group)",
+    };
+    format!("(&{class}(|{any}))")
+}
+
+fn has_member(kind: Kind, dn: &str) -> String {
+    match kind {
+        Kind::Openldap => equals("member", dn) + &equals("uniqueMember", dn),
+        Kind::ActiveDirectory => equals("member", dn),
+    }
+}
+
+/// The group's SID differs from the user's only in its last four bytes.
+fn primary_group(user: &Entry) -> Option<String> {
+    let (domain, _) = user.bytes("objectSid")?.split_last_chunk::<4>()?;
+    let group = u32::try_from(user.number("primaryGroupID")?).ok()?;
+    Some(format!("(objectSid={}{})", hex(domain, "\\"), hex(&group.to_le_bytes(), "\\")))
+}
+
+fn equals(attribute: &str, value: &str) -> String {
+    format!("({attribute}={})", ldap_escape(value))
+}

@@ -1,0 +1,117 @@
+//! The searches that find a person and their groups.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::SystemTime;
+
+use ldap3::Scope;
+
+use super::connection::{Connection, Search};
+use super::entry::{Entry, is_name};
+use super::{Config, Failure, Person, Step, Verdict, filters};
+
+/// Of one user, as in a token.
+const GROUPS_MAX: usize = 2_048;
+
+/// In one filter. Servers limit the size of a request.
+const DNS_MAX: usize = 100;
+
+/// Asks for no attribute (RFC 4511, section 4.5.1.8).
+const NO_ATTRIBUTES: &[&str] = &["1.1"];
+
+pub(super) async fn person(
+    connection: &mut Connection,
+    config: &Config,
+    name: &str,
+) -> Result<Person, Failure> {
+    let entry = user(connection, config, name).await?;
+    let dn = entry.dn.clone();
+    let needed = config.kind.needed_attributes().iter().copied().chain([config.name_attribute()]);
+    if let Some(missing) = needed.into_iter().find(|attribute| entry.bytes(attribute).is_none()) {
+        let reason = format!("{dn} shows no {missing}: check `kind`, and let the service account read it");
+        return Err(Step::Entry.fails(Verdict::Unavailable, reason));
+    }
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed();
+    if let Some(state) = entry.why_disabled(now) {
+        return Err(Step::Entry.fails(Verdict::Refused, format_args!("{dn} {state}")));
+    }
+    let name = entry.name(config.name_attribute()).map(str::to_lowercase).filter(|name| is_name(name));
+    let unusable = || Step::Entry.fails(Verdict::Refused, format_args!("no user can have the name of {dn}"));
+    Ok(Person {
+        server: connection.server(),
+        name: name.ok_or_else(unusable)?,
+        id: entry.id(config.kind),
+        groups: groups(connection, config, &entry).await?,
+        password: entry.password_state(),
+        dn,
+    })
+}
+
+pub(super) async fn check_bases(connection: &mut Connection, config: &Config) -> Result<(), Failure> {
+    for base in [config.base.as_str(), config.group_base()] {
+        let filter = "(objectClass=*)";
+        let search = Search { base, scope: Scope::Base, filter, attributes: NO_ATTRIBUTES, entries_max: 1 };
+        connection.search(Step::Search, search).await?;
+    }
+    Ok(())
+}
+
+async fn user(connection: &mut Connection, config: &Config, name: &str) -> Result<Entry, Failure> {
+    let base = &config.base;
+    let named = filters::user(config, name);
+    let admitted = format!("(&{named}{})", config.filter.as_deref().unwrap_or_default());
+    let attributes = [config.kind.user_attributes(), &[config.name_attribute()]].concat();
+    let search =
+        |filter, attributes| Search { base, scope: Scope::Subtree, filter, attributes, entries_max: 1 };
+    let mut found = connection.search(Step::Search, search(&admitted, &attributes)).await?.into_iter();
+    match (found.next(), found.next()) {
+        (Some(entry), None) => return Ok(entry),
+        (Some(one), Some(other)) => {
+            let reason =
+                format!("both {} and {} have this name: narrow `base` or `filter`", one.dn, other.dn);
+            return Err(Step::Search.fails(Verdict::Refused, reason));
+        }
+        (None, _) => {}
+    }
+    if config.filter.is_some()
+        && let Some(excluded) = connection.search(Step::Search, search(&named, NO_ATTRIBUTES)).await?.pop()
+    {
+        return Err(
+            Step::Filter.fails(Verdict::Unknown, format_args!("{} does not match `filter`", excluded.dn))
+        );
+    }
+    // The name stays out of it, since it may be a password in the wrong field.
+    let reason = format!("no user below {base} has this name as {}", config.name_attribute());
+    Err(Step::Search.fails(Verdict::Unknown, reason))
+}
+
+/// One search for each level of nesting. Active Directory's own rule for that reads every group of the domain.
+async fn groups(connection: &mut Connection, config: &Config, user: &Entry) -> Result<Vec<String>, Failure> {
+    let kind = config.kind;
+    let mut names = BTreeSet::new();
+    let mut seen = HashSet::new();
+    let mut pending = Vec::new();
+    let mut filter = filters::groups_of_user(kind, user);
+    loop {
+        let search = Search {
+            base: config.group_base(),
+            scope: Scope::Subtree,
+            filter: &filter,
+            attributes: &[kind.group_attribute()],
+            entries_max: GROUPS_MAX,
+        };
+        for group in connection.search(Step::Groups, search).await? {
+            names.extend(group.group_name(kind));
+            if seen.insert(group.dn.clone()) {
+                pending.push(group.dn);
+            }
+        }
+        if seen.len() > GROUPS_MAX {
+            let reason = format!("{} is in more than {GROUPS_MAX} groups: narrow `group_base`", user.dn);
+            return Err(Step::Groups.fails(Verdict::Refused, reason));
+        } else if pending.is_empty() {
+            return Ok(names.into_iter().collect());
+        }
+        let next = pending.split_off(pending.len().saturating_sub(DNS_MAX));
+        filter = filters::groups_of_groups(kind, &next);
+    }
+}
