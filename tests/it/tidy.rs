@@ -70,7 +70,19 @@ const EDGES: &[(&str, &[&str])] = &[
     ("gossamer-server-api", &["cluster", "guards", "keep", "oci", "policy", "registry"]),
     (
         "gossamer-server-access",
-        &["access", "disk", "events", "identity", "node", "oci", "policy", "registry", "server-base", "wire"],
+        &[
+            "access",
+            "disk",
+            "egress",
+            "events",
+            "identity",
+            "node",
+            "oci",
+            "policy",
+            "registry",
+            "server-base",
+            "wire",
+        ],
     ),
     (
         "gossamer-server-resources",

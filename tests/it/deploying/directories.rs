@@ -79,7 +79,7 @@ fn clients_get_the_role_of_a_nested_group_and_lose_it(site: &Site, [leave, join,
     site.sh("mkdir package; echo a >package/a; tar -cf app.tar package; podman import -q app.tar app
         echo Secret-of-ann-1 | podman login --tls-verify=false -u ann --password-stdin 127.0.0.1:5000
         push shop/app:1");
-    site.refuses("push other/app:1", "denied");
+    site.refuses("push other/app:1", "403");
 
     let url = "http://127.0.0.1:5000/artifacts/npm/shop/";
     site.write("package/package.json", r#"{"name": "ui", "version": "1.0.0"}"#);
@@ -108,25 +108,24 @@ fn clients_get_the_role_of_a_nested_group_and_lose_it(site: &Site, [leave, join,
 
     site.sh(&format!("{tags}; {leave}"));
     site.eventually(&format!("! {tags}"));
-    site.refuses("push shop/app:2", "denied");
+    site.refuses("push shop/app:2", "403");
     site.sh(join);
     site.eventually(tags);
 
     site.sh(disable);
     site.eventually(&format!("! {tags}"));
     site.refuses("ann whoami", "must log in again");
-    site.refuses("push shop/app:2", "credentials are not valid");
+    site.refuses("push shop/app:2", "unauthorized");
     site.refuses(&view, "401");
     site.refuses_with_all("gossamer user lookup ann", &["step `entry`", "is disabled"]);
     browser.script("location.reload()");
     browser.find("h1", "Log in");
 }
 
-/// Repeats a wrong password until the core has looked at the entry more often than the directory allows failures.
-fn an_old_password_locks_nobody_out(site: &Site) {
+/// Repeats a wrong password until the script `has_repeated` succeeds. The directory allows three failures.
+fn an_old_password_locks_nobody_out(site: &Site, has_repeated: &str) {
     site.eventually(&format!(
-        "for request in $(seq 10); do curl -s -o /dev/null -u ann:An-old-secret-1 {API}/session & done; wait
-        [ $(grep 'not sent again' host.log | cut -c1-19 | uniq | wc -l) -ge 12 ]"
+        "curl -s --parallel -o 'refusal-#1' -u ann:An-old-secret-1 '{API}/session?request=[1-10]'; {has_repeated}"
     ));
     assert_eq!(session(site, "ann:An-old-secret-1").0, 401);
     assert_eq!(session(site, ANN).0, 200);

@@ -14,7 +14,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures::future::join_all;
 use gossamer_egress::Trust;
 use rustls::ClientConfig;
 use tokio::sync::Semaphore;
@@ -26,7 +25,7 @@ pub use config::{Config, Kind};
 pub use entry::is_name;
 pub use rejected::Rejected;
 
-use self::connection::Connection;
+use self::connection::{Connection, Unbound};
 use self::entry::PasswordState;
 use crate::Watched;
 use crate::oidc::InvalidIssuer;
@@ -42,6 +41,9 @@ const OUTAGE_KEPT: Duration = Duration::from_secs(2);
 
 /// People who are looked up at the same time. Each takes a connection.
 const LOOKUPS_MAX: usize = 16;
+
+const WITHHELD: &str = "this password was not accepted before, so it is not sent again, which could lock the account. \
+    If it is right after all, send the core SIGHUP";
 
 #[derive(Debug)]
 pub struct Directory {
@@ -161,16 +163,21 @@ impl Directory {
     /// Why servers cannot be used, one sentence for each.
     pub async fn probe(self: &Arc<Self>) -> Vec<String> {
         let deadline = Instant::now() + PATIENCE;
-        let probe = |url: &Url| {
-            let (directory, url) = (Arc::clone(self), url.clone());
-            tokio::spawn(async move {
+        let mut probes = JoinSet::new();
+        for url in self.config.urls.clone() {
+            let directory = Arc::clone(self);
+            probes.spawn(async move {
                 let mut connection = directory.connect(&url, deadline).await?;
                 search::check_bases(&mut connection, &directory.config).await
-            })
-        };
-        let probed = join_all(self.config.urls.iter().map(probe)).await;
-        let outcomes = probed.into_iter().map(|ended| ended.unwrap_or_else(|_| Err(malformed())));
-        outcomes.filter_map(Result::err).map(|failure| failure.reason).collect()
+            });
+        }
+        let mut reasons = Vec::new();
+        while let Some(ended) = probes.join_next().await {
+            let outcome = ended.unwrap_or_else(|_| Err(malformed()));
+            reasons.extend(outcome.err().map(|failure| failure.reason));
+        }
+        reasons.sort();
+        reasons
     }
 
     async fn look_up(
@@ -185,16 +192,18 @@ impl Directory {
         let (mut connection, person) = self.ask_servers(name, deadline).await?;
         let Some((password, rejected)) = password else { return Ok(person) };
         let now = Instant::now().into_std();
-        if !rejected.may_send(&person, password, now) {
-            let reason = "the directory has rejected this password before, so it was not sent again";
-            return Err(Step::Password.fails(Verdict::Refused, reason));
-        }
+        rejected.check(&person, password, now).map_err(|verdict| Step::Password.fails(verdict, WITHHELD))?;
         match connection.bind_user(&person.dn, password, Instant::now() + PATIENCE).await {
-            Err(failure) if failure.verdict == Verdict::Refused => {
-                rejected.note(&person, password, now);
+            Ok(()) => {
+                rejected.forget(&person, password);
+                Ok(person)
+            }
+            Err(Unbound { failure, may_count }) => {
+                if may_count {
+                    rejected.note(&person, password, failure.verdict, now);
+                }
                 Err(failure)
             }
-            bound => bound.map(|()| person),
         }
     }
 
@@ -207,6 +216,7 @@ impl Directory {
         if let Some(outage) = self.recent_outage() {
             return Err(outage);
         }
+        let began = Instant::now();
         let servers = self.config.urls.iter().cloned().enumerate();
         let first = self.preferred.load(Ordering::Relaxed);
         let mut waiting = servers.cycle().skip(first).take(self.config.urls.len());
@@ -222,7 +232,7 @@ impl Directory {
                 () = sleep(HEAD_START) => continue,
             };
             match ended {
-                None => return Err(self.note_outage(&failures, deadline)),
+                None => return Err(self.note_outage(&failures, began)),
                 Some(Err(_)) => failures.push(malformed()),
                 Some(Ok((_, Err(failure)))) if failure.verdict == Verdict::Unavailable => {
                     failures.push(failure)
@@ -257,12 +267,13 @@ impl Directory {
         outage.as_ref().filter(|(at, _)| at.elapsed() < OUTAGE_KEPT).map(|(_, failure)| failure.clone())
     }
 
-    fn note_outage(&self, failures: &[Failure], deadline: Instant) -> Failure {
+    fn note_outage(&self, failures: &[Failure], began: Instant) -> Failure {
         let step = failures.iter().map(|failure| failure.step).max().unwrap_or(Step::Connect);
         let reasons: Vec<_> = failures.iter().map(|failure| failure.reason.as_str()).collect();
         let outage = step.fails(Verdict::Unavailable, reasons.join("; "));
-        // A later step may fail for one user alone, and a quick failure costs others no time.
-        if step <= Step::ServiceAccount && Instant::now() >= deadline {
+        // A later step may fail for one user alone. A quick failure costs others no time, and may only mean that this
+        // login has spent its own time waiting for a place.
+        if step <= Step::ServiceAccount && began.elapsed() >= PATIENCE / 2 {
             *self.outage.lock().unwrap_or_else(PoisonError::into_inner) =
                 Some((Instant::now(), outage.clone()));
         }

@@ -48,7 +48,6 @@ mod tokens;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
-use gossamer_access::ldap::Rejected;
 use gossamer_access::oidc::InvalidIssuer;
 use gossamer_access::{KnownUser, WatchError, Watched};
 use gossamer_identity::Identity;
@@ -168,9 +167,7 @@ pub struct Access {
     large_users: LargeUsers,
     parts: parts::PartFinder,
     store: Store,
-    throttle: Throttle,
-    /// It outlasts a reload.
-    rejected: Arc<Rejected>,
+    throttle: Arc<Throttle>,
     uses: access_tokens::Uses,
     creating_token: tokio::sync::Mutex<()>,
     /// Changes with `tls.client_authorities`.
@@ -220,8 +217,7 @@ impl Access {
             large_users: LargeUsers::default(),
             parts: parts::PartFinder::default(),
             store: Store::default(),
-            throttle: Throttle::default(),
-            rejected: Arc::default(),
+            throttle: Arc::default(),
             uses: access_tokens::Uses::default(),
             creating_token: tokio::sync::Mutex::default(),
             client_authorities: None,

@@ -15,6 +15,7 @@ use super::{
 const ANN_DN: &str = "uid=ann,ou=people,dc=example,dc=org";
 const BOB: &str = "bob:Secret-of-bob-1";
 const AS_ROOT: &str = "-xH ldap://127.0.0.1 -D cn=root,dc=example,dc=org -w root-secret";
+const FOUND_FIVE_TIMES: &str = "[ $(grep -cF 'filter=\"(&(uid=ann))' slapd.log) -ge 5 ]";
 
 fn slapd(site: &Site, setting: &str) -> Process {
     let slapd = site.start(HOST, "slapd.log", &format!("exec ./slapd '{setting}'"));
@@ -91,18 +92,37 @@ fn many_requests_cost_one_bind_and_an_old_password_one_failure() {
     let pull =
         format!("curl -sS --fail --parallel -u {BOB} -o 'layer-#1' '127.0.0.1:5000/v2/?layer=[1-100]'");
     site.sh(&format!("{pull}; {pull}"));
-    assert_eq!(site.read("slapd.log").matches(" ACCEPT ").count() - binds_of_root(&site), 1);
+    assert_eq!(
+        site.read("slapd.log").matches(" ACCEPT ").count() - binds(&site, "cn=root,dc=example,dc=org"),
+        1
+    );
 
-    an_old_password_locks_nobody_out(&site);
+    an_old_password_locks_nobody_out(&site, FOUND_FIVE_TIMES);
     assert_eq!(binds(&site, ANN_DN), 2);
     // Once it is her password, it works.
     site.sh(&format!("ldappasswd {AS_ROOT} -s An-old-secret-1 {ANN_DN}"));
     site.eventually(&format!("curl -sS --fail -u ann:An-old-secret-1 {API}/session"));
 }
 
-/// With the test's attempts before the server was ready left out, since those were not accepted.
-fn binds_of_root(site: &Site) -> usize {
-    binds(site, "cn=root,dc=example,dc=org")
+#[test]
+fn an_old_password_locks_nobody_out_of_a_directory_that_hides_its_failures() {
+    let Some(site) = directory_site(&["slapd", "ldapwhoami"]) else { return };
+    site.sh("sed -i 's/attrs=userPassword/&,pwdFailureTime/' slapd");
+    let _slapd = slapd(&site, "");
+    let _core = registry(&site, &sample("openldap"));
+    an_old_password_locks_nobody_out(&site, FOUND_FIVE_TIMES);
+}
+
+#[test]
+fn guesses_are_slowed_down_in_every_spelling_of_the_name() {
+    let Some((_core, _slapd, site)) = start(&[], "") else { return };
+    for name in ["guest", "Guest", "gUest", "guEst", "gueSt", "guesT"] {
+        assert_eq!(session(&site, &format!("{name}:{name}")).0, 401);
+    }
+    site.sh(&format!(
+        "for guess in $(seq 100); do curl -s -u GUEST:$guess {API}/session & done | grep 'too many wrong'"
+    ));
+    assert_eq!(session(&site, BOB).0, 200);
 }
 
 #[test]
@@ -124,6 +144,7 @@ fn local_names_empty_passwords_and_tokens_never_reach_the_directory() {
         "admin:an-earlier-token".to_owned(),
         format!("ann:{}", &token[..30]),
         format!("{token}:x"),
+        format!("{}:x", site.read("admin.token").trim()),
         format!("ann:{begun}"),
         format!("ann:{} ", site.read("admin.token").trim()),
     ];
@@ -136,7 +157,9 @@ fn local_names_empty_passwords_and_tokens_never_reach_the_directory() {
         assert_eq!(session(&site, &format!("{name}:Secret-of-ann-1")).0, 401, "{name}");
     }
     assert_eq!(binds(&site, ANN_DN), 0);
-    assert!(!site.read("host.log").contains("Secret-of"));
+    site.write("host.log", "");
+    assert_eq!(session(&site, "Secret-of-ann-1:ann").0, 401);
+    assert!(!site.read("host.log").to_lowercase().contains("secret-of"));
 }
 
 #[test]
@@ -156,6 +179,24 @@ fn a_newcomer_with_a_leavers_name_inherits_nothing() {
     site.sh("gossamer user delete ldap/company/ann");
     assert_eq!(session(&site, "ann:newcomer").1["roles"], json!({ "shop": "developer" }));
     site.refuses("GOSSAMER_TOKEN_FILE=token gossamer whoami", "not valid");
+
+    site.sh("gossamer team add shop ldap/company/ann --role owner");
+    site.sh(&format!("ldapdelete {AS_ROOT} {ANN_DN}; {}", change(ANN_DN, &entry)));
+    site.eventually(&format!("curl -s -u ann:newcomer {API}/session | grep 'gossamer user rebind'"));
+    site.sh("gossamer user rebind 'ldap/company/*'");
+    assert_eq!(session(&site, "ann:newcomer").1["roles"], json!({ "shop": "owner" }));
+}
+
+#[test]
+fn a_mistake_that_hides_a_user_stops_their_token_only_while_it_lasts() {
+    let Some((core, _slapd, site)) = start(&[], "recheck_seconds = 1") else { return };
+    site.sh("echo Secret-of-ann-1 | ann login 127.0.0.1:5000 --user ann --password-file -
+        ann access-token create laptop --repositories a >token");
+    let settings = sample("openldap") + "recheck_seconds = 1\n";
+    reload(&site, &core, &format!("{settings}filter = '(employeeType=stuff)'"));
+    site.eventually("! GOSSAMER_TOKEN_FILE=token gossamer whoami");
+    reload(&site, &core, &settings);
+    site.eventually("GOSSAMER_TOKEN_FILE=token gossamer whoami");
 }
 
 #[test]

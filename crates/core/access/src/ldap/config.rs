@@ -31,8 +31,8 @@ pub struct Config {
     pub group_base: Option<String>,
     /// Only the users who match this LDAP filter may log in. Example: `"(employeeType=staff)"`.
     pub filter: Option<String>,
-    /// The attribute with a user's name. Without this key, it is `uid`, or in Active Directory `sAMAccountName`.
-    /// Example: `"mail"`.
+    /// The attribute with a user's name, which users must not be able to change. Without this key, it is `uid`, or in
+    /// Active Directory `sAMAccountName`. Example: `"cn"`.
     pub name_attribute: Option<String>,
     /// The service account with which the core searches. Without this key, it searches anonymously. Example:
     /// `"cn=gossamer,dc=example,dc=org"`.

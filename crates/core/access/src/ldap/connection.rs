@@ -20,9 +20,18 @@ const PAGE_ENTRIES: i32 = 500;
 
 const UNBIND_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The results with which servers refuse one user: constraintViolation, inappropriateAuthentication,
-/// invalidCredentials, insufficientAccessRights and unwillingToPerform.
-const USER_REFUSALS: [u32; 5] = [19, 48, 49, 50, 53];
+const INVALID_CREDENTIALS: u32 = 49;
+
+/// The other results with which servers refuse one user: constraintViolation, inappropriateAuthentication,
+/// insufficientAccessRights and unwillingToPerform.
+const USER_REFUSALS: [u32; 4] = [19, 48, 50, 53];
+
+/// Why a user's bind has failed.
+pub(super) struct Unbound {
+    pub(super) failure: Failure,
+    /// Whether the directory may have counted it towards locking the account.
+    pub(super) may_count: bool,
+}
 
 pub(super) struct Connection {
     ldap: Ldap,
@@ -52,7 +61,7 @@ impl Connection {
         let opened = within(deadline, LdapConnAsync::from_url_with_settings(settings, url)).await;
         let (driver, ldap) =
             opened.map_err(|cause| unavailable(Step::Connect, url, "cannot connect", cause))?;
-        // It ends when `ldap` is dropped.
+        #[expect(clippy::disallowed_methods, reason = "it ends when `ldap` is dropped")]
         tokio::spawn(driver.drive());
         Ok(Self { ldap, url: url.clone(), deadline })
     }
@@ -74,18 +83,22 @@ impl Connection {
         dn: &str,
         password: &str,
         deadline: Instant,
-    ) -> Result<(), Failure> {
-        let cause = match within(deadline, self.ldap.simple_bind(dn, password)).await {
-            Ok(result) if result.rc == 0 => return Ok(()),
-            Ok(result) if USER_REFUSALS.contains(&result.rc) => {
-                let reason =
-                    format!("the directory rejects the password: {}", described(&result, &[password]));
-                return Err(Step::Password.fails(Verdict::Refused, reason));
-            }
-            Ok(result) => described(&result, &[password]),
-            Err(cause) => cause,
+    ) -> Result<(), Unbound> {
+        let answer = within(deadline, self.ldap.simple_bind(dn, password)).await;
+        let failed = |cause| unavailable(Step::Password, &self.url, "cannot check the password", cause);
+        let result = answer.map_err(|cause| Unbound { failure: failed(cause), may_count: true })?;
+        if result.rc == 0 {
+            return Ok(());
+        }
+        let cause = described(&result, &[password]);
+        let may_count = result.rc == INVALID_CREDENTIALS;
+        let failure = if may_count || USER_REFUSALS.contains(&result.rc) {
+            Step::Password
+                .fails(Verdict::Refused, format_args!("the directory rejects the password: {cause}"))
+        } else {
+            failed(cause)
         };
-        Err(unavailable(Step::Password, &self.url, "cannot check the password", cause))
+        Err(Unbound { failure, may_count })
     }
 
     pub(super) async fn search(&mut self, step: Step, search: Search<'_>) -> Result<Vec<Entry>, Failure> {

@@ -12,7 +12,7 @@ pub(super) fn user(config: &Config, name: &str) -> String {
         Kind::Openldap => named,
         Kind::ActiveDirectory => {
             let by_address =
-                name.contains('@').then(|| equals("userPrincipalName", name)).unwrap_or_default();
+                if name.contains('@') { equals("userPrincipalName", name) } else { String::new() };
             format!("(&(objectCategory=person)(objectClass=user)(|{named}{by_address}))")
         }
     }

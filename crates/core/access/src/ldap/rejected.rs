@@ -4,20 +4,20 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::Person;
 use super::entry::PasswordState;
+use super::{Person, Verdict};
 use crate::logins::result_cache::{Key, Keys};
 
 /// The entry may hide its failures from the service account. Directories usually forget them in half an hour.
 const UNCOUNTED_FOR: Duration = Duration::from_secs(60 * 60);
 
-/// OpenLDAP shows a lock that has run out until the next bind.
-const LOCKED_FOR: Duration = Duration::from_secs(10 * 60);
+/// For a password that may well be right: the account was locked, or the server did not answer.
+const DOUBTFUL_FOR: Duration = Duration::from_secs(10 * 60);
 
 /// At about 200 bytes each.
 const PASSWORDS_MAX: usize = 32_768;
 
-/// The passwords that directories have rejected, as hashes with a secret of this process.
+/// The passwords that directories have not accepted, as hashes with a secret of this process.
 #[derive(Debug, Default)]
 pub struct Rejected {
     keys: Keys,
@@ -26,9 +26,13 @@ pub struct Rejected {
 
 #[derive(Debug)]
 struct Rejection {
-    /// Before the password was sent.
+    /// Before the password was last sent.
     state: PasswordState,
+    /// Of that time.
+    verdict: Verdict,
     sent: Instant,
+    /// How often it was sent before that. Each time doubles the pause.
+    repeats: u32,
     /// When a client last came with it.
     tried: Instant,
 }
@@ -36,43 +40,57 @@ struct Rejection {
 impl Rejection {
     fn may_send_again(&self, state: &PasswordState, now: Instant) -> bool {
         let age = now.saturating_duration_since(self.sent);
+        let has_waited = |pause: Duration| age >= pause.saturating_mul(2_u32.saturating_pow(self.repeats));
         if state.changed != self.state.changed {
-            return true;
+            true
+        } else if self.verdict == Verdict::Unavailable {
+            !state.has_failures || has_waited(DOUBTFUL_FOR)
         } else if self.state.is_locked {
-            // A locked account rejects the right password too.
-            return !state.is_locked || age >= LOCKED_FOR;
+            // OpenLDAP shows a lock that has run out until the next bind.
+            !state.is_locked || has_waited(DOUBTFUL_FOR)
+        } else {
+            // The change may be a new password, or the hidden count of this very failure.
+            let may_be_new = self.repeats == 0 && state.modified != self.state.modified;
+            // It then becomes the first failure, and never a further one.
+            !state.has_failures && (may_be_new || has_waited(UNCOUNTED_FOR))
         }
-        // It then becomes the first failure, and never a further one.
-        !state.has_failures && (state.modified != self.state.modified || age >= UNCOUNTED_FOR)
     }
 }
 
 impl Rejected {
-    pub(super) fn may_send(&self, person: &Person, password: &str, now: Instant) -> bool {
-        let key = self.keys.of([&person.id, password]);
+    /// Fails with the earlier verdict if the password must not be sent.
+    pub(super) fn check(&self, person: &Person, password: &str, now: Instant) -> Result<(), Verdict> {
         let mut all = self.lock();
-        let Some(rejection) = all.get_mut(&key) else { return true };
+        let Some(rejection) = all.get_mut(&self.key(&person.id, password)) else { return Ok(()) };
         rejection.tried = now;
-        let may_send = rejection.may_send_again(&person.password, now);
-        if may_send {
-            all.remove(&key);
-        }
-        may_send
+        if rejection.may_send_again(&person.password, now) { Ok(()) } else { Err(rejection.verdict) }
     }
 
-    pub(super) fn note(&self, person: &Person, password: &str, now: Instant) {
+    /// `verdict` is `Unavailable` if the server did not answer. It may have counted a failure all the same.
+    pub(super) fn note(&self, person: &Person, password: &str, verdict: Verdict, now: Instant) {
+        let key = self.key(&person.id, password);
         let mut all = self.lock();
+        let is_repeated =
+            |it: &Rejection| it.verdict == verdict && it.state.changed == person.password.changed;
+        let repeats =
+            all.remove(&key).filter(is_repeated).map_or(0, |earlier| earlier.repeats.saturating_add(1));
         if all.len() >= PASSWORDS_MAX {
             // Guesses come once, and a job comes again.
             let mut times: Vec<_> = all.values().map(|rejection| rejection.tried).collect();
             let median = *times.select_nth_unstable(PASSWORDS_MAX / 2).1;
             all.retain(|_, rejection| rejection.tried > median);
         }
-        let rejection = Rejection { state: person.password.clone(), sent: now, tried: now };
-        all.insert(self.keys.of([&person.id, password]), rejection);
+        all.insert(
+            key,
+            Rejection { state: person.password.clone(), verdict, sent: now, repeats, tried: now },
+        );
     }
 
-    /// Stands for a name and a password in the caller's own tables.
+    pub(super) fn forget(&self, person: &Person, password: &str) {
+        self.lock().remove(&self.key(&person.id, password));
+    }
+
+    /// Stands for a name and a password, also in the caller's own tables.
     pub fn key(&self, name: &str, password: &str) -> [u8; 32] {
         self.keys.of([name, password])
     }

@@ -50,7 +50,10 @@ pub(super) async fn check_bases(connection: &mut Connection, config: &Config) ->
     for base in [config.base.as_str(), config.group_base()] {
         let filter = "(objectClass=*)";
         let search = Search { base, scope: Scope::Base, filter, attributes: NO_ATTRIBUTES, entries_max: 1 };
-        connection.search(Step::Search, search).await?;
+        if connection.search(Step::Search, search).await?.is_empty() {
+            let reason = format!("{}: the service account may not read {base}", connection.server());
+            return Err(Step::Search.fails(Verdict::Unavailable, reason));
+        }
     }
     Ok(())
 }

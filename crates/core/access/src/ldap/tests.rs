@@ -1,7 +1,5 @@
 //! Tests of the pure parts. `tests/it/deploying/directories` has those with real servers.
 
-use std::time::Instant;
-
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -136,7 +134,7 @@ fn only_what_an_administrator_sets_disables_a_user() {
 fn a_repeated_old_password_is_never_the_second_failure_in_a_row() {
     for seed in 0..200 {
         let mut random = StdRng::seed_from_u64(seed);
-        let (rejected, mut now) = (Rejected::default(), Instant::now());
+        let (rejected, mut now) = (Rejected::default(), Instant::now().into_std());
         let (mut failures, mut version, mut sent) = (0, 0, 0);
         for _ in 0..100 {
             now += Duration::from_secs(random.random_range(0..8_000));
@@ -148,9 +146,9 @@ fn a_repeated_old_password_is_never_the_second_failure_in_a_row() {
             let modified = Some(version.to_string());
             let ann =
                 person(PasswordState { modified, has_failures: failures > 0, ..PasswordState::default() });
-            assert!(rejected.may_send(&ann, "right", now));
-            if rejected.may_send(&ann, "old", now) {
-                rejected.note(&ann, "old", now);
+            assert!(rejected.check(&ann, "right", now).is_ok());
+            if rejected.check(&ann, "old", now).is_ok() {
+                rejected.note(&ann, "old", Verdict::Refused, now);
                 (failures, version, sent) = (failures + 1, version + 1, sent + 1);
             }
             assert!(failures <= 1 && sent > 0, "seed {seed}");
@@ -177,9 +175,36 @@ fn a_rejected_password_is_sent_again_once_it_may_be_right() {
         (&locked, &locked, 10, true),
         (&locked, &state("1", "1", true, false), 0, true),
     ] {
-        let (rejected, now) = (Rejected::default(), Instant::now());
-        rejected.note(&person(before.clone()), "a", now);
+        let (rejected, now) = (Rejected::default(), Instant::now().into_std());
+        rejected.note(&person(before.clone()), "a", Verdict::Refused, now);
         let later = now + Duration::from_secs(minutes * 60);
-        assert_eq!(rejected.may_send(&person(after.clone()), "a", later), may_send, "{before:?} {after:?}");
+        assert_eq!(
+            rejected.check(&person(after.clone()), "a", later).is_ok(),
+            may_send,
+            "{before:?} {after:?}"
+        );
+    }
+}
+
+#[test]
+fn a_password_is_sent_rarely_if_failures_are_hidden_or_answers_are_lost() {
+    let hidden = |sent: u32| PasswordState { modified: Some(sent.to_string()), ..PasswordState::default() };
+    let counted = |sent| PasswordState { has_failures: sent > 0, ..PasswordState::default() };
+    let locked = |_| PasswordState { has_failures: true, is_locked: true, ..PasswordState::default() };
+    let cases: [(&dyn Fn(u32) -> PasswordState, _, _); 3] =
+        [(&hidden, Verdict::Refused, 2), (&counted, Verdict::Unavailable, 3), (&locked, Verdict::Refused, 3)];
+    for (state, verdict, in_an_hour) in cases {
+        let (rejected, start, mut sent) = (Rejected::default(), Instant::now().into_std(), 0);
+        for second in 0..3_600 {
+            let (ann, now) = (person(state(sent)), start + Duration::from_secs(second));
+            match rejected.check(&ann, "old", now) {
+                Ok(()) => {
+                    rejected.note(&ann, "old", verdict, now);
+                    sent += 1;
+                }
+                Err(told) => assert_eq!(told, verdict),
+            }
+        }
+        assert_eq!(sent, in_an_hour);
     }
 }

@@ -70,8 +70,7 @@ impl Access {
             return self.by_issuer(&parse(password)?).await;
         }
         if let Some(login) = self.by_directory(&rules, Attempt::new(name, password, client)).await {
-            let login = login.map_err(|refusal| refusal.of_account(loggable(&rules, name, password)))?;
-            return self.admit(login);
+            return self.admit(login?);
         }
         let known = self.check_password(name, password, client).await?;
         if rules.managed.is_temporary(&known.account) {

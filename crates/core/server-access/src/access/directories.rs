@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gossamer_access::jws::Unverified;
-use gossamer_access::ldap::{self, Directory, Failure, Person, Rejected, Verdict};
+use gossamer_access::ldap::{self, Directory, Failure, Person, Rejected, Step, Verdict};
 use gossamer_access::oidc::InvalidIssuer;
 use gossamer_access::password::PASSWORD_BYTES_MAX;
-use gossamer_egress::{Flight, Flights};
+use gossamer_egress::{Flights, Reporter};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
@@ -38,11 +38,12 @@ const WAITING_MAX: usize = 1_024;
 /// With which the administrator's token is usually sent.
 const ADMIN_USER: &str = "admin";
 
-/// The entries of `access.ldap`, and their recent answers. A reload forgets those, so that a new filter counts at once.
+/// The entries of `access.ldap`, and their recent answers. A reload forgets those, so that new settings count at once.
 #[derive(Debug)]
 pub(super) struct Directories {
     pub(super) all: Arc<[Arc<Directory>]>,
     answers: Flights<[u8; 32], Answer>,
+    rejected: Arc<Rejected>,
 }
 
 type Answer = Result<Arc<Confirmed>, Refused>;
@@ -85,7 +86,7 @@ impl Directories {
             taken.push(&config.name);
             all.push(Arc::new(Directory::open(config)?));
         }
-        Ok(Self { all: all.into(), answers: Flights::new(WAITING_MAX) })
+        Ok(Self { all: all.into(), answers: Flights::new(WAITING_MAX), rejected: Arc::default() })
     }
 
     pub(super) fn named(&self, name: &str) -> Option<&Arc<Directory>> {
@@ -113,20 +114,23 @@ async fn first_with_name<F: Future<Output = Result<Person, Failure>>>(
     furthest.map(Err)
 }
 
-impl From<Refused> for Refusal {
-    fn from(Refused { directory, failure }: Refused) -> Self {
-        match failure.verdict {
+impl Refused {
+    fn into_refusal(self, name: &str) -> Refusal {
+        let Self { directory, failure } = self;
+        // Until an entry has it, the name may be a password in the wrong field.
+        let account = if failure.step > Step::Search { name } else { "***" };
+        let refusal = match failure.verdict {
             Verdict::Unknown | Verdict::Refused => {
-                Self::wrong("password", format_args!("{directory}: {failure}"))
+                Refusal::wrong("password", format_args!("{directory}: {failure}"))
             }
             // The cause names servers and entries, and the sender has not proved anything yet.
-            Verdict::Unavailable => Self::new(
-                RefusalKind::Unavailable,
-                "directory",
-                format_args!("cannot ask the directory {directory} now: try again, or use an access token"),
-            )
-            .caused_by(failure),
-        }
+            Verdict::Unavailable => {
+                let reason =
+                    format!("cannot ask the directory {directory} now: try again, or use an access token");
+                Refusal::new(RefusalKind::Unavailable, "directory", reason).caused_by(failure)
+            }
+        };
+        refusal.of_account(account)
     }
 }
 
@@ -139,11 +143,7 @@ impl Rules {
             let mut lines = self.logins.accounts().into_iter();
             lines.any(|line| is_namesake(line.name.as_str()) && self.find(line.name.as_str()).is_some())
         };
-        !ldap::is_name(name)
-            || has_token_prefix(name)
-            || [ADMIN_USER, TOKEN_USER].into_iter().any(is_namesake)
-            || stored
-            || in_file()
+        !ldap::is_name(name) || [ADMIN_USER, TOKEN_USER].into_iter().any(is_namesake) || stored || in_file()
     }
 }
 
@@ -154,24 +154,32 @@ impl Access {
         rules: &Rules,
         attempt: Attempt<'_>,
     ) -> Option<Result<Login, Refusal>> {
-        let Attempt { name, password, .. } = attempt;
-        if rules.directories.all.is_empty() || rules.find(name).is_some() || !self.is_password(password) {
+        let Attempt { name: typed, password, .. } = attempt;
+        let is_password = !password.is_empty() && password.len() <= PASSWORD_BYTES_MAX;
+        if rules.directories.all.is_empty()
+            || rules.find(typed).is_some()
+            || !is_password
+            || self.is_token(password)
+        {
             return None;
         }
-        let key = self.rejected.key(&name.to_lowercase(), password);
+        let name = typed.to_lowercase();
+        let attempt = Attempt { name: &name, ..attempt };
+        let key = rules.directories.rejected.key(&name, password);
         // It reads all names, which a pull should not do for each of its layers.
-        if rules.directories.answers.find(&key).is_none() && rules.is_local_name(name) {
+        if rules.directories.answers.find(&key).is_none()
+            && (rules.is_local_name(&name) || self.is_token(typed))
+        {
             return None;
         }
         Some(Box::pin(self.log_in_at_directory(rules, attempt, key)).await)
     }
 
-    /// False for every kind of token, also one that is mistyped or has expired.
-    fn is_password(&self, text: &str) -> bool {
-        let is_token = has_token_prefix(text)
+    /// Also true for a token that is mistyped or has expired, where its form shows that.
+    fn is_token(&self, text: &str) -> bool {
+        has_token_prefix(text)
             || Unverified::parse(text.trim()).is_ok()
-            || self.administrators.accept(text.trim());
-        !text.is_empty() && text.len() <= PASSWORD_BYTES_MAX && !is_token
+            || self.administrators.accept(text.trim())
     }
 
     async fn log_in_at_directory(
@@ -186,7 +194,10 @@ impl Access {
             return Ok(login);
         }
         // Since the password was checked, a recheck or an administrator has ended the user's access.
-        rules.directories.answers.forget(&key);
+        let remembered = rules.directories.answers.find(&key).and_then(|flight| flight.peek()?.ok());
+        if remembered.is_some_and(|remembered| Arc::ptr_eq(&remembered, &confirmed)) {
+            rules.directories.answers.forget(&key);
+        }
         let confirmed = self.confirm(rules, attempt, key).await?;
         let login = self.login_of_confirmed(rules, &confirmed).await?;
         login.ok_or_else(|| {
@@ -194,51 +205,46 @@ impl Access {
         })
     }
 
-    /// Requests with the same credentials share one answer, and only the first of them counts as a guess.
+    /// Requests with the same credentials share one answer.
     async fn confirm(
         &self,
         rules: &Rules,
         attempt: Attempt<'_>,
         key: [u8; 32],
     ) -> Result<Arc<Confirmed>, Refusal> {
-        let mut is_first = false;
-        let mut flight = match rules.directories.answers.find(&key) {
-            Some(flight) => flight,
-            None => {
-                self.await_turn(&attempt).await?;
-                self.ask_directories(rules, attempt, key, &mut is_first)?
-            }
-        };
+        if let Some(Err(refused)) = rules.directories.answers.find(&key).and_then(|flight| flight.peek()) {
+            return Err(refused.into_refusal(attempt.name));
+        }
+        // Also for a password that is remembered as right, or it could be guessed as fast as requests are refused.
+        self.await_turn(&attempt).await?;
+        let flight =
+            rules.directories.answers.join(key, |reporter| self.ask_directories(rules, attempt, reporter));
+        let mut flight = flight.ok_or_else(|| busy("too many passwords are waiting to be checked"))?;
         let malformed =
             || Refusal::new(RefusalKind::Unavailable, "directory", "a directory's answer is malformed");
         let answer = flight.result().await.ok_or_else(malformed)?;
-        let is_outage = answer.as_ref().is_err_and(|refused| refused.failure.verdict == Verdict::Unavailable);
-        if is_first && !is_outage {
-            self.throttle.note(&attempt, answer.is_ok(), Instant::now().into_std());
-        }
-        Ok(answer?)
+        let confirmed = answer.map_err(|refused| refused.into_refusal(attempt.name))?;
+        self.throttle.note(&attempt, true, Instant::now().into_std());
+        Ok(confirmed)
     }
 
-    fn ask_directories(
-        &self,
-        rules: &Rules,
-        attempt: Attempt<'_>,
-        key: [u8; 32],
-        is_first: &mut bool,
-    ) -> Result<Flight<Answer>, Refusal> {
-        let flight = rules.directories.answers.join(key, |reporter| {
-            *is_first = true;
-            let directories = Arc::clone(&rules.directories.all);
-            let rejected = Arc::clone(&self.rejected);
-            let (name, password) = (attempt.name.to_owned(), attempt.password.to_owned());
-            tokio::spawn(async move {
-                if let Some(answer) = check(&directories, &name, &password, &rejected).await {
-                    let validity = validity(&answer);
-                    reporter.finish(answer, validity);
-                }
-            });
+    /// In a task, which counts a wrong password also if its sender does not wait for the answer.
+    fn ask_directories(&self, rules: &Rules, attempt: Attempt<'_>, reporter: Reporter<Answer>) {
+        let directories = Arc::clone(&rules.directories.all);
+        let rejected = Arc::clone(&rules.directories.rejected);
+        let throttle = Arc::clone(&self.throttle);
+        let (name, password, network) =
+            (attempt.name.to_owned(), attempt.password.to_owned(), attempt.network);
+        #[expect(clippy::disallowed_methods, reason = "it ends within seconds, and stores nothing")]
+        tokio::spawn(async move {
+            let Some(answer) = check(&directories, &name, &password, &rejected).await else { return };
+            if answer.as_ref().is_err_and(|refused| refused.failure.verdict != Verdict::Unavailable) {
+                let attempt = Attempt { name: &name, password: &password, network };
+                throttle.note_wrong_once(&attempt, Instant::now().into_std());
+            }
+            let validity = validity(&answer);
+            reporter.finish(answer, validity);
         });
-        flight.ok_or_else(|| busy("too many passwords are waiting to be checked"))
     }
 
     /// The groups are the catalog's, which a recheck or another core may have changed since. None if it is too late to

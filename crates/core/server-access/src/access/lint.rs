@@ -191,7 +191,9 @@ fn is_limited_admin(rule: &Rule) -> bool {
 fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> bool {
     let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.base.name));
     let issuers = issuers.chain(settings.ldap.iter().map(|directory| format!("ldap/{}/a", directory.name)));
-    let others = [(settings.accounts.is_some(), "user/a"), (accepts_certificates, "certificate/a")];
+    // Beside a directory, there is a local administrator.
+    let has_accounts = settings.accounts.is_some() || !settings.ldap.is_empty();
+    let others = [(has_accounts, "user/a"), (accepts_certificates, "certificate/a")];
     let namesakes =
         issuers.chain(others.iter().filter(|(exists, _)| *exists).map(|(_, name)| (*name).to_owned()));
     let is_meant = |name: &String| {

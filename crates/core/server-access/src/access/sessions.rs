@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::authentication::issuer_stamp;
 use super::login::Credential;
+use super::principal::LDAP;
 use super::store::Record;
 use super::tokens::{self, Bearer};
 use super::{
@@ -141,6 +142,8 @@ pub(super) fn bearer(Login { principal, until, credential, session }: &Login) ->
     let (kind, stamp, groups) = match (credential, principal.restrictions()) {
         (_, Some(restrictions)) => (OF_ACCESS_TOKEN, Some(restrictions.id()), &[][..]),
         (Credential::SignIn(id), None) => (OF_SIGN_IN, Some(id.as_str()), &[][..]),
+        // An embedding program has supplied the principal, and nothing would end the token with the user.
+        (Credential::Stamped(_), None) if principal.name().starts_with(LDAP) => return None,
         (Credential::Stamped(stamp), None) if is_account(principal) => {
             (principal.kind(), Some(stamp.as_deref()?), &[][..])
         }

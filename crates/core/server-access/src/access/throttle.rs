@@ -33,7 +33,7 @@ const ENTRIES_MAX: usize = 32_768;
 pub(super) struct Attempt<'a> {
     pub(super) name: &'a str,
     pub(super) password: &'a str,
-    network: Option<IpAddr>,
+    pub(super) network: Option<IpAddr>,
 }
 
 /// Its keys are hashes with a secret of this process.
@@ -48,6 +48,8 @@ struct Tables {
     failures: HashMap<u64, Failures>,
     /// When an attempt was last right.
     right: HashMap<u64, Instant>,
+    /// When an attempt at a directory was last wrong.
+    wrong: HashMap<u64, Instant>,
 }
 
 #[derive(Debug)]
@@ -108,7 +110,7 @@ impl Throttle {
     }
 
     pub(super) fn note(&self, attempt: &Attempt<'_>, is_right: bool, now: Instant) {
-        let Tables { failures, right } = &mut *self.lock();
+        let Tables { failures, right, .. } = &mut *self.lock();
         if is_right {
             make_room(right, |at| *at);
             right.insert(self.hasher.hash_one(attempt), now);
@@ -125,6 +127,18 @@ impl Throttle {
             if entry.count > 1 {
                 break;
             }
+        }
+    }
+
+    /// Counts a wrong password only the first time. So a job that repeats one never makes its owner wait.
+    pub(super) fn note_wrong_once(&self, attempt: &Attempt<'_>, now: Instant) {
+        let earlier = {
+            let wrong = &mut self.lock().wrong;
+            make_room(wrong, |at| *at);
+            wrong.insert(self.hasher.hash_one(attempt), now)
+        };
+        if earlier.is_none_or(|at| now >= at + FORGET_AFTER) {
+            self.note(attempt, false, now);
         }
     }
 

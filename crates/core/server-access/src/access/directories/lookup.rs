@@ -33,7 +33,7 @@ impl Access {
         if let Some(account) = rules.find(name).and_then(|_| self.account(name)) {
             let failure = why_not_admitted(&rules, &account);
             return Ok(Lookup { principal: Some(account), failure, ..Lookup::default() });
-        } else if rules.is_local_name(name) {
+        } else if rules.is_local_name(name) || self.is_token(name) {
             return Ok(failed(
                 "no directory is asked for this name: it is reserved, has / * or :, or differs only in case from a \
                  local user's",

@@ -77,10 +77,14 @@ impl SignedIn {
         self.failure = Some(Failure { reason, strikes });
         let suspends = strikes >= STRIKES_MAX && !self.is_suspended();
         if suspends {
-            // Older cores, too, refuse a user whose confirmation is too old.
-            self.confirmed = 0;
+            self.suspend();
         }
         suspends
+    }
+
+    /// Older cores, too, refuse a user whose confirmation is too old.
+    pub(super) fn suspend(&mut self) {
+        self.confirmed = 0;
     }
 
     pub(super) fn is_suspended(&self) -> bool {

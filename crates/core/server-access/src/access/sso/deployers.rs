@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::access::login::{Credential, Login};
+use crate::access::principal::LDAP;
 use crate::access::store::Record;
 use crate::access::{Access, Principal, Refusal, RefusalKind, StoreError, UserKind, now};
 
@@ -39,8 +40,9 @@ impl Access {
         login: Option<&Login>,
     ) -> Result<Option<String>, String> {
         let is_of_issuer = matches!(principal.owner(), Principal::User(user) if user.kind == UserKind::Oidc);
-        // Only those who have signed in can have access tokens.
+        // Only those who have signed in can have access tokens, and a directory's user has no other way in.
         let has_signed_in = principal.restrictions().is_some()
+            || principal.name().starts_with(LDAP)
             || login.is_some_and(|login| matches!(login.credential, Credential::SignIn(_)));
         if !is_of_issuer || (login.is_some() && !has_signed_in) {
             return Ok(None);

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use gossamer_access::ldap::{Directory, Person, Verdict};
-use gossamer_server_base::{random, warn};
+use gossamer_access::ldap::{Directory, Person, Step, Verdict};
+use gossamer_server_base::{info, random, warn};
 
 use super::SignedIn;
 use crate::access::login::stamp;
@@ -53,7 +53,17 @@ impl SignedIn {
                 warn!(user = self.name, error = failure.reason, "Cannot ask the directory about a user");
                 self.note_failure(failure.reason, false);
             }
-            Err(failure) => self.end(&failure.reason),
+            Err(failure) if failure.step == Step::Entry => self.end(&failure.reason),
+            // A replica that is being loaded, or a mistake in the settings, looks the same as a deletion.
+            Err(failure) if !self.is_suspended() => {
+                info!(
+                    user = self.name,
+                    reason = failure.reason,
+                    "Suspended a user until the directory confirms them again"
+                );
+                self.suspend();
+            }
+            Err(_) => {}
         }
     }
 }

@@ -38,3 +38,15 @@ fn guesses_at_any_pace_are_bounded_and_the_owner_skips_their_queue() {
         assert_eq!(throttle.turn(&attempt("0", "new", "2001:db8::1"), later), Some(later));
     }
 }
+
+#[test]
+fn a_repeated_password_counts_once_and_different_ones_each_time() {
+    let (throttle, now) = (Throttle::default(), tokio::time::Instant::now().into_std());
+    let attempt = |password| Attempt::new("ann", password, Some([192, 0, 2, 1].into()));
+    (0..100).for_each(|_| throttle.note_wrong_once(&attempt("old"), now));
+    assert_eq!(throttle.turn(&attempt("right"), now), Some(now));
+    for password in ["a", "b", "c", "d", "e"] {
+        throttle.note_wrong_once(&attempt(password), now);
+    }
+    assert!(throttle.turn(&attempt("right"), now) > Some(now));
+}
