@@ -131,3 +131,38 @@ fn the_end_of_the_clients_certificate_is_told_until_it_is_renewed() {
     assert!(causes("findings").contains("tls-unusable"));
     assert!(site.fails(HOST, "gossamer init depot --renew").contains("has not made it"));
 }
+
+#[test]
+fn the_commands_that_it_prints_for_older_settings_do_the_same() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    let older = r#"mesh = 'test'
+        data = '/nonexistent'
+        access.anonymous_pull = true
+        access.rules = [
+            { principals = ["user/admin"], actions = ["administer"] },
+            { principals = ["group/dev", "group/ops"], repositories = ["shop/**"], actions = ["pull", "push"] },
+        ]
+        registry.collection.rules = [{ repositories = "ci/.*", keep_newest = 10, keep_days = 14 }]
+        caches = [{ prefix = "hub", url = "http://127.0.0.1:9", default_namespace = "library", tag_seconds = 5, mirror_of = ["a.test"] }]
+        webhooks = [
+            { name = "ci", url = "http://127.0.0.1:9/ci", secret_file = "admin.token", allow = ["127.0.0.0/8"], timeout_ms = 5 },
+            { name = "chat", url = "http://127.0.0.1:9/a-secret-of-some-length", secret_file = "admin.token", allow = ["127.0.0.0/8"] },
+        ]"#;
+    site.write("older.toml", older);
+    let said = site.sh("gossamer config check older.toml");
+    assert!(said.contains("has no flag for timeout_ms") && !said.contains("a-secret"), "{said}");
+
+    let _core = super::core(&site, HOST, super::LOOPBACK);
+    site.sh("echo http://127.0.0.1:9/chat >FILE
+        gossamer config check older.toml --output json | jq -r '.files[].replacements[].command' >commands
+        sed 's|PATTERN|\"ci/**\"|' commands | sh -e");
+    let set = site.json(HOST, "curl -sS -u admin:$(cat admin.token) 127.0.0.1:5000/api/v1/export");
+    let names = |kind: &str| {
+        set[kind].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect::<Vec<_>>()
+    };
+    assert_eq!([names("rules"), names("webhooks")], [["public", "rule-2"], ["chat", "ci"]]);
+    assert_eq!(set["rules"][1]["repositories"][0], "shop/**");
+    assert_eq!(set["webhooks"][1]["derived"], true);
+    let cache = site.sh("gossamer repo show hub --output json | jq -c .");
+    assert!(cache.contains(r#""mirror_of":["a.test"]"#) && cache.contains(r#""tag_seconds":5"#), "{cache}");
+}

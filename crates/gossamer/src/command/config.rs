@@ -6,6 +6,7 @@ pub(super) mod environment;
 mod jobs;
 mod kind;
 mod policy;
+mod replacements;
 mod variables;
 
 use std::path::Path;
@@ -15,6 +16,7 @@ use anyhow::{Context as _, bail};
 use serde_json::json;
 
 use self::kind::Kind;
+use self::replacements::Replacement;
 use crate::cli::{Config, Output};
 use crate::print;
 
@@ -35,16 +37,27 @@ pub(super) async fn run(command: Config, output: Output) -> anyhow::Result<ExitC
         if problem.is_some() {
             code = ExitCode::FAILURE;
         }
+        let replacements =
+            if problem.is_none() && matches!(kind, Kind::Core) { replacements_in(file) } else { Vec::new() };
         if output == Output::Text {
+            for replacement in &replacements {
+                println!("{}: note: {replacement}", file.display());
+            }
             warnings.iter().for_each(|warning| println!("{}: warning: {warning}", file.display()));
             println!("{}: {}", file.display(), problem.clone().unwrap_or_else(|| kind.approval()));
         }
-        results.push(json!({ "file": file, "kind": kind.name(), "problem": problem, "warnings": warnings }));
+        results.push(json!({ "file": file, "kind": kind.name(), "problem": problem, "warnings": warnings, "replacements": replacements }));
     }
     if output == Output::Json {
         print::json(&json!({ "files": results }))?;
     }
     Ok(code)
+}
+
+/// The file has just been accepted.
+fn replacements_in(file: &Path) -> Vec<Replacement> {
+    let table = gossamer_disk::text::read(file).ok().and_then(|text| text.parse().ok());
+    table.map(|table| replacements::of(&table)).unwrap_or_default()
 }
 
 async fn check(kind: Kind, file: &Path) -> Verdict {
