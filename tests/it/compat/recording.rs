@@ -148,6 +148,8 @@ impl Recording {
     async fn compare_answers(&self, is_wanted: impl Fn(&&str) -> bool) -> usize {
         let file = format!("{RECORDINGS}/{}/{}.jsonl", self.release.directory, self.name);
         let answers = fs::read_to_string(file).unwrap().replace("@HOST@", &self.host.to_string());
+        // A warning for people, which has the field's word now.
+        let answers = answers.replace("no image for its flaws", "no image for its vulnerabilities");
         let answers: Vec<_> = answers.lines().filter(is_wanted).collect();
         let client = reqwest::Client::new();
         for line in &answers {

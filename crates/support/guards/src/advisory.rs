@@ -40,9 +40,9 @@ pub struct Flaw {
     pub severity: Severity,
     pub id: String,
     pub aliases: Vec<String>,
-    /// The flaws that a distribution's advisory bundles. A waiver for one of them does not lift it.
+    /// The vulnerabilities that a distribution's advisory bundles. A waiver for one of them does not lift it.
     pub upstream: Vec<String>,
-    /// For an image, the package in it that has the flaw.
+    /// For an image, the package in it that has the vulnerability.
     pub summary: String,
     /// The first later version without it.
     pub fixed: Option<String>,

@@ -55,7 +55,7 @@ answers! {
         versions: Vec<AffectedVersion>,
         /// How many more there are than one answer has room for.
         unlisted: u64,
-        /// All versions by their gravest flaw, also the unlisted ones.
+        /// All versions by their gravest vulnerability, also the unlisted ones.
         by_severity: BTreeMap<Severity, u64>,
         by_status: BTreeMap<Status, u64>,
         /// Whether some stored versions could not be judged.

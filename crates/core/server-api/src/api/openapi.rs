@@ -102,7 +102,7 @@ const OPERATIONS: &[Operation] = &[
     plain::<AdvisorySources>("get advisories 200", "The sources of advisories, and their state"),
     with::<AffectedQuery, Affected>(
         "get affected 200",
-        "What is stored and has a flaw or is refused. Open to users",
+        "What is stored and has a vulnerability or is refused. Open to users",
     ),
     plain::<Resources>("get webhooks 200", "The webhooks. Owners see those of their teams"),
     plain::<WebhookResource>("get webhooks/{name} 200", "One webhook"),

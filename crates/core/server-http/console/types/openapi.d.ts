@@ -80,7 +80,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** What is stored and has a flaw or is refused. Open to users */
+        /** What is stored and has a vulnerability or is refused. Open to users */
         get: operations["get_affected"];
         put?: never;
         post?: never;
@@ -959,6 +959,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/lookup-user": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What a login with a name would find. Only for administrators */
+        get: operations["get_lookup_user"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/members": {
         parameters: {
             query?: never;
@@ -1209,7 +1226,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Gives names of single sign-on, with their roles, to whoever signs in with them next */
+        /** Gives names of single sign-on or of a directory, with their roles, to whoever signs in with them next */
         post: operations["post_rebind_users"];
         delete?: never;
         options?: never;
@@ -1992,7 +2009,7 @@ export interface components {
         };
         Affected: {
             /**
-             * @description All versions by their gravest flaw, also the unlisted ones.
+             * @description All versions by their gravest vulnerability, also the unlisted ones.
              * @default {}
              */
             by_severity: {
@@ -3562,12 +3579,12 @@ export interface components {
             /** @default unrated */
             severity: components["schemas"]["Severity"];
             /**
-             * @description For an image, the package in it that has the flaw.
+             * @description For an image, the package in it that has the vulnerability.
              * @default
              */
             summary: string;
             /**
-             * @description The flaws that a distribution's advisory bundles. A waiver for one of them does not lift it.
+             * @description The vulnerabilities that a distribution's advisory bundles. A waiver for one of them does not lift it.
              * @default []
              */
             upstream: string[];
@@ -5300,6 +5317,47 @@ export interface components {
              */
             time: number;
         };
+        /** @description What a login with a name would find, as far as it gets. No password is checked. */
+        UserLookup: {
+            /**
+             * @description The name of the entry in `access.ldap`. None for a local user.
+             * @default null
+             */
+            directory: string | null;
+            /**
+             * @description The DN of the user.
+             * @default null
+             */
+            entry: string | null;
+            /**
+             * @description `name`, `connect`, `service-account`, `search`, `filter`, `entry`, `groups` or `admit`.
+             * @default null
+             */
+            failed_step: string | null;
+            /** @default [] */
+            groups: string[];
+            /** @default false */
+            may_administer: boolean;
+            /** @default null */
+            principal: string | null;
+            /**
+             * @description Why that step fails.
+             * @default null
+             */
+            reason: string | null;
+            /**
+             * @description By team.
+             * @default {}
+             */
+            roles: {
+                [key: string]: string;
+            };
+            /**
+             * @description The URL of the server that has answered.
+             * @default null
+             */
+            server: string | null;
+        };
         UserResource: {
             disabled?: boolean;
             groups?: string[];
@@ -5713,6 +5771,7 @@ export type UpstreamSettings = components['schemas']['UpstreamSettings'];
 export type Usage = components['schemas']['Usage'];
 export type UsageHistory = components['schemas']['UsageHistory'];
 export type UsageSample = components['schemas']['UsageSample'];
+export type UserLookup = components['schemas']['UserLookup'];
 export type UserResource = components['schemas']['UserResource'];
 export type Uses = components['schemas']['Uses'];
 export type Verified = components['schemas']['Verified'];
@@ -8288,6 +8347,39 @@ export interface operations {
             };
         };
     };
+    get_lookup_user: {
+        parameters: {
+            query: {
+                name: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserLookup"];
+                };
+            };
+            /** @description Failure */
+            default: {
+                headers: {
+                    /** @description The problem's `code` */
+                    "gossamer-code"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_members: {
         parameters: {
             query?: never;
@@ -9026,7 +9118,7 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    /** @description `oidc/ISSUER/SUBJECT`, or `oidc/ISSUER/*` for all names of an issuer with single sign-on. */
+                    /** @description `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`. In place of the last part, `*` stands for all names. */
                     name: string;
                 };
             };

@@ -127,9 +127,9 @@ impl Guards {
         match scope.reach() {
             _ if !guard.judges_vulnerabilities() || self.has_scanners(guard) => None,
             Reach::Images => Some(format!("the guard of {scope} demands scans, and has no --scanner")),
-            Reach::Everything => {
-                Some(format!("the guard of {scope} refuses no image for its flaws until it has a --scanner"))
-            }
+            Reach::Everything => Some(format!(
+                "the guard of {scope} refuses no image for its vulnerabilities until it has a --scanner"
+            )),
             Reach::Format(_) | Reach::Formats => None,
         }
     }

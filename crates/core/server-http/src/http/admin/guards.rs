@@ -156,5 +156,5 @@ fn hide_packages(guard: &mut Guard) {
 /// Which flaws a site has, and which it lets pass, is not for visitors.
 async fn require_login(gateway: &Gateway, by: &Principal) -> Result<(), Problem> {
     let is_known = crate::content::sees_users(gateway, by).await;
-    if is_known { Ok(()) } else { Err(Problem::refused(true, "see guards and flaws")) }
+    if is_known { Ok(()) } else { Err(Problem::refused(true, "see guards and vulnerabilities")) }
 }

@@ -19,7 +19,7 @@ pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
     let older = if managed.is_in_use { cores::older(&admin.cluster).await } else { Vec::new() };
     if !older.is_empty() {
         let evidence = "these cores refuse the catalog's users, admit disabled ones, and know no teams, rules, guards, caches or webhooks of it";
-        // Fault `resources-unknown`: A core before 0.3.0 is in the mesh, and knows nothing of the catalog's users,
+        // Fault `resources-unknown`: An older core is in the mesh, and knows nothing of the catalog's users,
         // teams and rules.
         faults.push(finding_of(&older, "resources-unknown", &[evidence.to_owned()], "Upgrade them."));
     }
