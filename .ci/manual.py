@@ -36,7 +36,7 @@ def with_valid_links(page: Path, directory: Path, source_url: str) -> str:
 
 
 def summary(directory: Path) -> str:
-    """mdBook's table of contents: the pages in the order of the manual's index, each under its own title."""
+    """mdBook's table of contents: a part for each book of the manual's index, with its pages in their order there."""
     open_pages = set((directory / "docs").rglob("*.md")) - {directory / "docs/README.md"}
 
     def entry(page: Path) -> str:
@@ -45,13 +45,17 @@ def summary(directory: Path) -> str:
 
     lines = ["# Summary", "[Gossamer](README.md)", "[The manual](docs/README.md)"]
     # The first section has questions, whose answers are on the pages of all others.
-    for section in (directory / "docs/README.md").read_text().split("\n## ")[2:]:
-        lines.append("\n# " + section.splitlines()[0])
-        for link in LINK.finditer(section):
-            page = directory / "docs" / (link["path"] or "")
-            if page in open_pages:
-                open_pages.remove(page)
-                lines.append(entry(page))
+    for book in (directory / "docs/README.md").read_text().split("\n## ")[2:]:
+        lines.append("\n# " + book.splitlines()[0])
+        for number, section in enumerate(book.split("\n### ")):
+            indent = "  " if number > 0 else ""
+            if indent:
+                lines.append(f"- [{section.splitlines()[0]}]()")
+            for link in LINK.finditer(section):
+                page = directory / "docs" / (link["path"] or "")
+                if page in open_pages:
+                    open_pages.remove(page)
+                    lines.append(indent + entry(page))
     lines.append("\n# Further pages")
     others = set(directory.rglob("*.md")) - set((directory / "docs").rglob("*.md")) - {directory / "README.md"}
     lines.extend(entry(page) for page in sorted(open_pages) + sorted(others))

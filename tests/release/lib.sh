@@ -6,6 +6,7 @@ if [ -z "${GOSSAMER_IN_NAMESPACES:-}" ]; then
   GOSSAMER=$(realpath "$GOSSAMER")
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
+  "$(dirname "$0")/../../.ci/site" "$work/html" 2>"$work/site.log" || { cat "$work/site.log"; exit 1; }
   # Whatever it starts ends with it.
   GOSSAMER_IN_NAMESPACES=$work unshare --net --mount --pid --fork --mount-proc --kill-child catatonit -- "$0" "$@"
   exit
@@ -69,6 +70,7 @@ say "building $image"
 mkdir -p context/empty
 strip -o context/gossamer "$GOSSAMER"
 cp /etc/ssl/certs/ca-certificates.crt context
+mv html context
 podman import --quiet "$GOSSAMER_BASE_ROOT" localhost/base >/dev/null
 podman build --quiet --pull-never --network none --file "$checkout/config/Containerfile" --tag "$image" \
   --build-arg PROGRAM=given --build-arg BASE=localhost/base context >/dev/null

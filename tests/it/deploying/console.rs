@@ -4,6 +4,7 @@ mod actions;
 mod artifact;
 mod calls;
 mod lists;
+mod manual;
 mod packages;
 mod search;
 mod shell;

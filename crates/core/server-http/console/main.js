@@ -115,6 +115,7 @@ function navigation(session, current, usable) {
         h("summary", {}, "The mesh"),
         h("nav", { "aria-label": "The mesh" }, links(ofMesh)),
       ),
+    h("p", { class: "faint" }, h("a", { href: "manual/docs/README.html", target: "_blank" }, "Manual")),
     user,
   ];
 }

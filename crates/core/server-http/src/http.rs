@@ -21,6 +21,7 @@ mod handler;
 pub mod health;
 mod image_names;
 mod logs;
+mod manual;
 pub mod metrics;
 mod package_login;
 mod revalidate;

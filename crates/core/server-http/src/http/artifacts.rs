@@ -6,7 +6,8 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use futures::future::{Either, ready};
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Either, ready};
 use gossamer_server_gateway::gateway::store::Uploader;
 use gossamer_server_gateway::gateway::{Gateway, Offer};
 use http::header::LOCATION;
@@ -15,7 +16,7 @@ use percent_encoding::percent_decode_str;
 
 use super::authenticate::authenticated;
 use super::image_names::{self, Prefix};
-use super::package_login;
+use super::{manual, package_login};
 
 /// The gateway, and what stores the bodies that its routes receive.
 pub(super) struct Entrance {
@@ -50,11 +51,11 @@ pub(super) fn public_router(entrance: Arc<Entrance>) -> Router {
         let with_token = token_prefix.map(|prefix| (prefix, request.uri().clone()));
         let mut response = authenticated(gateway, request, |request| {
             if let Some(page) = console(gateway, &request) {
-                return Either::Left(ready(page));
+                return Either::Left(page);
             }
             let is_root = is_root(gateway, &request) && !gateway.is_on_mounted_host(&request);
             if is_root {
-                Either::Left(ready(root(request.method())))
+                Either::Left(ready(root(request.method())).boxed())
             } else {
                 Either::Right(gateway.respond(entrance.equip(request)))
             }
@@ -106,9 +107,12 @@ async fn serve(State(gateway): State<Arc<Gateway>>, request: Request) -> Respons
 }
 
 /// A plugin that is mounted at the console's paths keeps them.
-fn console(gateway: &Gateway, request: &Request) -> Option<Response> {
-    let page = super::console::answer(request.uri().path(), request.headers())
-        .filter(|_| request.method().is_safe())?;
+fn console(gateway: &Gateway, request: &Request) -> Option<BoxFuture<'static, Response>> {
+    let path = Some(request.uri().path()).filter(|_| request.method().is_safe())?;
+    let page = match path.strip_prefix(manual::PREFIX) {
+        Some(name) => manual::answer(name.to_owned()).boxed(),
+        None => ready(super::console::answer(path, request.headers())?).boxed(),
+    };
     let snapshot = gateway.directory.snapshot();
     let is_taken = ["/", "/console", "/console/"].into_iter().any(|path| snapshot.is_mounted(path));
     (!is_taken && !gateway.is_on_mounted_host(request)).then_some(page)

@@ -111,14 +111,8 @@ pub(super) fn answer(path: &str, headers: &HeaderMap) -> Option<Response> {
     let name = path.strip_prefix("/console/")?;
     let (name, content) =
         FILES.iter().find(|(known, _)| *known == name || (name.is_empty() && *known == "index.html"))?;
-    let media_type = match name.rsplit('.').next() {
-        Some("js") => "text/javascript; charset=utf-8",
-        Some("css") => "text/css; charset=utf-8",
-        Some("svg") => "image/svg+xml",
-        _ => "text/html; charset=utf-8",
-    };
     let head = [
-        (CONTENT_TYPE, media_type),
+        (CONTENT_TYPE, media_type(name)),
         (CONTENT_SECURITY_POLICY, POLICY),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "same-origin"),
@@ -126,6 +120,18 @@ pub(super) fn answer(path: &str, headers: &HeaderMap) -> Option<Response> {
     ];
     let digest = Digest::sha256(content.as_bytes());
     Some(super::revalidate::tagged((head, *content).into_response(), digest, headers.get(IF_NONE_MATCH)))
+}
+
+pub(super) fn media_type(name: &str) -> &'static str {
+    match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        Some("png") => "image/png",
+        Some("woff2") => "font/woff2",
+        _ => "text/plain; charset=utf-8",
+    }
 }
 
 #[cfg(test)]
