@@ -14,11 +14,11 @@ findings() { GOSSAMER_TOKEN_FILE=admin.token gossamer doctor | grep -A2 "^signin
 # New clients that know only this key.
 trusts() {
     gpg --armor --export $1@ >trusted.asc
-    client "deb [signed-by=$HOME/trusted.asc] $core/apt/team stable main"
+    client "deb [signed-by=$HOME/trusted.asc] $core/apt/shop stable main"
     rm -rf pulled dnf; ostree init --repo=pulled --mode=archive
-    ostree remote add --repo=pulled --gpg-import=trusted.asc --set=gpg-verify-summary=true origin $core/ostree/team/repo
+    ostree remote add --repo=pulled --gpg-import=trusted.asc --set=gpg-verify-summary=true origin $core/ostree/shop/repo
     ostree remote refs --repo=pulled origin
-    ROOT=dnf dnf -qy --repofrompath=r,$core/yum/team/repo --setopt=r.repo_gpgcheck=1 --setopt=r.skip_if_unavailable=0 \
+    ROOT=dnf dnf -qy --repofrompath=r,$core/yum/shop/repo --setopt=r.repo_gpgcheck=1 --setopt=r.skip_if_unavailable=0 \
         --setopt=r.gpgkey=file://$HOME/trusted.asc makecache
 }
 "#;
@@ -37,8 +37,8 @@ fn keys_are_replaced_without_a_gap_and_doctor_warns_of_their_end() {
     let world = world.with_core("access.anonymous_pull = true", &["apt", "yum", "ostree"]);
     world.rpm(".", "demo", "1.0");
     let pushed = world.sh("push $(deb demo 1.0); date +%s");
-    world.sh("gossamer push yum --repo team demo*.rpm
-        ostree init --repo=os --mode=archive; ostree commit --repo=os -b main etc; gossamer push ostree --repo team os");
+    world.sh("gossamer push yum --repo shop demo*.rpm
+        ostree init --repo=os --mode=archive; ostree commit --repo=os -b main etc; gossamer push ostree --repo shop os");
     world.eventually(&format!("test $(date +%s) -gt {pushed}"));
     world.sh("trusts old");
     world

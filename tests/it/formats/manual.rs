@@ -13,13 +13,17 @@ pub(super) fn blocks(name: &str, language: &str) -> String {
     text.split(&format!("```{language}\n")).skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
 }
 
-/// Pastes a page's commands beside `dev`, and returns what they print.
-fn paste(world: &mut World, page: &str, plugin: &str) -> String {
+fn start_dev(world: &mut World, plugin: &str) {
     let dev = format!(
         "unshare --pid --fork --mount-proc --kill-child gossamer dev --instances 1 --plugins {plugin}"
     );
     world.processes.push(world.listen("dev", 5000, &dev));
     world.until_instances(HOST, plugin, 1);
+}
+
+/// Pastes a page's commands beside `dev`, and returns what they print.
+fn paste(world: &mut World, page: &str, plugin: &str) -> String {
+    start_dev(world, plugin);
     world.sh(&format!("export LANG=C.UTF-8\n{}", blocks(page, "sh")))
 }
 
@@ -87,7 +91,7 @@ fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
     );
 
     super::Distribution::wheel("demo", "1.0", &["more"]).write_to(&world.path("dist"));
-    world.refuses("COLUMNS=300 twine upload -u '' -p '' --repository-url http://127.0.0.1:5000/artifacts/pypi/team/ dist/*", "already exists");
+    world.refuses("COLUMNS=300 twine upload -u '' -p '' --repository-url http://127.0.0.1:5000/artifacts/pypi/shop/ dist/*", "already exists");
 }
 
 #[test]
@@ -112,9 +116,11 @@ fn the_page_on_importing_works() {
     let Some(mut world) = World::new(&["docker-registry", "skopeo"]) else { return };
     let _registry = world.registry("");
     image_layout(&world.path("image"), 2);
-    world.sh("skopeo copy oci:image:latest docker://registry.example.org/team/app:1");
-    let said = paste(&mut world, "operating/importing", "static");
-    assert!(said.contains("team/app    1") && said.contains("Copied 1 tags"), "{said}");
+    world.sh("skopeo copy oci:image:latest docker://registry.example.org/shop/app:1");
+    start_dev(&mut world, "static");
+    let said =
+        world.sh(&blocks("operating/importing", "sh").replace("old.example.org", "registry.example.org"));
+    assert!(said.contains("shop/app    1") && said.contains("Copied 1 tags"), "{said}");
 }
 
 #[test]

@@ -39,14 +39,14 @@ fn the_page_works_and_own_suites_stay_consistent() {
         world.sh(&format!("push other_2.0_all.deb; get {INDEX}/Packages | {fields}")),
         world.sh(&format!("<www/debian/dists/trixie/main/binary-amd64/Packages {fields}"))
     );
-    world.sh("cp etc/keyrings/team.asc etc/trusted.gpg.d");
+    world.sh("cp etc/keyrings/shop.asc etc/trusted.gpg.d");
     uploads_switch_all_documents_together(&world);
     bad_uploads_leave_nothing(&world);
     a_restored_suite_is_newer_than_the_lost_one(&world);
 
-    world.sh("gossamer repo promote apt/team apt/live demo@1.0; gossamer package delete apt/team demo");
+    world.sh("gossamer repo promote apt/shop apt/live demo@1.0; gossamer package delete apt/shop demo");
     world.refuses("push --suite new $(deb demo 1.0)", "other content");
-    let sources = r#"client "deb $url testing contrib" "deb ${url%team}live stable main"; versions demo"#;
+    let sources = r#"client "deb $url testing contrib" "deb ${url%shop}live stable main"; versions demo"#;
     assert_eq!(world.sh(sources), "1.0");
 }
 
@@ -76,7 +76,7 @@ fn uploads_switch_all_documents_together(world: &World) {
 }
 
 fn a_restored_suite_is_newer_than_the_lost_one(world: &World) {
-    let said = world.sh(r#"url=${url%team}lost; gossamer push apt --repo lost demo_1.0_all.deb >&2; client "deb $url stable main"
+    let said = world.sh(r#"url=${url%shop}lost; gossamer push apt --repo lost demo_1.0_all.deb >&2; client "deb $url stable main"
         gossamer backup saved --config core.toml >&2
         gossamer push apt --repo lost demo_1.1_all.deb >&2 & apt-get update >&2; wait $!; apt-get update >&2; versions demo
         gossamer repo delete artifacts/apt/lost --yes >&2; gossamer restore saved --repository artifacts/apt/lost >&2
@@ -100,7 +100,7 @@ fn an_upstream_passes_with_its_signature_and_its_packages_are_checked() {
         for name in other own acme-tool changed unfetched; do deb $name 2+b~1; done; echo code >other_2.tar.gz
         printf 'Format: 1.0\nSource: other\nBinary: other\nVersion: 2\nFiles:\n %s 5 other_2.tar.gz\n' $(md5sum *.gz | cut -c-32) >other_2.dsc
         touch -d '4 days ago' *; deb young 1; cd; archive
-        gossamer repo set apt/team --upstream https://mirror.example.org/debian --reserve 'acme-*' --minimum-age 3d --refresh 0s");
+        gossamer repo set apt/shop --upstream https://mirror.example.org/debian --reserve 'acme-*' --minimum-age 3d --refresh 0s");
     world.sh(&format!(
         "{client}; apt-get download other; apt-get source -d --only-source other
         grep translated state/lists/*Translation-en; grep binary-amd64/by-hash mirror.log"
@@ -108,7 +108,7 @@ fn an_upstream_passes_with_its_signature_and_its_packages_are_checked() {
     assert_eq!(world.sh("for name in own acme-tool; do status pool/${name}_2+b~1_all.deb; done"), "404 404");
     world.refuses("apt-get download young", "403");
     world.refuses("get pool/young_1_all.deb", "minimum age");
-    world.sh("gossamer repo set apt/team --age-exception young; apt-get download young");
+    world.sh("gossamer repo set apt/shop --age-exception young; apt-get download young");
     world.sh(
         "cd www/debian/pool; sed -i s/debian-binary/DEBIAN-BINARY/ changed*; touch -d '4 days ago' changed*",
     );
@@ -141,7 +141,7 @@ fn an_upstream_passes_with_its_signature_and_its_packages_are_checked() {
 }
 
 fn flat_repositories_pass(world: &World) {
-    let flat = |script: &str| world.sh(&format!("url=${{url%team}}flat; {script}"));
+    let flat = |script: &str| world.sh(&format!("url=${{url%shop}}flat; {script}"));
     let publish = |version: u8| {
         flat(&format!(
             "cd www/flat; deb flat {version}; dpkg-scanpackages -m . >Packages; rm -f Release*; apt-ftparchive release . >Release

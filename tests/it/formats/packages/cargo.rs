@@ -9,7 +9,7 @@ use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
-const TEAM: &str = "/artifacts/cargo/team";
+const TEAM: &str = "/artifacts/cargo/shop";
 const MIRROR: &str = "sparse+https://mirror.example.org/index/";
 const REGISTRY_AT_URL: &str =
     "export CARGO_REGISTRIES_ONE_INDEX=sparse+$url/index/ CARGO_REGISTRIES_ONE_TOKEN=$TOKEN
@@ -39,7 +39,7 @@ fn source(world: &World, name: &str, version: &str, more: &str) {
 }
 
 fn publish(directory: &str) -> String {
-    format!("cd {directory}; cargo publish --registry team --no-verify")
+    format!("cd {directory}; cargo publish --registry shop --no-verify")
 }
 
 fn index(name: &str) -> String {
@@ -71,7 +71,7 @@ fn cold(directory: &str, script: &str) -> String {
 #[test]
 fn cargo_gets_public_crates_and_publishes_builds_searches_and_yanks_its_own() {
     let Some(world) = world() else { return };
-    world.sh("gossamer repo set cargo/team --refresh 0s");
+    world.sh("gossamer repo set cargo/shop --refresh 0s");
     a_young_version_in_a_lock_file_is_withheld(&world);
     public_crates_are_fetched_also_in_an_outage(&world);
     own_crates_are_published_built_found_and_yanked(&world);
@@ -82,7 +82,7 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
     mirror(world, "foreign", "1.0.0", OLD);
     let more = "description = 'Parses größere files'
         [dependencies]
-        text = { package = 'acme-text', version = '0.1', registry = 'team', optional = true }
+        text = { package = 'acme-text', version = '0.1', registry = 'shop', optional = true }
         foreign = { version = '1', registry = 'mirror' }
         other = '1'
         [features]
@@ -91,9 +91,9 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
     world.write("Acme_Parser-1.0.0+a/src/lib.rs", "pub use {foreign, other, text::add};");
     world.sh(&publish("Acme_Parser-1.0.0+a"));
     world.write("app/src/main.rs", "fn main() { Acme_Parser::add(1, 2); }");
-    world.sh(&cold("app", "cargo add --registry team Acme_Parser -F words; cargo check"));
+    world.sh(&cold("app", "cargo add --registry shop Acme_Parser -F words; cargo check"));
     assert!(world.read("app/Cargo.lock").contains(MIRROR));
-    let found = world.sh("cargo search --registry team files parses");
+    let found = world.sh("cargo search --registry shop files parses");
     assert!(
         found.contains(r#"Acme_Parser = "1.0.0+a""#)
             && found.contains("größere")
@@ -101,12 +101,12 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
         "{found}"
     );
 
-    world.sh("cargo yank --registry team Acme_Parser@1.0.0+a");
+    world.sh("cargo yank --registry shop Acme_Parser@1.0.0+a");
     world.sh(&cold("app", "cargo fetch --locked"));
     world.refuses("cd app; cargo generate-lockfile", "yanked");
-    world.refuses("cargo yank --registry team other@1.0.0", "not published in this repository");
-    assert_eq!(world.sh("cargo owner --registry team --list acme-text"), "");
-    world.refuses("cargo owner --registry team --add bob acme-text", "crates have no owners here");
+    world.refuses("cargo yank --registry shop other@1.0.0", "not published in this repository");
+    assert_eq!(world.sh("cargo owner --registry shop --list acme-text"), "");
+    world.refuses("cargo owner --registry shop --add bob acme-text", "crates have no owners here");
 
     for (name, version, cause) in [
         ("acme-parser", "2.0.0", "another spelling of the crate Acme_Parser"),
@@ -116,10 +116,10 @@ fn own_crates_are_published_built_found_and_yanked(world: &World) {
         source(world, name, version, "");
         world.refuses(&publish(&format!("{name}-{version}")), cause);
     }
-    world.sh("gossamer repo promote cargo/team cargo/live acme_parser; gossamer repo snapshot cargo/live cargo/frozen");
+    world.sh("gossamer repo promote cargo/shop cargo/live acme_parser; gossamer repo snapshot cargo/live cargo/frozen");
     let lines =
         |repository: &str| world.get(&format!("/artifacts/cargo/{repository}/{}", index("acme_parser")));
-    assert_eq!(lines("frozen"), lines("team"));
+    assert_eq!(lines("frozen"), lines("shop"));
 }
 
 fn rights_are_checked(world: &World) {
@@ -127,21 +127,21 @@ fn rights_are_checked(world: &World) {
         let answer = world.sh(&format!("curl -si https://registry.example.org{path}")).to_lowercase();
         assert!(answer.starts_with("http/1.1 401") && answer.contains("www-authenticate: cargo"), "{answer}");
     }
-    world.refuses(&cold("app", "CARGO_REGISTRIES_TEAM_TOKEN=wrong cargo fetch"), "credentials are not valid");
+    world.refuses(&cold("app", "CARGO_REGISTRIES_SHOP_TOKEN=wrong cargo fetch"), "credentials are not valid");
     world.sh("gossamer login --user ada --password-file password
         gossamer access-token create reader --repositories '**' --rights pull >reader");
-    let reader = "export CARGO_REGISTRIES_TEAM_TOKEN=$(cat ~/reader)";
+    let reader = "export CARGO_REGISTRIES_SHOP_TOKEN=$(cat ~/reader)";
     world.sh(&cold("app", &format!("{reader}; cargo fetch --locked")));
-    world.refuses(&format!("{reader}; cargo yank --registry team acme-text@0.1.0"), "status 403");
+    world.refuses(&format!("{reader}; cargo yank --registry shop acme-text@0.1.0"), "status 403");
     source(world, "acme-text", "0.2.0", "");
     world.refuses(&format!("{reader}; {}", publish("acme-text-0.2.0")), "status 403");
 }
 
 fn a_young_version_in_a_lock_file_is_withheld(world: &World) {
     mirror(world, "other", "1.4.0", &world.sh("date -u +%FT%TZ"));
-    world.sh("gossamer repo set cargo/team --age-exception other@1.4.0; cd app; cargo update");
+    world.sh("gossamer repo set cargo/shop --age-exception other@1.4.0; cd app; cargo update");
     assert!(world.read("app/Cargo.lock").contains("1.4.0"));
-    world.sh("gossamer repo set cargo/team --remove --age-exception other@1.4.0");
+    world.sh("gossamer repo set cargo/shop --remove --age-exception other@1.4.0");
     world.refuses("cd app; cargo fetch --locked", "minimum age");
     world.sh("cd app; cargo update; cargo fetch");
 }

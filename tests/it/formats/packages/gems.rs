@@ -8,7 +8,7 @@ use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
-const TEAM: &str = "https://registry.example.org/artifacts/gems/team";
+const TEAM: &str = "https://registry.example.org/artifacts/gems/shop";
 
 /// `make_gem NAME VERSION [RUBY]` builds a gem. `mirror FILE [TIME [DEPENDENCIES]]` adds one to the upstream.
 const FUNCTIONS: &str = r#"
@@ -61,7 +61,7 @@ fn clients_work(world: &World) {
 
     world.sh("sed -i 's/, .*//' app/Gemfile");
     let update = || world.sh("cd app; bundle update --all --verbose");
-    world.sh("gossamer repo set gems/team --refresh 0s; make_gem rss 8.0; mirror rss-8.0.gem; make_gem rss 9.0; mirror rss-9.0.gem now");
+    world.sh("gossamer repo set gems/shop --refresh 0s; make_gem rss 8.0; mirror rss-8.0.gem; make_gem rss 9.0; mirror rss-9.0.gem now");
     world.eventually(&format!(
         "curl -u ada:$TOKEN {TEAM}/versions {TEAM}/info/rss | grep -c '8[.]0 ' | grep 2"
     ));
@@ -84,7 +84,7 @@ fn clients_work(world: &World) {
         assert!(said.contains(text), "{text}: {said}");
     }
     world.sh(&format!("gem yank acme-text --version 1.1.0 --platform java --host {TEAM}"));
-    assert!(!world.get("/artifacts/gems/team/versions").contains("java"));
+    assert!(!world.get("/artifacts/gems/shop/versions").contains("java"));
     update();
     assert!(!world.read("mirror.log").contains("acme"));
 }
@@ -117,10 +117,10 @@ fn ruby_reads_the_same_of_real_gems_in_the_index_as_in_their_files() {
     );
     let count = world.sh(&format!(
         "for file in real/*.gem; do curl -fsS -u ada:$TOKEN --data-binary @$file {TEAM}/api/v1/gems; done >&2
-        gossamer setup gems/team >&2; ruby -e 'Gem.configuration; load \"compare.rb\"'"
+        gossamer setup gems/shop >&2; ruby -e 'Gem.configuration; load \"compare.rb\"'"
     ));
     assert!(count.parse::<u32>().unwrap() > 30);
-    assert_eq!(world.sh("gossamer package reinspect gems/team"), format!("Updated 0 of {count} files."));
+    assert_eq!(world.sh("gossamer package reinspect gems/shop"), format!("Updated 0 of {count} files."));
 }
 
 #[test]

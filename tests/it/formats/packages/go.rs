@@ -10,8 +10,8 @@ const PSEUDO: &str = "v0.0.0-20200101000000-0123456789ab";
 const FUNCTIONS: &str = r#"
 export GOTOOLCHAIN=local GOFLAGS=-modcacherw
 module() { mkdir -p $1/sub; printf 'module %s\n\ngo 1.21\n' $2 >$1/go.mod; echo package a | tee $1/a.go >$1/sub/a.go; }
-push() { gossamer push go --repo team --version "$@"; }
-settings() { gossamer repo set go/team "$@" >/dev/null; }
+push() { gossamer push go --repo shop --version "$@"; }
+settings() { gossamer repo set go/shop "$@" >/dev/null; }
 forget() { rm -rf go app; module app example.org/app; }
 get() { path=$1; shift; curl -sSnL --fail-with-body "$@" "$REPO/$path"; }
 "#;
@@ -19,7 +19,7 @@ get() { path=$1; shift; curl -sSnL --fail-with-body "$@" "$REPO/$path"; }
 /// After the commands of the manual.
 fn world() -> Option<World> {
     let world = World::new(&["go", "git", "nginx"])?.with_packages("", &["go"]);
-    world.write("env", format!("{}REPO={URL}/artifacts/go/team{FUNCTIONS}", world.read("env")));
+    world.write("env", format!("{}REPO={URL}/artifacts/go/shop{FUNCTIONS}", world.read("env")));
     let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/goproxy.py");
     world.sh(&format!(
         "go telemetry off; module greet example.org/acme/greet; forget; settings --option sumdb=sum.example.org
@@ -70,8 +70,8 @@ fn every_kind_of_version_resolves(world: &World) {
     assert_eq!(list("-versions example.org/acme/Big/v2"), "Big/v2 v2.9.0 v2.10.0 v2.11.0-RC.1");
     assert_eq!(list("example.org/acme/tip@0123456"), format!("tip {PSEUDO}"));
     assert!(list("-f {{.Time}} example.org/acme/Big/v2@v2.11.0-RC.1").starts_with("20"));
-    world.sh("gossamer repo keep go/team 1; gossamer repo promote go/team go/live; gossamer repo snapshot go/live go/frozen
-        forget; GOPROXY=${REPO%team}frozen go -C app get example.org/acme/greet");
+    world.sh("gossamer repo keep go/shop 1; gossamer repo promote go/shop go/live; gossamer repo snapshot go/live go/frozen
+        forget; GOPROXY=${REPO%shop}frozen go -C app get example.org/acme/greet");
     assert_eq!(list("example.org/acme/greet"), "greet v1.0.0");
     world.refuses("push v1.0.0 greet", "409");
     world.refuses("get example.org/acme/none/@v/list", "404");
@@ -131,7 +131,7 @@ fn a_young_version_is_withheld_and_no_other_proxy_is_tried(world: &World) {
     world.refuses("go -C app get example.com/young@v1.1.0", "minimum age");
     let chain = "GOPROXY=$REPO,https://mirror.example.org/go go list -m";
     world.refuses(&format!("{chain} example.com/young@v1.1.0"), "minimum age");
-    world.sh(&format!("REPO=${{REPO%team}}empty; {chain} example.com/young@v1.0.0"));
+    world.sh(&format!("REPO=${{REPO%shop}}empty; {chain} example.com/young@v1.0.0"));
     world.sh("settings --age-exception example.com/young@v1.1.0; go -C app get example.com/young@v1.1.0");
 }
 
@@ -140,9 +140,9 @@ fn an_upstream_may_compress_and_lack_a_database(world: &World) {
     world.sh("rm nginx.pid");
     let _nginx = world.nginx(HOST, server);
     world.sh("gossamer repo set go/plain --upstream http://127.0.0.1:8000/go/
-        forget; GOSUMDB=off GOPROXY=${REPO%team}plain go -C app get example.com/Public
+        forget; GOSUMDB=off GOPROXY=${REPO%shop}plain go -C app get example.com/Public
         gossamer repo set go/plain --option sumdb=sum.example.org --option sumdb_url=https://mirror.example.org/go/sumdb/sum.example.org
-        forget; GOPROXY=${REPO%team}plain go -C app get example.com/Public");
+        forget; GOPROXY=${REPO%shop}plain go -C app get example.com/Public");
     assert!(world.read("app/go.mod").contains("example.com/Public v1.10.0"));
 }
 

@@ -19,10 +19,10 @@ pub(super) fn assert_builds(world: &World, format: &str, index: &str, publish: &
     }
     world.sh(&format!(
         "gossamer repo set {format}/outside --include {format}/bought --include {format}/free
-        gossamer repo set {format}/all --include {format}/outside --include {format}/shop --upload-to {format}/shop"
+        gossamer repo set {format}/all --include {format}/outside --include {format}/hosted --upload-to {format}/hosted"
     ));
     run("all", "own", publish);
-    for repository in ["shop", "all"] {
+    for repository in ["hosted", "all"] {
         assert!(world.sh(&format!("gossamer package search {format}/{repository}")).contains("own"));
     }
     run("all", "", build);

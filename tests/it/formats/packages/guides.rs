@@ -144,8 +144,8 @@ fn an_image_gets_a_report(world: &World) {
     image_layout(&world.path("image"), 1);
     let login = "ada:$(cat ada.password)";
     let options = format!("--dest-tls-verify=false --dest-creds {login} --digestfile image.digest");
-    world.sh(&format!("skopeo copy {options} oci:image:latest docker://127.0.0.1:5000/team/app:1"));
-    let referrers = "http://127.0.0.1:5000/v2/team/app/referrers/$(cat image.digest)";
+    world.sh(&format!("skopeo copy {options} oci:image:latest docker://127.0.0.1:5000/shop/app:1"));
+    let referrers = "http://127.0.0.1:5000/v2/shop/app/referrers/$(cat image.digest)";
     world.eventually(&format!("curl -fsS -u {login} {referrers} | grep vnd.example.report"));
 }
 

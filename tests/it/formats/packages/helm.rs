@@ -32,25 +32,25 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
         gpg --export >pubring.gpg; gpg --export-secret-keys >secring.gpg; gpgconf --kill gpg-agent");
     let said = world.sh(&blocks("formats/helm", "sh"));
     assert!(
-        said.contains("Chart Hash Verified") && world.path("shop/charts/database-1.0.0.tgz").exists(),
+        said.contains("Chart Hash Verified") && world.path("web/charts/database-1.0.0.tgz").exists(),
         "{said}"
     );
 
-    let said = world.sh("helm repo add inline https://token:$TOKEN@registry.example.org/artifacts/helm/team
-        helm install shop inline/shop --verify --keyring pubring.gpg --dry-run=client");
-    assert!(said.contains("helm.sh/chart: shop-0.2.0"), "{said}");
+    let said = world.sh("helm repo add inline https://token:$TOKEN@registry.example.org/artifacts/helm/shop
+        helm install web inline/web --verify --keyring pubring.gpg --dry-run=client");
+    assert!(said.contains("helm.sh/chart: web-0.2.0"), "{said}");
 
     let sign = "helm package --sign --key release --keyring secring.gpg";
     let upload =
-        "curl -sS --fail-with-body -u ada:$TOKEN https://registry.example.org/artifacts/helm/team/ -T";
-    world.refuses(&format!("{sign} shop; {upload} shop-0.1.0.tgz.prov"), "signs another build");
+        "curl -sS --fail-with-body -u ada:$TOKEN https://registry.example.org/artifacts/helm/shop/ -T";
+    world.refuses(&format!("{sign} web; {upload} web-0.1.0.tgz.prov"), "signs another build");
 
     world.sh(&format!(
         "{sign} {OWN_CHART} --version 1.0.0; {sign} {OWN_CHART} --version 2.0.0+b
         echo $TOKEN | helm registry login registry.example.org --username ada --password-stdin
         helm push gossamer-2.0.0+b.tgz oci://registry.example.org/public
         GOSSAMER_TOKEN_FILE=admin.token gossamer repo set public/gossamer --readers anonymous
-        gossamer repo set helm/team --minimum-age 0 --refresh 0s; mv gossamer-1.0.0.* www"
+        gossamer repo set helm/shop --minimum-age 0 --refresh 0s; mv gossamer-1.0.0.* www"
     ));
     world.write(
         "www/charts/index.yaml",
@@ -58,11 +58,11 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
         - {name: gossamer, version: 1.0.0, urls: [../gossamer-1.0.0.tgz]}
         - {name: gossamer, version: 2.0.0+b, urls: ['oci://registry.example.org/public/gossamer:2.0.0+b']}",
     );
-    world.eventually("helm repo update team; helm search repo team | grep team/gossamer");
-    let pull = "rm -rf .cache/helm/content; helm repo update team; helm pull team/database --version 1.0.0
-        for version in 1.0.0 2.0.0+b; do helm pull team/gossamer --version $version --verify --keyring pubring.gpg; done";
+    world.eventually("helm repo update shop; helm search repo shop | grep shop/gossamer");
+    let pull = "rm -rf .cache/helm/content; helm repo update shop; helm pull shop/database --version 1.0.0
+        for version in 1.0.0 2.0.0+b; do helm pull shop/gossamer --version $version --verify --keyring pubring.gpg; done";
     assert_eq!(world.sh(pull).matches("Chart Hash Verified").count(), 2);
-    world.sh(&format!("gossamer repo set helm/team --offline; gossamer setup helm/team; {pull}"));
+    world.sh(&format!("gossamer repo set helm/shop --offline; gossamer setup helm/shop; {pull}"));
 }
 
 #[test]

@@ -48,10 +48,10 @@ fn the_page_and_the_commands_work_and_rights_and_quotas_hold() {
     world.write("env", world.read("env") + FUNCTIONS);
     world.sh("offer left-pad 1.1.0:9 1.2.0:2 1.3.0:1");
     world.sh(&blocks("formats/packages", "sh"));
-    assert_eq!(world.sh("versions team/left-pad"), "1.1.0 1.3.0");
-    world.refuses("get team/@acme/ui", "local or reserved");
-    world.sh("offer fork 1.0.0:9; publish team fork 1.5.0; gossamer repo set npm/team --merge fork");
-    assert_eq!(world.sh("versions team/fork"), "1.0.0 1.5.0");
+    assert_eq!(world.sh("versions shop/left-pad"), "1.1.0 1.3.0");
+    world.refuses("get shop/@acme/ui", "local or reserved");
+    world.sh("offer fork 1.0.0:9; publish shop fork 1.5.0; gossamer repo set npm/shop --merge fork");
+    assert_eq!(world.sh("versions shop/fork"), "1.0.0 1.5.0");
 
     rights_and_quotas_hold(&world);
     a_repository_is_promoted_and_restored(&world);
@@ -62,10 +62,10 @@ fn the_page_and_the_commands_work_and_rights_and_quotas_hold() {
 }
 
 fn rights_and_quotas_hold(world: &World) {
-    world.sh("admin access-token create ci --robot ci --repositories 'artifacts/npm/team/**' --rights pull,create >ci
-        TOKEN=$(cat ci); publish team app 1.0.0; publish team app 2.0.0");
-    assert_eq!(world.sh("get team/app/latest | jq -r .version"), "2.0.0");
-    for change in ["repo set npm/team --reserve a", "package delete npm/team app", "package purge npm/team"] {
+    world.sh("admin access-token create ci --robot ci --repositories 'artifacts/npm/shop/**' --rights pull,create >ci
+        TOKEN=$(cat ci); publish shop app 1.0.0; publish shop app 2.0.0");
+    assert_eq!(world.sh("get shop/app/latest | jq -r .version"), "2.0.0");
+    for change in ["repo set npm/shop --reserve a", "package delete npm/shop app", "package purge npm/shop"] {
         world.refuses(&format!("GOSSAMER_TOKEN_FILE=ci gossamer {change}"), "lacks the right");
     }
 
@@ -76,9 +76,9 @@ fn rights_and_quotas_hold(world: &World) {
 }
 
 fn a_repository_is_promoted_and_restored(world: &World) {
-    world.refuses("gossamer repo promote npm/team npm/stable app@3.0.0", "not found");
-    world.sh("gossamer repo promote npm/team npm/stable 'app@[12].*'; gossamer package delete npm/stable app@2.0.0");
-    let said = world.sh("gossamer repo promote npm/team npm/stable 2>&1");
+    world.refuses("gossamer repo promote npm/shop npm/stable app@3.0.0", "not found");
+    world.sh("gossamer repo promote npm/shop npm/stable 'app@[12].*'; gossamer package delete npm/stable app@2.0.0");
+    let said = world.sh("gossamer repo promote npm/shop npm/stable 2>&1");
     assert!(said.contains("app@2.0.0 was deleted"), "{said}");
 
     world.sh("gossamer backup saved --config core.toml; gossamer repo delete artifacts/npm/stable --yes");
@@ -106,13 +106,13 @@ async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
 
     let upstream = Upstream::start();
     let elsewhere = Upstream::start();
-    tool::run(mesh.command().args(["repo", "set", "npm/team", "--upstream", &upstream.url("")]));
+    tool::run(mesh.command().args(["repo", "set", "npm/shop", "--upstream", &upstream.url("")]));
     for (name, files) in [("here", &upstream), ("there", &elsewhere)] {
         let tarball = npm_tarball(name, "1.0.0", "");
         let version = json!({ "name": name, "version": "1.0.0", "dist": { "tarball": files.url("a.tgz") } });
         upstream.put(name, json!({ "name": name, "versions": { "1.0.0": version } }).to_string());
         files.put("a.tgz", &tarball);
-        let request = mesh.request(Method::GET, &format!("/artifacts/npm/team/{name}/-/{name}-1.0.0.tgz"));
+        let request = mesh.request(Method::GET, &format!("/artifacts/npm/shop/{name}/-/{name}-1.0.0.tgz"));
         let part = request.header("range", "bytes=2-11").send().await.unwrap();
         assert_eq!(part.bytes().await.unwrap(), tarball[2..12]);
     }
@@ -124,7 +124,7 @@ async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
     assert_eq!(logins(&elsewhere), [None]);
 
     upstream.fail_next(1, 401);
-    assert_eq!(mesh.get("/artifacts/npm/team/other").await.status(), StatusCode::BAD_GATEWAY);
+    assert_eq!(mesh.get("/artifacts/npm/shop/other").await.status(), StatusCode::BAD_GATEWAY);
     let doctor = tool::output(mesh.command().arg("doctor"));
     let said = String::from_utf8([doctor.stdout, doctor.stderr].concat()).unwrap();
     assert!(!doctor.status.success() && said.contains("upstream-failing"), "{said}");

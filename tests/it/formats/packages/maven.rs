@@ -9,7 +9,7 @@ use super::{World, blocks};
 
 /// `get PATH`, `put PATH <CONTENT` and `pom GROUP ARTIFACT VERSION`; `deploy` puts such a POM in place.
 const FUNCTIONS: &str = r#"
-REPO=https://registry.example.org/artifacts/maven/team
+REPO=https://registry.example.org/artifacts/maven/shop
 get() { path=$1; shift; curl -sSL --fail-with-body -u token:$TOKEN "$@" $REPO/$path; }
 put() { get $1 -X PUT --data-binary @-; }
 pom() { echo "<project><modelVersion>4.0.0</modelVersion><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version>$4</project>"; }

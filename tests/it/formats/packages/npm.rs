@@ -10,7 +10,7 @@ use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
 
-const TEAM: &str = "https://registry.example.org/artifacts/npm/team";
+const TEAM: &str = "https://registry.example.org/artifacts/npm/shop";
 
 /// `berry` is yarn 4. It and pnpm have minimum ages of their own.
 const SHELL: &str = r#"
@@ -105,7 +105,7 @@ fn the_page_works_and_clients_edit_unpublish_and_show_a_refusal() {
     );
     world.refuses("ask bad", "404");
     // pnpm applies its own minimum age to the times in the packument.
-    world.sh("gossamer repo set npm/team --age-exception ms@2.0.0");
+    world.sh("gossamer repo set npm/shop --age-exception ms@2.0.0");
     assert_eq!(document(&world, "ms/latest")["version"], "2.0.0");
     world.sh("package wary wary 1.0.0; cd wary; pnpm_config_minimum_release_age=1440 pnpm add ms; grep ms@1.0.0 pnpm-lock.yaml");
 }
@@ -119,7 +119,7 @@ fn every_client_publishes_installs_from_verdaccio_and_audits() {
         world.listen("verdaccio", 4873, "verdaccio --config verdaccio.yaml --listen 127.0.0.1:4873");
     world.sh("echo always-auth=true >>.npmrc; tar czf ms.tgz -C $MODULES ms
         npm publish ms.tgz --registry http://127.0.0.1:4873 --//127.0.0.1:4873/:_authToken=none
-        gossamer repo set npm/team --upstream http://127.0.0.1:4873 --refresh 0s");
+        gossamer repo set npm/shop --upstream http://127.0.0.1:4873 --refresh 0s");
     world.sh(r#"base64 -w0 ms.tgz >ms.txt; curl -f 127.0.0.1:4873/ms >peer.json
         jq --rawfile data ms.txt '._attachments = {tgz: {$data}} | del(.versions[].dist)' peer.json | ask ../hosted/ms -T -"#);
     let essence = r#"jq -S '[.name, .readme, ."dist-tags", (.time | keys), (.versions[] | del(.dist.tarball, .readme, ._npmUser))]'"#;
@@ -154,7 +154,7 @@ fn audits(world: &World) {
         "url": "https://mirror.example.org/GHSA-2222-3333-4444",
     });
     world.write("www/advisories", json!({"ms": [advisory]}).to_string());
-    world.sh("ask ms >www/ms; gossamer repo set npm/team --upstream http://127.0.0.1:8000");
+    world.sh("ask ms >www/ms; gossamer repo set npm/shop --upstream http://127.0.0.1:8000");
     for audit in ["cd app-npm; npm audit", "cd app-pnpm; pnpm audit", "cd app-berry; berry npm audit"] {
         world.refuses(audit, "Slow parsing");
     }

@@ -9,7 +9,7 @@ use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{URL, World, blocks};
 
-const SOURCE: &str = "--source https://registry.example.org/artifacts/nuget/team/v3/index.json";
+const SOURCE: &str = "--source https://registry.example.org/artifacts/nuget/shop/v3/index.json";
 const COLD: &str = "rm -rf .nuget/packages .local/share/NuGet App/obj";
 
 /// No telemetry, no look-ups elsewhere, and no process that outlives its command.

@@ -194,14 +194,14 @@ fn a_build_gets_three_members_through_one_url() {
         let wheel = format!("pypi/all/simple/{name}/{name}-1.0-py3-none-any.whl");
         assert_eq!(download(&world, "-u ada:$TOKEN", &wheel), (200, true), "{name}");
     }
-    world.refuses("gossamer repo delete pypi/shop --yes", "pypi/shop is in a group");
+    world.refuses("gossamer repo delete pypi/hosted --yes", "pypi/hosted is in a group");
     world.refuses(
         &format!(
-            "gossamer repo set pypi/shop --merge free; url={URL}/artifacts/pypi/all name=free; {publish} >&2"
+            "gossamer repo set pypi/hosted --merge free; url={URL}/artifacts/pypi/all name=free; {publish} >&2"
         ),
         "replaces",
     );
-    world.sh("gossamer package delete pypi/shop own@1.0");
+    world.sh("gossamer package delete pypi/hosted own@1.0");
     assert!(!world.get("/artifacts/pypi/all/simple/").contains("own/"));
 }
 

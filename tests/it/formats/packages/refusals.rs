@@ -218,7 +218,7 @@ fn a_block_names_a_package_as_its_users_do() {
         build,
         "cargo/team/api/v1/crates/My_Crate/1.0.0+b/download",
         "go/team/example.org/%21a/@v/v1.0.0.zip",
-        "apt/team/pool/stable/-/main/demo/1/demo_1.0_all.deb",
+        "apt/shop/pool/stable/-/main/demo/1/demo_1.0_all.deb",
     ] {
         world.refuses(&format!("{curl}/{path}"), "is blocked");
     }

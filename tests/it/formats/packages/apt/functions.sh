@@ -2,7 +2,7 @@
 # An apt and a gpg that keep everything in the home directory, and packages and archives for them.
 
 export APT_CONFIG="$HOME/apt.conf" GNUPGHOME="$HOME/gpg" GOSSAMER_APT_SIGNING_KEY="$HOME/apt.asc"
-url=https://registry.example.org/artifacts/apt/team
+url=https://registry.example.org/artifacts/apt/shop
 
 prepare() {
   mkdir -m 700 gpg
@@ -53,7 +53,7 @@ archive() (
 # A new client with these sources.
 client() {
   rm -f etc/sources.list.d/* etc/preferences.d/* state/lists/*_*
-  echo "machine registry.example.org login token password $TOKEN" >etc/auth.conf.d/team.conf
+  echo "machine registry.example.org login token password $TOKEN" >etc/auth.conf.d/shop.conf
   printf '%s\n' "$@" >etc/sources.list
   apt-get update >&2
 }
@@ -66,6 +66,6 @@ get() {
 
 status() { get "$@" -o /dev/null -w '%{http_code} ' || true; }
 
-push() { gossamer push apt --repo team "$@" >&2; }
+push() { gossamer push apt --repo shop "$@" >&2; }
 
 versions() { apt-cache madison "$1" | cut -d '|' -f 2 | xargs; }
