@@ -54,7 +54,7 @@ pub(super) fn renews_unchanged_upload(kind: Kind) -> bool {
     matches!(kind, Kind::Image | Kind::Yum | Kind::Static)
 }
 
-/// `reference/formats.md`, "RPM": replaced lists still count, so the model cannot tell the size of the metadata.
+/// `reference/formats/rpm.md`: replaced lists still count, so the model cannot tell the size of the metadata.
 pub fn keeps_replaced_indexes(kind: Kind) -> bool {
     kind == Kind::Yum
 }
@@ -136,9 +136,9 @@ impl Model {
         !self.settings.quotas.is_empty()
     }
 
-    /// Whether only a step changes what the repository takes. `reference/formats.md`, "Upstreams" and "RPM", and
-    /// `operating/retention.md`: indexes are stored and rules are applied in the background. So does a group record which
-    /// member had a name first, when it looks for contested ones.
+    /// Whether only a step changes what the repository takes. `reference/formats.md`, "Upstreams",
+    /// `reference/formats/rpm.md` and `operating/retention.md`: indexes are stored and rules are applied in the background.
+    /// So does a group record which member had a name first, when it looks for contested ones.
     pub fn is_at_rest(&self, repo: Repo) -> bool {
         let stores_by_itself = matches!(repo.0, Kind::Pypi | Kind::Yum) || repo.1 == Place::Group;
         !stores_by_itself && !self.has_upstream(repo) && self.rule_of(repo).is_none()
