@@ -4,7 +4,7 @@
 mod answers;
 mod mirrors;
 
-use super::manual::blocks;
+use super::manual::{DOCKER_HUB, blocks, blocks_in, section, steps};
 use super::{CORE, World};
 use crate::registry::image_layout;
 
@@ -25,21 +25,50 @@ fn pull(world: &World, name: &str) -> String {
     world.sh(&format!("podman rmi -af >&2; podman image inspect $(podman pull -q --tls-verify=false --creds bob:a-long-password 127.0.0.1:5000/{name}) | jq '.[0].RootFS.Layers | length'"))
 }
 
+/// A script with the page's pull, at a core without TLS.
+fn pull_as_on_the_page(world: &World) -> String {
+    let [_, pull, _] = steps("formats/image-cache");
+    world.write("plain.conf", "[[registry]]\nlocation = 'registry.example.org:5000'\ninsecure = true\n");
+    format!(
+        "export REGISTRY_AUTH_FILE=auth.json CONTAINERS_REGISTRIES_CONF=plain.conf
+        podman login -u bob -p a-long-password registry.example.org:5000\n{pull}"
+    )
+}
+
+#[test]
+fn the_page_sets_up_a_cache_that_holds_a_moved_tag_back() {
+    let Some(world) = world() else { return };
+    let mut registry = world.registry("");
+    let world = world.with_core("", &[]);
+    push(&world, 2, "library/alpine:3");
+    let [set_up, _, wait] = steps("formats/image-cache");
+    let as_admin = |script: &str| world.sh(&format!("export GOSSAMER_TOKEN_FILE=admin.token\n{script}"));
+    as_admin(&set_up.replace(DOCKER_HUB, "https://mirror.example.org"));
+    world.sh(&pull_as_on_the_page(&world));
+
+    as_admin(&format!("{wait}gossamer repo set hub --option tag_seconds=0"));
+    push(&world, 3, "library/alpine:3");
+    assert_eq!(pull(&world, "hub/alpine:3"), "2");
+    as_admin("gossamer repo set hub --minimum-age 0");
+    assert_eq!(pull(&world, "hub/alpine:3"), "3");
+    registry.kill();
+    assert_eq!(pull(&world, "hub/alpine:3"), "3");
+}
+
 #[test]
 fn podman_pulls_through_the_cache_and_is_served_while_the_upstream_is_down() {
     let Some(world) = world() else { return };
     world.sh("echo bob:a-long-password >hub; echo a-long-password | gossamer user add bob --accounts accounts-there --scheme bcrypt --password-file /dev/stdin; cut -d: -f1,2 accounts-there | grep ^bob >htpasswd");
     let mut registry = world.registry("auth: { htpasswd: { realm: there, path: htpasswd } }");
-    let settings = blocks("formats/image-cache", "toml")
+    let settings = blocks_in(&section("reference/older-ways", "Image caches in the core's file"), "toml")
+        .concat()
+        .replace(DOCKER_HUB, "https://registry.example.org")
         + "allow = ['127.0.0.1']\ntag_seconds = 0\ncredentials_file = 'hub'\n";
     let world = world.with_core(&settings, &[]);
     push(&world, 2, "library/alpine:3");
     let login = "-u bob -p a-long-password";
     world.sh(&format!("oras attach {login} --ca-file ca.crt --artifact-type example/report registry.example.org/library/alpine:3 env"));
-    world.sh(&format!(
-        "export REGISTRY_AUTH_FILE=auth.json; podman login --tls-verify=false {login} 127.0.0.1:5000\n{}",
-        blocks("formats/image-cache", "sh")
-    ));
+    world.sh(&pull_as_on_the_page(&world));
     let tags = world.get("/v2/hub/alpine/tags/list");
     assert!(tags.starts_with(r#"{"name":"hub/alpine","tags":["3","sha256-"#), "{tags}");
     assert_eq!(world.status(ACCEPT, "/v2/hub/alpine/manifests/absent"), "404");

@@ -3,14 +3,35 @@
 use super::{HOST, World};
 use crate::registry::image_layout;
 
+/// Tests put their own registry in its place.
+pub(super) const DOCKER_HUB: &str = "https://registry-1.docker.io";
+
 pub(super) fn page(name: &str) -> String {
     std::fs::read_to_string(format!("{}/../docs/{name}.md", env!("CARGO_MANIFEST_DIR"))).unwrap()
 }
 
 /// The blocks of a page in one language.
 pub(super) fn blocks(name: &str, language: &str) -> String {
+    blocks_in(&page(name), language).concat()
+}
+
+/// The blocks of `sh` of a page, one by one. A test that names them all fails when the page gets another.
+#[track_caller]
+pub(super) fn steps<const COUNT: usize>(name: &str) -> [String; COUNT] {
+    blocks_in(&page(name), "sh").try_into().expect("the page has another number of blocks")
+}
+
+pub(super) fn blocks_in(text: &str, language: &str) -> Vec<String> {
+    let start = format!("```{language}\n");
+    text.split(&start).skip(1).map(|rest| rest.split("```").next().unwrap().to_owned()).collect()
+}
+
+/// The text of a page from this heading to the next of the second level.
+#[track_caller]
+pub(super) fn section(name: &str, heading: &str) -> String {
     let text = page(name);
-    text.split(&format!("```{language}\n")).skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
+    let (_, rest) = text.split_once(&format!("# {heading}\n")).expect("the page has no such heading");
+    rest.split("\n## ").next().unwrap().to_owned()
 }
 
 fn start_dev(world: &mut World, plugin: &str) {

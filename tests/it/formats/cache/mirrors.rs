@@ -64,8 +64,10 @@ fn containerd_and_dockerd_pull_by_the_upstreams_names_and_local_names_stay_local
 /// Clients that fell back would reach the upstream, which has the image.
 fn assert_the_manuals_settings_have_no_fallback(world: &World, fetch: &str) {
     let settings = |language| {
-        let block = blocks("formats/image-cache", language).replace("REGISTRY", "registry.example.org");
-        block.replace("https://depot", "http://depot").replace("depot.example.org", "127.0.0.1:5000")
+        let block = blocks("formats/image-cache", language).replace("https://", "http://");
+        block
+            .replace("registry.example.org:5000", "127.0.0.1:5000")
+            .replace("docker.io", "registry.example.org")
     };
     world.write("registries.conf", settings("conf"));
     world.write("hosts.d/registry.example.org/hosts.toml", settings("ini"));

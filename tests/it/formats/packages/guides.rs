@@ -8,6 +8,7 @@ use serde_json::json;
 
 use self::reader::Reader;
 use super::{HOST, World, npm};
+use crate::formats::manual::{DOCKER_HUB, section};
 use crate::registry::image_layout;
 
 const REGISTRY: &str = "registry.example.org:5000";
@@ -46,8 +47,9 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
     guide.finish();
 
     caching_for_ci(&world);
+    signed_images(&world);
     assert_eq!(world.sh(files), written, "these guides edit no file");
-    signed_images(&world, &mut core);
+    signatures_demanded_by_a_policy(&world, &mut core);
     backup_and_restore(&world, core);
 }
 
@@ -156,6 +158,7 @@ fn until_logged(world: &World, process: &str, text: &str) {
 fn caching_for_ci(world: &World) {
     let _upstreams = upstreams(world);
     let mut guide = Reader::open(world, "caching-for-ci");
+    guide.replace(DOCKER_HUB, "https://mirror.example.org");
     // Unlike the reader's upstreams, these have no public address.
     guide.replace(" --upstream ", " --upstream-allow 127.0.0.1/32 --upstream ");
     guide.finish();
@@ -169,9 +172,18 @@ fn caching_for_ci(world: &World) {
     assert!(asked.contains("/npm/ms") && !asked.contains("acme"), "{asked}");
 }
 
-fn signed_images(world: &World, core: &mut Process) {
+fn signed_images(world: &World) {
+    Reader::open(world, "signed-images").finish();
+    let image = format!("{REGISTRY}/shop/app:2");
+    world.sh(&format!("podman build --label other=image --tag {image} app; podman push {image}"));
+    world.refuses(&format!("podman pull {image}"), "not signed with a required key");
+}
+
+fn signatures_demanded_by_a_policy(world: &World, core: &mut Process) {
     world.write("depot/admission.rego", include_str!("../../../../policies/admission.rego"));
-    let mut guide = Reader::open(world, "signed-images");
+    let mut guide =
+        Reader::of(world, "older-ways", &section("reference/older-ways", "Signatures demanded by a policy"));
+    world.sh("cp signed-images.terminal older-ways.terminal");
     guide.paste();
     interrupt(core);
     *core = start_core(world, &mut guide);

@@ -12,7 +12,7 @@ use crate::formats::manual::page;
 use crate::formats::{HOST, World};
 
 const KEEPS_RUNNING: &str = "# keeps running\n";
-const PAUSES: [&str; 2] = [KEEPS_RUNNING, "# with both stopped\n"];
+const PAUSES: [&str; 2] = [KEEPS_RUNNING, "# with the registry stopped\n"];
 
 struct Block {
     language: String,
@@ -29,12 +29,16 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Each guide begins in a new terminal.
     pub(super) fn open(world: &'a World, guide: &str) -> Self {
-        let page = page(&format!("guides/{guide}"));
-        let blocks = page.split("```").skip(1).step_by(2).map(|block| {
+        Self::of(world, guide, &page(&format!("guides/{guide}")))
+    }
+
+    /// Follows any text, in a new terminal of this name.
+    pub(super) fn of(world: &'a World, name: &str, text: &str) -> Self {
+        let blocks = text.split("```").skip(1).step_by(2).map(|block| {
             let (language, text) = block.split_once('\n').unwrap();
             Block { language: language.to_owned(), text: text.to_owned() }
         });
-        let terminal = format!("{guide}.terminal");
+        let terminal = format!("{name}.terminal");
         world.write(&terminal, "");
         Self { world, terminal, blocks: blocks.collect() }
     }
