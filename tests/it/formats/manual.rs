@@ -102,17 +102,27 @@ fn the_page_on_rpm_repositories_works() {
 
 #[test]
 fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
-    let Some(mut world) = World::new(&[]).and_then(World::with_python).map(World::with_web) else { return };
+    let Some(world) = World::new(&["nginx"]).and_then(World::with_python) else { return };
+    let world = world.with_packages("", &["pypi"]);
+    world
+        .sh("echo export PIP_CONFIG_FILE=$HOME/pip.conf PIP_CERT=$HOME/ca.crt TWINE_CERT=$HOME/ca.crt >>env");
     world.wheel("dist", "demo", "1.0");
     world.wheel("www/simple/other", "other", "2.0");
-    paste(&mut world, "formats/pypi", "pypi");
+    world.sh("cd www/simple/other; name=$(ls); echo \"<a href='$name'>$name</a>\" >index.html");
+    let said = world.sh(&blocks("formats/pypi", "sh"));
+    assert!(said.contains("Deleted 1 "), "{said}");
     assert_eq!(
         world.read("installed/demo.py") + &world.read("installed/other.py"),
         "what = 'demo 1.0'\nwhat = 'other 2.0'\n"
     );
 
     super::Distribution::wheel("demo", "1.0", &["more"]).write_to(&world.path("dist"));
-    world.refuses("COLUMNS=300 twine upload -u '' -p '' --repository-url http://127.0.0.1:5000/artifacts/pypi/shop/ dist/*", "already exists");
+    world.refuses("COLUMNS=300 twine upload -r shop-registry-example-org dist/*", "already exists");
+
+    world.sh("rm -r .netrc .pypirc pip.conf dist installed");
+    world.wheel("dist", "demo", "1.1");
+    world.sh(&blocks("reference/formats/pypi", "sh"));
+    assert_eq!(world.read("installed/demo.py"), "what = 'demo 1.1'\n");
 }
 
 #[test]

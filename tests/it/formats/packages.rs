@@ -24,7 +24,7 @@ mod templates;
 
 use gossamer_tests::process::Process;
 
-use super::manual::blocks;
+use super::manual::{blocks, steps};
 use super::{HOST, World};
 
 const URL: &str = "https://registry.example.org";
@@ -32,7 +32,7 @@ const URL: &str = "https://registry.example.org";
 impl World {
     /// The core at `URL`, behind the manual's nginx, which also serves `www` as https://mirror.example.org and logs those
     /// requests to `mirror.log`. `gossamer` and `$TOKEN` have an access token of `ada`.
-    fn with_packages(self, settings: &str, plugins: &[&str]) -> Self {
+    pub(super) fn with_packages(self, settings: &str, plugins: &[&str]) -> Self {
         let mut world =
             self.with_core(&format!("{}\n{settings}", blocks("operating/reverse-proxy", "toml")), plugins);
         let core = blocks("operating/reverse-proxy", "nginx").replace("server 127.0.0.1:5010", "#");

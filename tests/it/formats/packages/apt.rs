@@ -31,8 +31,17 @@ fn the_page_works_and_own_suites_stay_consistent() {
         "deb demo 1.0; deb demo 1.1; reprepro -b www/debian includedeb trixie $(deb other 2.0) $(deb demo 9)
         gpgconf --kill gpg-agent; find www -name '*.deb' -exec touch -d '4 days ago' {} +",
     );
-    world.sh(&format!("mount --bind etc /etc/apt\n{page}"));
-    assert_eq!(world.sh("cat root/demo root/other"), "1.0\n2.0");
+    let by_hand = blocks("reference/formats/apt", "sh");
+    for script in [
+        format!("cp etc/keyrings/upstream.asc .\n{page}"),
+        format!(
+            "apt-get purge -y demo other; rm etc/auth.conf.d/* etc/preferences.d/* etc/sources.list.d/* state/lists/*_*
+            {by_hand}apt-get update; apt-get install -y demo other"
+        ),
+    ] {
+        world.sh(&format!("mount --bind etc /etc/apt\n{script}"));
+        assert_eq!(world.sh("cat root/demo root/other"), "1.0\n2.0");
+    }
 
     let fields = "sed -n '/^Package: other/,/^$/p' | grep -vE '^(Filename|MD5sum|SHA1|SHA512):' | sort";
     assert_eq!(

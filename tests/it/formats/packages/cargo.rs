@@ -28,6 +28,7 @@ fn world() -> Option<World> {
     world.write("www/index/config.json", config.to_string());
     mirror(&world, "other", "1.0.0", OLD);
     assert!(world.sh(&blocks("formats/cargo", "sh")).contains(r#"acme-text = "0.1.0""#));
+    assert!(world.read("mirror.log").contains("other-1.0.0.crate"));
     Some(world)
 }
 
@@ -72,6 +73,9 @@ fn cold(directory: &str, script: &str) -> String {
 fn cargo_gets_public_crates_and_publishes_builds_searches_and_yanks_its_own() {
     let Some(world) = world() else { return };
     world.sh("gossamer repo set cargo/shop --refresh 0s");
+    // From here on, cargo has the settings by hand.
+    world.sh("rm .cargo/*.toml; sed -i s/shop-registry-example-org/shop/ app/Cargo.toml");
+    world.sh(&blocks("reference/formats/cargo", "sh"));
     a_young_version_in_a_lock_file_is_withheld(&world);
     public_crates_are_fetched_also_in_an_outage(&world);
     own_crates_are_published_built_found_and_yanked(&world);

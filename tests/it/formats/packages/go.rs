@@ -39,6 +39,8 @@ fn world() -> Option<World> {
 fn go_installs_and_verifies_what_an_upstream_has_and_what_is_pushed() {
     let Some(world) = world() else { return };
     world.sh("settings --refresh 0s");
+    // From here on, go has the settings by hand.
+    world.sh(&format!("rm .netrc; go env -u GOPROXY GONOSUMDB\n{}", blocks("reference/formats/go", "sh")));
     a_young_version_is_withheld_and_no_other_proxy_is_tried(&world);
     world.sh("settings --minimum-age 0s");
     an_upstream_may_compress_and_lack_a_database(&world);

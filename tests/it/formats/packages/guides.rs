@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use self::reader::Reader;
-use super::{HOST, World, npm};
+use super::{HOST, World, npm, steps};
 use crate::formats::manual::{DOCKER_HUB, section};
 use crate::registry::image_layout;
 
@@ -220,6 +220,17 @@ fn backup_and_restore(world: &World, mut core: Process) {
     ));
     assert!(world.read("job/node_modules/ms/index.js").contains("ms 1.0.0"));
     assert_eq!(world.read("job/vendor/six.py"), "what = 'six 1.16.0'\n");
+    a_client_is_set_up(world);
+}
+
+/// npm has neither a login nor the certificate, except from `gossamer setup`.
+fn a_client_is_set_up(world: &World) {
+    let [set_up, token] = steps("formats/clients");
+    world.sh(&format!("rm -r .npm; unset NODE_EXTRA_CA_CERTS\n{set_up}"));
+    assert!(world.read("web/node_modules/ms/index.js").contains("ms 1.0.0"));
+    let file = format!("https://{REGISTRY}/artifacts/static/shop/file/new.txt");
+    let curl = format!("curl -fsS --cacert depot/tls.pem -u token:$TOKEN {file}");
+    assert!(world.sh(&format!("{token}{curl} -T app/hello.txt; {curl}")).ends_with("hello, team"));
 }
 
 /// `ms`, `six` and `alpine` at https://mirror.example.org, which logs to `mirror.log`.

@@ -36,6 +36,9 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
         "{said}"
     );
 
+    // From here on, helm has the settings by hand.
+    world
+        .sh(&format!("rm .netrc .config/helm/repositories.yaml\n{}", blocks("reference/formats/helm", "sh")));
     let said = world.sh("helm repo add inline https://token:$TOKEN@registry.example.org/artifacts/helm/shop
         helm install web inline/web --verify --keyring pubring.gpg --dry-run=client");
     assert!(said.contains("helm.sh/chart: web-0.2.0"), "{said}");

@@ -76,7 +76,10 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
 
     // What Maven would have left on a plain server, and what the upstream has.
     for (directory, theirs) in [
-        ("com/acme/app/1.0-SNAPSHOT", ".m2/repository/com/acme/app/1.0-SNAPSHOT/maven-metadata-gossamer.xml"),
+        (
+            "com/acme/app/1.0-SNAPSHOT",
+            ".m2/repository/com/acme/app/1.0-SNAPSHOT/maven-metadata-shop-registry-example-org.xml",
+        ),
         ("junit/junit", "www/maven2/junit/junit/maven-metadata.xml"),
     ] {
         let leaves = "grep -o '<[a-zA-Z]*>[^<]*</' | sort";
@@ -84,6 +87,8 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
         assert_eq!(ours, world.sh(&format!("<{theirs} {leaves}")));
     }
 
+    // From here on, Maven has the settings by hand.
+    world.sh(&format!("rm .m2/settings.xml\n{}", blocks("reference/formats/maven", "sh")));
     // A real plugin becomes ours. One run then resolves Gradle's snapshot, deploys a release, and shows a refusal.
     world.sh(r#"(cd www/maven2; for file in org/apache/maven/plugins/maven-clean-plugin/*/*.???; do put $file <$file; done)
         library='<groupId>com.acme</groupId><artifactId>library</artifactId><version>2.0-SNAPSHOT</version><classifier>sources</classifier>'

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
-use super::{World, blocks};
+use super::{World, blocks, steps};
 
 const TEAM: &str = "https://registry.example.org/artifacts/npm/shop";
 
@@ -42,11 +42,10 @@ pub(super) fn with_clients(world: World) -> Option<World> {
     Some(world)
 }
 
-/// The files that the page writes.
+/// The settings by hand of the reference, and the page's file for yarn.
 fn configure(world: &World) {
-    let page = blocks("formats/npm", "sh");
-    let lines = page.lines().filter(|line| !line.starts_with("npm ") && !line.starts_with("gossamer "));
-    world.sh(&Vec::from_iter(lines).join("\n"));
+    let [_, yarn, _] = steps("formats/npm");
+    world.sh(&(blocks("reference/formats/npm", "sh") + &yarn));
 }
 
 #[track_caller]
