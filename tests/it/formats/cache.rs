@@ -43,7 +43,8 @@ fn the_page_sets_up_a_cache_that_holds_a_moved_tag_back() {
     push(&world, 2, "library/alpine:3");
     let [set_up, _, wait] = steps("formats/image-cache");
     let as_admin = |script: &str| world.sh(&format!("export GOSSAMER_TOKEN_FILE=admin.token\n{script}"));
-    as_admin(&set_up.replace(DOCKER_HUB, "https://mirror.example.org"));
+    // Unlike Docker Hub, this upstream has no public address.
+    as_admin(&set_up.replace(DOCKER_HUB, "https://mirror.example.org --upstream-allow 127.0.0.1/32"));
     world.sh(&pull_as_on_the_page(&world));
 
     as_admin(&format!("{wait}gossamer repo set hub --option tag_seconds=0"));

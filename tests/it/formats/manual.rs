@@ -86,12 +86,16 @@ fn the_page_on_promotion_works() {
 
 #[test]
 fn the_page_on_rpm_repositories_works() {
-    let Some(mut world) = World::new(&["dnf", "createrepo_c"]).map(World::with_web) else { return };
+    let Some(mut world) = World::new(&["dnf", "createrepo_c", "gpg"]).map(World::with_web) else { return };
     world.rpm(".", "hello", "1.0");
     world.rpm("www/epel/9", "goodbye", "1.0");
     world.write("comps.xml", "<comps><group><id>greeters</id><name>Greeters</name><packagelist><packagereq>hello</packagereq></packagelist></group></comps>");
     world.sh("createrepo_c --general-compress-type xz www/epel/9");
+    world.sh("export GNUPGHOME=$HOME/gpg; mkdir -m 700 gpg; gpg --batch --passphrase '' --quick-generate-key rpm@example.org rsa2048 sign never
+        gpg --armor --export >keys.asc; gpgconf --kill gpg-agent");
     paste(&mut world, "formats/rpm", "yum");
+    world.rpm(".", "unsigned", "1.0");
+    world.refuses("gossamer push yum --repo tools unsigned-*.rpm", "not signed");
     assert_eq!(world.read("root/opt/hello") + &world.read("root/opt/goodbye"), "hello 1.0\ngoodbye 1.0\n");
     assert!(
         world
@@ -111,6 +115,7 @@ fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
     world.sh("cd www/simple/other; name=$(ls); echo \"<a href='$name'>$name</a>\" >index.html");
     let said = world.sh(&blocks("formats/pypi", "sh"));
     assert!(said.contains("Deleted 1 "), "{said}");
+    assert!(world.get("/artifacts/pypi/shop/simple/demo/").contains("it breaks"));
     assert_eq!(
         world.read("installed/demo.py") + &world.read("installed/other.py"),
         "what = 'demo 1.0'\nwhat = 'other 2.0'\n"
@@ -140,6 +145,10 @@ fn the_page_on_ostree_works() {
     let said = paste(&mut world, "formats/ostree", "ostree");
     assert!(said.contains(&world.sh("ostree rev-parse --repo=www/ostree linux/stable")), "{said}");
     assert_eq!(world.sh("ostree cat --repo=client demo/stable /greeting"), "hello");
+    assert_eq!(
+        world.sh("curl -fL 127.0.0.1:5000/artifacts/ostree/stable-2026/repo/refs/heads/demo/stable"),
+        world.sh("ostree rev-parse --repo=build demo/stable")
+    );
 }
 
 #[test]
@@ -149,8 +158,8 @@ fn the_page_on_importing_works() {
     image_layout(&world.path("image"), 2);
     world.sh("skopeo copy oci:image:latest docker://registry.example.org/shop/app:1");
     start_dev(&mut world, "static");
-    let said =
-        world.sh(&blocks("operating/importing", "sh").replace("old.example.org", "registry.example.org"));
+    let [images, _, _] = steps("operating/importing");
+    let said = world.sh(&images.replace("old.example.org", "registry.example.org"));
     assert!(said.contains("shop/app    1") && said.contains("Copied 1 tags"), "{said}");
 }
 

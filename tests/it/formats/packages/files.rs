@@ -1,7 +1,7 @@
 //! Plain files from an upstream, for curl and dnf.
 
 use super::outages::assert_outlasted;
-use super::{World, blocks};
+use super::{World, steps};
 
 #[test]
 fn dnf_outlasts_its_upstream() {
@@ -25,7 +25,8 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     let path = |name: &str| format!("/artifacts/static/releases/file/{name}");
     let contents = || names.map(|name| world.get(&path(name)));
     publish("old");
-    world.sh(&blocks("formats/upstreams", "sh"));
+    let [_, _, _, _, cache] = steps("formats/upstreams");
+    world.sh(&cache);
     assert_eq!(contents(), ["old"; 5]);
     publish("newer");
     world.sh("printf mine >own; gossamer push static --repo releases own

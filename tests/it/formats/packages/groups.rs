@@ -1,6 +1,6 @@
 //! Groups with real clients, and with the rights and guards that only a core has.
 
-use super::{URL, World, blocks, npm};
+use super::{URL, World, npm, steps};
 
 /// `publish` makes the package `$name` and uploads it to `$url`. `build` begins with an empty client cache, and needs
 /// the packages `own`, `bought` and `free` from `$url`. An upstream's index is at `index` below its repository.
@@ -37,7 +37,8 @@ pub(super) fn world(settings: &str, prepare: impl FnOnce(&World)) -> Option<Worl
     prepare(&world);
     let world = world.with_packages(settings, &["npm"]);
     ["ours", "free"].into_iter().for_each(|name| npm::mirror(&world, name));
-    world.sh(&blocks("formats/groups", "sh"));
+    let [set_up, _, _] = steps("formats/groups");
+    world.sh(&set_up);
     world.sh(&publish("all", "ours", "3.0.0"));
     Some(world)
 }
@@ -105,7 +106,9 @@ fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
     );
     assert_eq!(members, "npm/shop npm/vendor=@vendor/* npm/public npm/new npm/shop");
 
-    let said = world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer explain GET /artifacts/npm/all/free");
+    npm::mirror(&world, "left-pad");
+    let [_, explain, _] = steps("formats/groups");
+    let said = world.sh(&format!("export GOSSAMER_TOKEN_FILE=admin.token\n{explain}"));
     for line in [
         "npm/shop has not published",
         "npm/vendor is not included for this name",

@@ -46,6 +46,7 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
     until_plugins(&world);
     guide.finish();
 
+    the_page_on_images(&world);
     caching_for_ci(&world);
     signed_images(&world);
     assert_eq!(world.sh(files), written, "these guides edit no file");
@@ -153,6 +154,21 @@ fn an_image_gets_a_report(world: &World) {
 
 fn until_logged(world: &World, process: &str, text: &str) {
     world.eventually(&format!("{LOGS} {process} | grep -F '{text}'"));
+}
+
+fn the_page_on_images(world: &World) {
+    let [push, immutable, block, promote] = steps("formats/images");
+    let app = format!("{REGISTRY}/shop/app");
+    world.sh(&format!(
+        "{push}podman push {app}:1.4 {app}:2.0; podman push {app}:1.4 {app}:v1
+        podman build --label older=image --tag {app}:1.3 app; podman push {app}:1.3\n{immutable}{block}"
+    ));
+    world.refuses(&format!("podman push {app}:1.3 {app}:v1"), "immutable");
+    world.refuses(&format!("podman pull {app}:1.3"), "see ticket 12");
+    let said = world.sh(&promote);
+    assert!(said.contains("Promoted 2 tags") && said.contains("prod/app-2026"), "{said}");
+    let listed = world.sh("gossamer ls prod");
+    assert!(listed.contains("prod/app") && !listed.contains("app-2026"), "{listed}");
 }
 
 fn caching_for_ci(world: &World) {

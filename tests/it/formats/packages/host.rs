@@ -9,7 +9,7 @@ use gossamer_tests::tool;
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 
-use super::{World, blocks};
+use super::{World, blocks, steps};
 
 /// `publish REPOSITORY NAME VERSION [CONTENT [TAG]]`, and `offer NAME VERSION:DAYS…`, which writes an upstream's package.
 pub(super) const FUNCTIONS: &str = r#"
@@ -59,6 +59,26 @@ fn the_page_and_the_commands_work_and_rights_and_quotas_hold() {
     let agent = |own: u8| format!("admin token create --agent '*' --media-types $(seq -s, -f a/b%g {own})");
     world.sh(&agent(31));
     world.refuses(&agent(32), "at most 32");
+    the_page_on_upstreams_works(&world);
+}
+
+fn the_page_on_upstreams_works(world: &World) {
+    let [offline_and_online, to_a_mirror, freeze, relist, _] = steps("formats/upstreams");
+    let download =
+        |repository: &str| format!("get {repository}/left-pad/-/left-pad-1.3.0.tgz | cmp - fetched.tgz");
+    world.sh(&format!("cp www/left-pad-1.3.0.tgz fetched.tgz; {}; offer later 1.0.0:9", download("shop")));
+    let (offline, online) = offline_and_online.split_once('\n').unwrap();
+    world.refuses(&format!("{offline}; get shop/later"), "offline");
+    world.sh(online);
+    assert_eq!(world.sh("versions shop/later"), "1.0.0");
+
+    // The mirror has never had the fetched version.
+    world.sh("offer left-pad 1.1.0:9; mv www/npm www/npm-copy; rm www/left-pad-1.3.0.tgz");
+    world.sh(&format!("{to_a_mirror}{}\n{freeze}{}", download("shop"), download("shop-2026-q1")));
+    world.sh("gossamer repo set npm/shop --refresh 0s");
+    assert_eq!(world.sh("versions shop/left-pad"), "1.1.0");
+    world.sh(&relist);
+    assert_eq!(world.sh("versions shop/left-pad"), "1.1.0 1.3.0");
 }
 
 fn rights_and_quotas_hold(world: &World) {

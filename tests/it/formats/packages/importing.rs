@@ -6,7 +6,7 @@ use gossamer_test_stores::packages::{chart, gem, go_zip, nupkg, pom, zip};
 use gossamer_tests::python;
 use serde_json::{Value, json};
 
-use super::{URL, World, blocks, npm};
+use super::{URL, World, blocks, npm, steps};
 use crate::registry::image_layout;
 
 const MANAGERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/managers.py");
@@ -155,6 +155,8 @@ fn the_guide_moves_a_team_from_nexus() {
         world.sh(&blocks("guides/moving-from-nexus", "sh").replace("https://nexus.example.org", SOURCE));
     assert!(said.contains("users, rights") && said.contains("Copied 14 files or tags; 0 were"), "{said}");
     assert!(said.contains("Copied 0 files or tags; 14 were"), "{said}");
+    let settings = world.sh("gossamer repo settings maven/maven-public");
+    assert!(settings.contains("com.acme*") && settings.contains("patched-library"), "{settings}");
     // The upstream no longer has the base image.
     world.write(
         "build/Dockerfile",
@@ -260,13 +262,13 @@ fn verdaccio_and_its_storage_are_imported_with_dates_tags_and_deprecations() {
         token=$(curl -fsS -X PUT --json '{"name": "ann", "password": "secret"}' $peer/-/user/org.couchdb.user:ann | jq -r .token)
         printf '%s\n' registry=http://$peer/ "//$peer/:_authToken=\"$token\"" >.npmrc
         package p @s/p 1.0.0 '"bin": "index.js"'; npm publish ./p; package p @s/p 2.0.0; npm publish ./p --tag next
-        gossamer import http://$peer --from npm --into npm/team --credentials-file login
+        gossamer import http://$peer --from npm --into npm/shop --credentials-file login
         npm deprecate @s/p@2 broken; npm dist-tag add @s/p@1.0.0 old
-        gossamer import http://$peer --from npm --into npm/team --credentials-file login
+        gossamer import http://$peer --from npm --into npm/shop --credentials-file login
         gossamer import storage @s --from npm --into npm/stored"#);
     let essence =
         r#"jq -S '[."dist-tags", .time."1.0.0", (.versions[] | .bin, .deprecated, .dist.integrity)]'"#;
-    for repository in ["team", "stored"] {
+    for repository in ["shop", "stored"] {
         assert_eq!(
             world.sh(&format!("ask ../{repository}/@s/p | {essence}")),
             world.sh(&format!("{essence} storage/@s/p/package.json"))
@@ -275,22 +277,23 @@ fn verdaccio_and_its_storage_are_imported_with_dates_tags_and_deprecations() {
     npm::mirror(&world, "ours");
     world.sh("mv www/npm/ours later; package p ours 0.1.0; npm publish ./p; mv later www/npm/ours");
     world.eventually("curl -fsS 127.0.0.1:4873/ours | grep 2.0.0");
-    let import = "gossamer import http://127.0.0.1:4873 --from npm --into npm/team --credentials-file login";
+    let [_, import, _] = steps("operating/importing");
+    let import = &import.trim_end().replace("https://verdaccio.example.org", "http://127.0.0.1:4873");
     world.refuses(import, "ours: an uplink also has this name");
-    assert_eq!(world.status("", "/artifacts/npm/team/ours"), "404");
+    assert_eq!(world.status("", "/artifacts/npm/shop/ours"), "404");
     let said = world.sh(&format!("{import} ours --exclude '*ours-[12]*' 2>&1"));
     assert!(said.contains("an uplink also has ours"), "{said}");
     assert_eq!(
-        world.sh("ask ../team/ours | jq -c '[(.versions | keys), .\"dist-tags\".latest]'"),
+        world.sh("ask ../shop/ours | jq -c '[(.versions | keys), .\"dist-tags\".latest]'"),
         r#"[["0.1.0"],"0.1.0"]"#
     );
     world.write("www/bare/-/all", r#"{"_updated": 99999, "free": {}}"#);
     world.refuses(
-        "gossamer import https://mirror.example.org/bare --from npm --into npm/team",
+        "gossamer import https://mirror.example.org/bare --from npm --into npm/shop",
         "without its web interface",
     );
-    world.refuses("gossamer import storage --from npm --into npm/team", "from an upstream of Verdaccio");
-    assert_eq!(world.status("", "/artifacts/npm/team/free"), "404");
+    world.refuses("gossamer import storage --from npm --into npm/shop", "from an upstream of Verdaccio");
+    assert_eq!(world.status("", "/artifacts/npm/shop/free"), "404");
 }
 
 #[test]
@@ -343,6 +346,10 @@ fn devpi_web_servers_and_directories_are_imported() {
                 .contains("20210203040506")
         );
     }
+    let [_, _, page] = steps("operating/importing");
+    let page = page.replace("https://devpi.example.org/acme/prod", "http://127.0.0.1:3141/root/team");
+    let said = world.sh(&page.replace("/srv/", "tree/"));
+    assert_eq!(said.matches("Copied 1 ").count(), 2, "{said}");
     world.refuses(
         "echo >>tree/maven/g/a/1/a-1.pom; gossamer import tree/maven --from maven --into maven/bad",
         "does not match the checksum",

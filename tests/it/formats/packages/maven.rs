@@ -5,7 +5,7 @@ use gossamer_tests::tool;
 use super::advisories::{Case, assert_guarded};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
-use super::{World, blocks};
+use super::{World, blocks, steps};
 
 /// `get PATH`, `put PATH <CONTENT` and `pom GROUP ARTIFACT VERSION`; `deploy` puts such a POM in place.
 const FUNCTIONS: &str = r#"
@@ -104,6 +104,29 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
     assert!(world.sh("cd resolved; mvn -s ../settings.xml clean:help").contains("clean:clean"));
     assert!(!world.read("mirror.log").contains("acme"));
     rights_are_checked(&world);
+    two_members_supply_an_assigned_name(&world);
+    an_excepted_file_passes_with_a_wrong_checksum(&world);
+}
+
+fn two_members_supply_an_assigned_name(world: &World) {
+    world.sh("REPO=${REPO%shop}releases; pom com.acme both 1 | put com/acme/both/1/both-1.pom");
+    let [_, _, assign] = steps("formats/groups");
+    let said = world.sh(&format!(
+        "REPO=${{REPO%shop}}snapshots; pom com.acme both 2-SNAPSHOT | put com/acme/both/2-SNAPSHOT/both-2-20200101.120000-1.pom
+        gossamer repo set maven/all --include maven/releases --include maven/snapshots
+        {assign}REPO=${{REPO%snapshots}}all; get com/acme/both/maven-metadata.xml"
+    ));
+    assert_eq!(texts(&said, "version"), "1 2-SNAPSHOT");
+}
+
+fn an_excepted_file_passes_with_a_wrong_checksum(world: &World) {
+    let path = "org/example/app/1.0/app-1.0.pom";
+    let pom = world.sh("pom org.example app 1.0");
+    world.write(format!("www/maven2/{path}"), &pom);
+    world.write(format!("www/maven2/{path}.sha1"), "0".repeat(40));
+    world.refuses(&format!("get {path}"), "502");
+    world.sh(&blocks("reference/formats", "sh"));
+    assert_eq!(world.sh(&format!("get {path}")), pom);
 }
 
 fn versions_are_in_mavens_order(world: &World) {
