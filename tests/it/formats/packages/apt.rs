@@ -43,6 +43,8 @@ fn the_page_works_and_own_suites_stay_consistent() {
         assert_eq!(world.sh("cat root/demo root/other"), "1.0\n2.0");
     }
 
+    world.sh("get dists/nightly/main/binary-amd64/Packages | grep -x 'Version: 1.1'");
+
     let fields = "sed -n '/^Package: other/,/^$/p' | grep -vE '^(Filename|MD5sum|SHA1|SHA512):' | sort";
     assert_eq!(
         world.sh(&format!("push other_2.0_all.deb; get {INDEX}/Packages | {fields}")),
