@@ -21,6 +21,14 @@ open() { curl -sSL -b cookies -c cookies -o page -w '%{url_effective}' "$@"; }
 open -d prompt=consent "$(open -d prompt=login -d login=ann -d password=any "$(open "$1")")"
 "#;
 
+/// The samples grant nothing.
+const RULES: &str = r#"access.rules = [
+  { principals = ["group/company/dev"], repositories = ["team/**"], actions = ["pull", "push"] },
+  { principals = ["oidc/company/*"], repositories = ["users/${user}/**"], actions = ["*"] },
+  { principals = ["group/company/support"], actions = ["observe"] },
+]
+"#;
+
 const SIGN_IN: &str = "BROWSER=./browser timeout 60 gossamer login --sso http://registry.example.org";
 const WITH_TOKEN: &str = "GOSSAMER_TOKEN_FILE=token gossamer";
 
@@ -29,7 +37,7 @@ fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Pr
     let site = site(&[HOST], programs)?;
     let (provider, settings) = provider(&site)?;
     let all = vec![
-        core(&site, HOST, &format!("{LOOPBACK}{}", change(settings))),
+        core(&site, HOST, &format!("{LOOPBACK}{}", change(format!("{RULES}{settings}")))),
         plain_proxy(&site, HOST),
         provider,
     ];
