@@ -7,7 +7,7 @@ on:
   media_types:
     - application/vnd.oci.image.config.v1+json
     - application/vnd.docker.container.image.v1+json
-  # Finds the flaws that have become known since the last scan.
+  # Finds the vulnerabilities that have become known since the last scan.
   sweep: { interval: "@every 168h", concurrency: 2 }
 behavior:
   retry: { count: 2, delay: 1m }

@@ -78,7 +78,8 @@ fn the_example_renews_the_scans_that_the_policy_demands() {
         "secrets.SCANNER_KEY.file = 'cosign.key'\nsecrets.SCANNER_PASSWORD.file = 'password'",
     );
     site.sh(&format!(
-        "chmod +x tools/trivy; COSIGN_PASSWORD=$(cat password) cosign generate-key-pair; cp -r {CONFIG}/scans .
+        "chmod +x tools/trivy; COSIGN_PASSWORD=$(cat password) cosign generate-key-pair; cp -r {CONFIG}/trivy scans
+         sed -i 's/^trivy image/& --severity CRITICAL/' scans/scan/assets/main.sh; sed -i s/168h/156h/ scans/scan/job.yaml
          echo \"  environment: {{ PATH: '$PWD/tools:$PATH', HOME: '$PWD/tools' }}\" >>scans/optimus-plugin-script.yaml"
     ));
     assert!(first.stop().success());
