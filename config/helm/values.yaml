@@ -53,7 +53,7 @@ core:
   # The table [access] of core.toml.
   access:
     anonymous_pull: false
-    rules: [] # [{ principals: [group/dev], repositories: ["team/**"], actions: [pull, push] }]
+    rules: [] # [{ principals: [group/dev], repositories: ["shop/**"], actions: [pull, push] }]
   # Further keys and tables of core.toml, such as grace_ms, [gateway] or [[webhooks]].
   config: ""
   service: { type: ClusterIP, port: 5000 }

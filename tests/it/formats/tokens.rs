@@ -61,20 +61,20 @@ fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     world.sh(&format!(
         "head -c 2000000 /dev/urandom >big; tar cf big.tar big; podman import -q big.tar app
         {podman} login -u token --password-stdin registry.example.org <token
-        podman push -q app registry.example.org/team/app:1; podman pull -q --creds any:$(cat robot-token) registry.example.org/team/app:1
-        {twine}/team/; echo machine registry.example.org login token password $(cat token) >.netrc
-        pip install --cert ca.crt --index-url {URL}/artifacts/pypi/team/simple/ app; rm .netrc
-        {WITH_TOKEN} push yum --repo team rpms"
+        podman push -q app registry.example.org/shop/app:1; podman pull -q --creds any:$(cat robot-token) registry.example.org/shop/app:1
+        {twine}/shop/; echo machine registry.example.org login token password $(cat token) >.netrc
+        pip install --cert ca.crt --index-url {URL}/artifacts/pypi/shop/simple/ app; rm .netrc
+        {WITH_TOKEN} push yum --repo shop rpms"
     ));
     // The first push to a repository may be answered before an instance owns it and publishes.
-    world.eventually(&format!("curl -fu any:$(cat token) {URL}/artifacts/yum/team/repo/repodata/repomd.xml"));
+    world.eventually(&format!("curl -fu any:$(cat token) {URL}/artifacts/yum/shop/repo/repodata/repomd.xml"));
     world.sh(&format!(
-        "dnf -qy --repofrompath=r,{URL}/artifacts/yum/team/repo --setopt=sslcacert=$HOME/ca.crt --setopt=r.username=token \
+        "dnf -qy --repofrompath=r,{URL}/artifacts/yum/shop/repo --setopt=sslcacert=$HOME/ca.crt --setopt=r.username=token \
             --setopt=r.password=$(cat token) --nogpgcheck install tool"
     ));
     world.refuses(&format!("{podman} push app registry.example.org/other:1"), "denied");
     world.refuses(&format!("{twine}/other/"), "403");
-    world.refuses(&format!("{WITH_TOKEN} repo delete -y artifacts/yum/team"), "`delete`");
+    world.refuses(&format!("{WITH_TOKEN} repo delete -y artifacts/yum/shop"), "`delete`");
     world.eventually("gossamer access-token list --output json | jq -ne 'input | .tokens[0].last_used'");
     let id = &world.read("token")[5..21];
     let commits = world.logged("Committed");
@@ -88,19 +88,19 @@ fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     assert_eq!(world.status("", "/metrics"), "404");
 
     world.sh(&format!(
-        "curl -fu any:$(cat token) '{URL}/token?scope=repository:team/app:pull' | jq -r .token >scoped
+        "curl -fu any:$(cat token) '{URL}/token?scope=repository:shop/app:pull' | jq -r .token >scoped
         curl -fu any:$(cat token) -X POST {URL}/api/v1/session | jq -r .token >session"
     ));
     let statuses = "for port in 5000 5010; do for file in token scoped session; do
-        curl -so /dev/null -w '%{http_code}\\n' -H \"Authorization: $(cat $file)\" 127.0.0.1:$port/v2/team/app/tags/list; done; done | uniq";
+        curl -so /dev/null -w '%{http_code}\\n' -H \"Authorization: $(cat $file)\" 127.0.0.1:$port/v2/shop/app/tags/list; done; done | uniq";
     assert_eq!(world.sh(statuses), "200");
     assert_eq!(world.sh(&format!("gossamer access-token revoke laptop >&2; sleep 2.1; {statuses}")), "401");
 
     let names = "gossamer repo list --output json | jq -c '[.repositories[].name]'";
-    assert_eq!(world.sh(names), json!(["artifacts/pypi/team", "artifacts/yum/team", "team/app"]).to_string());
-    world.refuses("gossamer repo delete team/app", "--yes");
-    world.refuses("gossamer repo delete -y yum/tea", "Did you mean yum/team?");
-    world.sh(&format!("gossamer repo delete -y yum/team; for name in artifacts/pypi/team team/app; do {ADMIN} repo delete -y $name; done"));
+    assert_eq!(world.sh(names), json!(["artifacts/pypi/shop", "artifacts/yum/shop", "shop/app"]).to_string());
+    world.refuses("gossamer repo delete shop/app", "--yes");
+    world.refuses("gossamer repo delete -y yum/sho", "Did you mean yum/shop?");
+    world.sh(&format!("gossamer repo delete -y yum/shop; for name in artifacts/pypi/shop shop/app; do {ADMIN} repo delete -y $name; done"));
     assert_eq!(world.sh(names), "[]");
 }
 
