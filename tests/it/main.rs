@@ -47,6 +47,7 @@ mod isolation;
 mod jobs;
 mod lifecycle;
 mod logs;
+mod manual;
 mod migrate;
 mod mounts;
 mod names;
