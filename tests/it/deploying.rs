@@ -22,7 +22,7 @@ mod programs;
 mod providers;
 mod routes;
 mod serving;
-mod shared_stores;
+pub(crate) mod shared_stores;
 mod sso;
 mod troubles;
 mod unruly;

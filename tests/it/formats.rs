@@ -14,6 +14,7 @@ mod import;
 mod keys;
 mod lifecycle;
 mod manual;
+mod operating;
 mod outgoing;
 mod packages;
 mod promises;

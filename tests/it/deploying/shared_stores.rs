@@ -8,16 +8,16 @@ use gossamer_tests::site::Site;
 
 use crate::stores;
 
-pub(super) struct SharedStores {
+pub(crate) struct SharedStores {
     /// The keys that name both stores, for the top of `core.toml`.
-    pub(super) settings: String,
+    pub(crate) settings: String,
     _relays: [Process; 2],
-    _bucket: S3,
+    bucket: S3,
 }
 
 impl SharedStores {
     /// The bucket is outside the site's network, so socat relays to it from the first host.
-    pub(super) fn reach(site: &Site, postgres: &Postgres) -> Self {
+    pub(crate) fn reach(site: &Site, postgres: &Postgres) -> Self {
         let bucket = S3::start();
         let endpoint = bucket.endpoint();
         let port = endpoint.rsplit(':').next().unwrap();
@@ -30,6 +30,10 @@ impl SharedStores {
         let inside = site.start(site.first_host(), "inside.log", &inside);
         site.eventually(&format!("curl -sS {endpoint}"));
         let settings = stores::shared(&postgres.database(), &bucket);
-        Self { settings, _relays: [outside, inside], _bucket: bucket }
+        Self { settings, _relays: [outside, inside], bucket }
+    }
+
+    pub(crate) fn endpoint(&self) -> String {
+        self.bucket.endpoint()
     }
 }
