@@ -1,6 +1,7 @@
 //! What the chart renders and refuses, without a cluster.
 
 use super::{CONFIG, site};
+use crate::manual::{blocks, sample};
 
 const HOST: &str = "host";
 
@@ -42,4 +43,34 @@ fn numbers_stay_as_written_and_settings_appear_only_when_set() {
         let said = site.fails(HOST, &format!("{helm} {values}"));
         assert!(said.contains(says), "{values}: {said}");
     }
+}
+
+/// `kubernetes` installs the chart into a cluster.
+#[test]
+fn the_commands_and_values_of_the_manual_are_rendered() {
+    let Some(site) = site(&[HOST], &["helm"]) else { return };
+    let [install, back_up, upgrade] = blocks("operating/kubernetes");
+    site.sh(&format!("ln -s {CONFIG} config; gossamer plugin new notes --language python"));
+    let template = "helm template --kube-version 1.30.0";
+    let install = install.trim().replace("helm install", template);
+    let rendered = site.sh(&install);
+    assert!(rendered.contains("registry.example.org/gossamer:"), "{rendered}");
+    let config = back_up.split(' ').find(|word| word.contains("core.toml")).unwrap();
+    assert!(rendered.contains(config) && rendered.contains("name: depot-core,"), "{rendered}");
+
+    site.write("production.yaml", sample("operating/kubernetes", "yaml"));
+    let rendered = site.sh(&format!("{install} --values production.yaml"));
+    for text in ["kind: Ingress", "kind: CronJob", "s3://backups/gossamer", "/run/keys/yum.asc"] {
+        assert!(rendered.contains(text), "{text}: {rendered}");
+    }
+
+    site.write(
+        "notes.yaml",
+        "sidecars: { notes: { image: notes, mesh: { version: 1.0.0, media_types: [text/notes] } } }",
+    );
+    let rendered = site.sh(&upgrade.replace("helm upgrade", template).replace(" --reuse-values", ""));
+    assert!(
+        rendered.contains("name: depot-plugin-notes,") && rendered.contains("package router"),
+        "{rendered}"
+    );
 }

@@ -1,4 +1,4 @@
-//! The shipped jobs under a real Nomad.
+//! The shipped jobs under a real Nomad, with the manual's commands.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 
 use super::{CONFIG, CURL, NO_FINDINGS, site};
+use crate::manual::{blocks, lines};
 
 pub(super) const HOST: &str = "host";
 
@@ -40,7 +41,7 @@ plugin "raw_exec" {
 }
 "#;
 
-const VARIABLES: &str = "-detach -var cores=cores.test -var gossamer=$PWD/gossamer -var user=nobody";
+const VARIABLES: &str = "-detach -var gossamer=$PWD/gossamer -var user=nobody";
 
 /// Gives a command the management token.
 pub(super) const TOKEN: &str = "NOMAD_TOKEN=$(jq -r .SecretID acl.json)";
@@ -81,12 +82,10 @@ fn load(site: &Site, client: u8) -> Process {
     site.start(HOST, &format!("load-{client}.log"), &script)
 }
 
-fn run_notes(site: &Site, options: &str) {
-    let job = format!("sed s/NAME/notes/ {CONFIG}/nomad/plugin.nomad.hcl");
-    site.run(
-        HOST,
-        &format!("{job} | nomad job run {VARIABLES} -var ca=ca.crt -var directory=notes {options} -"),
-    );
+/// Runs a `nomad job run` of the manual, with the site's program and user, and with further options.
+fn run_job(site: &Site, command: &str, options: &str) {
+    let command = command.replace("job run", &format!("job run {VARIABLES} {options}"));
+    site.run(HOST, &command.replace(" config/", &format!(" {CONFIG}/")));
 }
 
 /// Waits until Nomad has finished its deployment, and the core routes to these instances and no others.
@@ -106,23 +105,25 @@ fn nodes(site: &Site) -> BTreeSet<String> {
 #[test]
 fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_failure_or_a_lost_event() {
     let Some(site) = site(&[HOST], &["nomad", "python3", "unshare"]) else { return };
-    site.name(&[("cores.test", site.net.address(HOST).to_string())]);
+    site.name(&[("cores.example.org", site.net.address(HOST).to_string())]);
     // Tasks run as nobody, who may not be able to reach the program where it was built.
     site.run(HOST, "ln -L bin/gossamer gossamer || cp -L bin/gossamer gossamer; install -d -o nobody core");
     let agent = start(&site);
-    site.until(HOST, "nomad var put -force nomad/jobs/gossamer ca_certificate=@ca.crt ca_key=@ca.key admin_token=@admin.token");
-    let core = r#"-var nomad=http://127.0.0.1:4646 -var data=$PWD/core -var 'plugins={static=[], notes=["application/vnd.notes.*"]}'"#;
-    site.run(HOST, &format!("nomad job run {VARIABLES} {core} {CONFIG}/nomad/core.nomad.hcl"));
+    let [cores, plugins] = blocks("operating/nomad");
+    let (put_secrets, run_core) = cores.split_once('\n').unwrap();
+    let [run_static, run_notes, scale] = lines(&plugins);
+    site.until(HOST, put_secrets);
+    run_job(&site, &run_core.replace("https://nomad.example.org", "http://127.0.0.1"), "-var data=$PWD/core");
     site.until(HOST, "gossamer login --token-file admin.token");
-    site.run(HOST, &format!("sed s/NAME/static/ {CONFIG}/nomad/plugin.nomad.hcl | nomad job run {VARIABLES} -var ca=ca.crt -var count=1 -"));
+    run_job(&site, run_static, "-var count=1");
     site.run(HOST, "gossamer plugin new notes --language python");
-    run_notes(&site, "-var count=1");
+    run_job(&site, run_notes, "-var count=1");
     site.until_instances(HOST, "static", 1);
     settle(&site, 1);
 
     let mut clients = [load(&site, 1), load(&site, 2)];
     for count in [10, 2] {
-        site.run(HOST, &format!("nomad job scale -detach gossamer-notes {count}"));
+        site.run(HOST, &scale.replace("scale", "scale -detach").replace("10", &count.to_string()));
         site.until_instances(HOST, "notes", count);
         settle(&site, count);
     }
@@ -141,7 +142,7 @@ fn under_nomad_a_python_sidecar_scales_moves_and_is_upgraded_without_a_token_a_f
     }
     assert!(nodes(&site).is_disjoint(&before), "an instance has kept its disk");
     site.write("notes/plugin.json", site.read("notes/plugin.json").replace("0.1.0", "0.2.0"));
-    run_notes(&site, "-preserve-counts");
+    run_job(&site, run_notes, "-preserve-counts");
     site.until(HOST, "gossamer mesh members --output json | jq -ne 'input | [.members[] | select(.role == \"plugin/notes\") | .version] == [\"0.2.0\", \"0.2.0\"]'");
     settle(&site, 2);
     site.write("enough", "");

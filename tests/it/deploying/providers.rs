@@ -6,6 +6,7 @@ use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
 use super::{kubernetes, nomad, site};
+use crate::manual::blocks;
 
 /// A text that each scheduler would like to interpret.
 const AWKWARD: &str = "${HOME} $${NOMAD_TASK_NAME} %{if} $(PLAIN) $$ {{ x }} \"q\" \\ é #";
@@ -86,11 +87,24 @@ fn nomad_runs_retries_and_cancels_a_manifest_and_reads_its_secrets_itself() {
     site.sh("nomad job inspect long | jq '.Job.Meta = {}' | nomad job run -json -");
     site.refuses("m register long.json", "name: a job has this name");
     nomad_keeps_versions_apart_and_limits_time(&site);
+    the_commands_of_the_manual_work(&site);
 
     nomad::fill_disk(&site, &agent);
     let collected = printed_json(&site, "m run 1.json --output json")["run"].clone();
     site.eventually(&format!("m logs {collected} --follow 2>&1 | grep 'log is missing: .* has collected'"));
     assert_eq!(printed_json(&site, &format!("m status {collected} --output json"))["state"], "succeeded");
+}
+
+fn the_commands_of_the_manual_work(site: &Site) {
+    let report = json!({ "name": "report", "driver": "raw_exec", "command": ["/bin/echo", "Ref::day"] });
+    site.write("report.json", report.to_string());
+    let [at_nomad] = blocks("jobs/compute-providers");
+    let said = site.sh(&at_nomad);
+    assert_eq!(said.matches("monday\n").count(), 2, "{said}");
+
+    let [here] = blocks("jobs/drivers");
+    let said = site.sh(&here);
+    assert!(said.contains("hello\n") && said.contains("build-steps"), "{said}");
 }
 
 fn nomad_keeps_versions_apart_and_limits_time(site: &Site) {

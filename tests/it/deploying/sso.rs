@@ -10,6 +10,7 @@ use serde_json::json;
 use super::browser::Browser;
 use super::jobs::{self, plugin, project, shown_after};
 use super::{LOOPBACK, core, plain_proxy, site};
+use crate::manual::page;
 
 const HOST: &str = "host";
 const URL: &str = "http://registry.example.org";
@@ -129,6 +130,17 @@ fn sessions_and_tokens_follow_the_provider() {
     );
     site.run(HOST, &format!("{}; gossamer whoami; {keep_session}; gossamer logout", push("users/ann/app")));
     refuses("GOSSAMER_TOKEN_FILE=session gossamer whoami", "logout");
+}
+
+#[test]
+fn the_commands_of_the_page_give_a_group_and_a_user_their_roles() {
+    let Some((_all, site)) = start(&["nginx"], |manual| manual) else { return };
+    let page = page("operating/single-sign-on");
+    let commands = Vec::from_iter(page.split('`').filter(|code| code.starts_with("gossamer team add")));
+    let team = site.sh(&format!("gossamer team create shop\n{}", commands.join("\n")));
+    assert!(team.contains("oidc/company/ann@example.org"), "{team}");
+    site.sh(SIGN_IN);
+    assert_eq!(site.json(HOST, "gossamer whoami --output json")["roles"], json!({ "shop": "developer" }));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 use super::Person;
 use crate::PROGRAMS;
 use crate::auth::issuer::Key;
+use crate::manual::blocks;
 
 fn id_token(key: &Key, repository: &str, reference: &str) -> String {
     let now = OffsetDateTime::now_utc().unix_timestamp();
@@ -43,15 +44,16 @@ async fn a_build_gets_an_hour_as_the_robot_that_is_bound_to_its_claims() {
     let keys = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&keys, json!({ "keys": [key.jwk()] }).to_string()).unwrap();
     let issuer = format!(
-        "issuers = [{{ name = 'ci', issuer = 'https://ci.example.org', audience = ['127.0.0.1'], jwks = 'file://{}' }}]",
+        "issuers = [{{ name = 'github', issuer = 'https://ci.example.org', audience = ['127.0.0.1'], jwks = 'file://{}' }}]",
         keys.path().display()
     );
     let mesh = TestMesh::start_private(PROGRAMS, "", &issuer).await;
     let admin = Person::admin(&mesh);
     let build = Person::with(&mesh, "an-expired-token");
     admin.run("team create shop");
-    admin.run("team bind shop ci --issuer ci --claim repository=acme/shop --claim ref=refs/tags/v*");
-    let exchange = "access-token exchange robot/shop/ci --token-file jwt";
+    let [_, _, bind, in_build] = blocks("operating/access-tokens");
+    admin.run(&bind.trim().strip_prefix("gossamer ").unwrap().replace('\'', ""));
+    let exchange = "access-token exchange shop/ci --token-file jwt";
     let old =
         json!({ "iss": "https://ci.example.org", "aud": "127.0.0.1", "sub": "a", "iat": 1, "exp": 300 });
     for (token, cause) in [
@@ -69,17 +71,17 @@ async fn a_build_gets_an_hour_as_the_robot_that_is_bound_to_its_claims() {
     build.is_refused(&format!("{exchange} --ttl 2h"), "an hour at most");
     let given = build.json(exchange);
     assert_eq!(given["expires"].as_u64().unwrap() - given["created"].as_u64().unwrap(), 3_600);
-    assert_eq!(given["created_by"], "oidc/ci/repo:acme/shop");
+    assert_eq!(given["created_by"], "oidc/github/repo:acme/shop");
 
+    let in_build = in_build.replace("https://registry.example.org", &mesh.base());
+    let arguments = in_build.trim().strip_prefix("TOKEN=$(gossamer ").unwrap().trim_end_matches(')');
     let mut command = mesh.command();
-    command
-        .args(["access-token", "exchange", "shop/ci"])
-        .env("ACTIONS_ID_TOKEN_REQUEST_URL", actions(token).await);
+    command.args(arguments.split(' ')).env("ACTIONS_ID_TOKEN_REQUEST_URL", actions(token).await);
     let robot = Person::with(&mesh, &tool::run(command.env("ACTIONS_ID_TOKEN_REQUEST_TOKEN", "of-the-job")));
     assert_eq!([robot.push("shop/web", "v1", "").await, robot.push("other", "v1", "").await], [201, 403]);
-    admin.run("user disable oidc/ci/repo:acme/shop");
+    admin.run("user disable oidc/github/repo:acme/shop");
     assert!(!robot.may_log_in().await);
-    admin.run("user enable oidc/ci/repo:acme/shop");
+    admin.run("user enable oidc/github/repo:acme/shop");
     let robot = build.token(exchange);
     assert!(robot.may_log_in().await);
     admin.run("team unbind shop ci");
