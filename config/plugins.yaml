@@ -52,7 +52,7 @@ plugins:
     # GOPROXY. `auth` is for https. `timeout` is for one platform's build with its downloads. Default: 15m.
     - type: go
       name: modules
-      url: https://registry.example.org/artifacts/go/team
+      url: https://registry.example.org/artifacts/go/shop
       auth: env:MODULES_TOKEN
       timeout: 15m
 

@@ -81,7 +81,7 @@ async fn later_backups_copy_only_new_blobs_and_pruning_keeps_what_snapshots_need
     assert_eq!((&third["removed"], &third["freed_bytes"]), (&json!([1]), &json!(2)));
     assert_eq!(core.run(&["backup", "backups", "--list"])["snapshots"][0]["number"], 2);
     core.lose("data");
-    core.fails(&["restore", "backups", "--snapshot", "1"], 1, "no such snapshot");
+    core.fails(&["restore", "backups", "--snapshot", "1"], 1, "no such restore point");
     core.run(&["restore", "backups", "--snapshot", "2"]);
     starts_with(&mut core, "", &["v2"]).await;
 }
@@ -104,7 +104,7 @@ async fn damage_is_named_and_never_displaces_a_whole_snapshot() {
     fs::write(core.path("backups/snapshots/2.db"), "cut").unwrap();
     core.fails(&["backup", "backups", "--prune", "--keep", "1"], 1, "nothing was removed");
     core.lose("data");
-    core.fails(&["restore", "backups"], 1, "the catalog of snapshot 2 is damaged");
+    core.fails(&["restore", "backups"], 1, "the catalog of restore point 2 is damaged");
     core.fails(&["restore", "backups", "--snapshot", "1"], 6, &oci::digest(b"v1"));
 }
 
@@ -149,7 +149,7 @@ async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_be
         }
     };
     kill_at(&core, "backup", "publish.rename");
-    core.fails(&["verify", "backups"], 1, "no such snapshot");
+    core.fails(&["verify", "backups"], 1, "no such restore point");
     core.run(&["backup", "backups"]);
     core.lose("data");
     for place in ["move.begun", "move.blobs", "move.rows", "move.left"] {
@@ -194,7 +194,7 @@ async fn a_full_target_is_pruned_by_the_next_backup_or_without_a_configuration()
     core.push("v2").await;
     let mut full = core.command(&["backup", "backups", "--keep", "2"]);
     let said = tool::run(full.env("GOSSAMER_FAILPOINT", "publish.rename:1:full"));
-    assert!(said.contains("Stored snapshot 4") && said.contains("Removed 2 older"), "{said}");
+    assert!(said.contains("Stored restore point 4") && said.contains("Removed 2 older"), "{said}");
 
     fs::write(core.path("backups/snapshots/5.db"), "unfinished").unwrap();
     let mut unconfigured = core.command(&["backup", "backups", "--keep", "1"]);

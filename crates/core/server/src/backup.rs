@@ -93,16 +93,16 @@ pub enum Error {
     )]
     Occupied,
     #[error(
-        "the snapshot has no identity, because its cores were given their root. Name that root in `ca`, and restore \
+        "the restore point has no identity, because its cores were given their root. Name that root in `ca`, and restore \
          without `--identity-only`. If it is lost, name a new one, and run `gossamer adopt catalog` after the restore"
     )]
     NoIdentity,
     #[error(
-        "the core's keys in this snapshot are encrypted; name the file with the secret key in `--age-key`"
+        "the core's keys in this restore point are encrypted; name the file with the secret key in `--age-key`"
     )]
     Encrypted,
     #[error(
-        "this core lacks the root key, so an encrypted snapshot would lack it too; back up the core that holds it"
+        "this core lacks the root key, so an encrypted restore point would lack it too; back up the core that holds it"
     )]
     NoRootKey,
     #[error("cannot encrypt the keys")]
@@ -324,7 +324,7 @@ fn write_state(layout: &Layout, files: &Attachments) -> io::Result<()> {
     for (name, content) in files {
         if !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))) {
             return Err(io::Error::other(format!(
-                "the snapshot has a file outside the data directory, {name:?}"
+                "the restore point has a file outside the data directory, {name:?}"
             )));
         }
         let path = layout.root().join(name);

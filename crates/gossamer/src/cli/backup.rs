@@ -17,7 +17,7 @@ pub(crate) struct Backup {
     /// Configuration file of the core.
     #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present_any = ["list", "prune"])]
     pub config: Option<PathBuf>,
-    /// Afterwards, remove all but this many snapshots. Default: remove none.
+    /// Afterwards, remove all but this many restore points. Default: remove none.
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
     /// Also back up the configuration and the signing keys, and encrypt them and the root key for this public key of
@@ -29,10 +29,10 @@ pub(crate) struct Backup {
         value_delimiter = ','
     )]
     pub age_recipients: Vec<String>,
-    /// Only list the snapshots.
+    /// Only list the restore points.
     #[arg(long, conflicts_with = "keep")]
     pub list: bool,
-    /// Only remove snapshots. Needs no configuration and no free space.
+    /// Only remove restore points. Needs no configuration and no free space.
     #[arg(long, requires = "keep", conflicts_with = "list")]
     pub prune: bool,
 }
@@ -48,10 +48,10 @@ pub(crate) struct Restore {
     /// Configuration file of the core, which names where to restore to.
     #[arg(long, env = "GOSSAMER_CONFIG", required_unless_present = "repository")]
     pub config: Option<PathBuf>,
-    /// Number of the snapshot. Default: the newest.
+    /// Number of the restore point. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
-    /// File with the secret key of `age`, for a snapshot with encrypted keys. The configuration is then put back too.
+    /// File with the secret key of `age`, for a restore point with encrypted keys. The configuration is then put back too.
     #[arg(long, value_name = "FILE", conflicts_with = "repository")]
     pub age_key: Option<PathBuf>,
     /// Reuse the bucket of the registry that was backed up, after its catalog was lost. Only missing blobs are copied.
@@ -85,7 +85,7 @@ pub(crate) struct Verify {
     /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE", conflicts_with = "config")]
     pub options_file: Option<PathBuf>,
-    /// Number of the snapshot. Default: the newest.
+    /// Number of the restore point. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
     /// Verify the registry of the core with this configuration file instead of a backup.
@@ -95,7 +95,7 @@ pub(crate) struct Verify {
 
 #[derive(Debug, Args)]
 pub(crate) struct Repair {
-    /// Directory or bucket (s3://, gs://, az://) of the backups to copy from. Every snapshot counts.
+    /// Directory or bucket (s3://, gs://, az://) of the backups to copy from. Every restore point counts.
     #[arg(long, value_name = "PLACE")]
     pub from: Option<PathBuf>,
     /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.

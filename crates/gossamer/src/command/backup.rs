@@ -39,12 +39,12 @@ async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Re
         return print::json(&report);
     }
     println!(
-        "Removed {} older snapshots and {} of blobs. No backup was made.",
+        "Removed {} older restore points and {} of blobs. No backup was made.",
         report.removed.len(),
         HumanBytes(report.freed_bytes)
     );
     if let Some(number) = report.last_whole {
-        println!("Kept snapshot {number} as well, because all newer ones lack blobs or files.");
+        println!("Kept restore point {number} as well, because all newer ones lack blobs or files.");
     }
     Ok(())
 }
@@ -60,9 +60,10 @@ pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()
     });
     let report = report.await.context("cannot verify")?;
     let (what, advice) = match report.snapshot {
-        Some(number) => {
-            (format!("snapshot {number}"), "Remove their files from the backup's `blobs`, and back up again.")
-        }
+        Some(number) => (
+            format!("restore point {number}"),
+            "Remove their files from the backup's `blobs`, and back up again.",
+        ),
         None => ("the registry".to_owned(), PUSH_AGAIN),
     };
     if output == Output::Json {
@@ -103,7 +104,7 @@ async fn list(target: Target, output: Output) -> anyhow::Result<()> {
         ]
     };
     print::table(
-        ["SNAPSHOT", "TIME", "NEWEST EVENT", "BLOBS", "SIZE"],
+        ["NUMBER", "TIME", "NEWEST EVENT", "BLOBS", "SIZE"],
         &snapshots.iter().map(row).collect::<Vec<_>>(),
     );
     Ok(())
@@ -130,7 +131,7 @@ fn with_advice(error: anyhow::Error) -> anyhow::Error {
 
 fn describe(snapshot: &SnapshotInfo) -> String {
     let SnapshotInfo { number, blobs, bytes, .. } = snapshot;
-    format!("snapshot {number} of {} with {blobs} blobs ({})", time(snapshot), HumanBytes(*bytes))
+    format!("restore point {number} of {} with {blobs} blobs ({})", time(snapshot), HumanBytes(*bytes))
 }
 
 fn time(snapshot: &SnapshotInfo) -> String {

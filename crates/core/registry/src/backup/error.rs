@@ -23,9 +23,9 @@ pub enum BackupError {
     OtherCore { directory: PathBuf, core: String },
     #[error("the keys in {0} are encrypted so far; give `--age-recipient`, or back up to another place")]
     Encrypted(PathBuf),
-    #[error("there is no such snapshot in {0}; `gossamer backup --list` shows what there is")]
+    #[error("there is no such restore point in {0}; `gossamer backup --list` shows what there is")]
     NoSnapshot(PathBuf),
-    #[error("the catalog of snapshot {0} is damaged; choose another snapshot with `--snapshot`")]
+    #[error("the catalog of restore point {0} is damaged; choose another restore point with `--snapshot`")]
     Damaged(u64),
     #[error("blobs are collected faster than they are copied; try again when collection has ended")]
     Collecting,
@@ -53,17 +53,17 @@ pub enum BackupError {
     #[error("cannot copy the catalog to {directory}")]
     Scratch { directory: PathBuf, source: io::Error },
     #[error(
-        "nothing was removed, because snapshot {number}, which would stay, cannot be read. If it is damaged, remove \
+        "nothing was removed, because restore point {number}, which would stay, cannot be read. If it is damaged, remove \
          snapshots/{number}.json and try again"
     )]
     Unprunable { number: u64, source: Box<Self> },
-    #[error("snapshot {number} is stored, but older ones were not all removed")]
+    #[error("restore point {number} is stored, but older ones were not all removed")]
     NotPruned { number: u64, source: Box<Self> },
     #[error(transparent)]
     Registry(#[from] Error),
     #[error(transparent)]
     Restore(#[from] RelocationError),
-    #[error("all snapshots with the root key are damaged; back up the core that holds it")]
+    #[error("all restore points with the root key are damaged; back up the core that holds it")]
     NoRootKey,
 }
 
@@ -79,7 +79,7 @@ impl BackupError {
     pub fn advice(&self) -> Option<&'static str> {
         if self.is_full() {
             Some(
-                "Make room in TMPDIR or where the command writes. `gossamer backup PLACE --prune --keep COUNT` removes snapshots.",
+                "Make room in TMPDIR or where the command writes. `gossamer backup PLACE --prune --keep COUNT` removes restore points.",
             )
         } else if matches!(self, Self::Scratch { .. }) {
             Some("Set TMPDIR to a directory that this user may write to.")

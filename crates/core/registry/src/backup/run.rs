@@ -72,7 +72,7 @@ impl Target {
                 // A full bucket may refuse to renew the lease.
                 drop(backups);
                 let pruned = self.prune(keep, on_progress)?;
-                warn!(removed = ?pruned.removed, "There was no room, so older snapshots were removed first");
+                warn!(removed = ?pruned.removed, "There was no room, so older restore points were removed first");
                 backups = Directory::create(self, core.name, &registry)?;
                 run.take(&mut backups)?.with(pruned)
             }
@@ -158,7 +158,7 @@ impl Run<'_> {
                 Err(BackupError::Damaged(_)) => {
                     warn!(
                         number,
-                        "The catalog of a snapshot is damaged, so the identity is taken from an earlier one"
+                        "The catalog of a restore point is damaged, so the identity is taken from an earlier one"
                     );
                     is_damaged = true;
                 }

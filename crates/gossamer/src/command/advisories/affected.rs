@@ -71,7 +71,7 @@ pub(in crate::command) async fn print_effect(
     }
     println!("{}", print::visible(done));
     if versions.is_empty() {
-        println!("Of these, no stored version is refused or waived now.");
+        println!("None of its stored versions is refused or waived now.");
     } else {
         table(&versions);
     }

@@ -85,12 +85,12 @@ pub(super) fn decrypt(encrypted: &[u8], key_file: &Path) -> anyhow::Result<(Atta
         .with_context(|| format!("{name} is no file of `age-keygen` without a passphrase"))?
         .into_identities()?;
     let decryptor =
-        Decryptor::new_buffered(encrypted).context("the encrypted files of the snapshot are damaged")?;
+        Decryptor::new_buffered(encrypted).context("the encrypted files of the restore point are damaged")?;
     let reader = decryptor
         .decrypt(keys.iter().map(|key| &**key as &dyn age::Identity))
-        .map_err(|error| anyhow!("{name} has no key for the recipients of this snapshot: {error}"))?;
+        .map_err(|error| anyhow!("{name} has no key for the recipients of this restore point: {error}"))?;
     let secrets: Secrets<Configuration> = serde_json::from_reader(io::BufReader::new(reader))
-        .context("the encrypted files of the snapshot are damaged")?;
+        .context("the encrypted files of the restore point are damaged")?;
     let identity = secrets.identity.into_iter().map(|(name, content)| (name, content.0)).collect();
     Ok((identity, secrets.configuration))
 }

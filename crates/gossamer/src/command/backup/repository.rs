@@ -112,7 +112,7 @@ impl Restorer {
         }
         anyhow::ensure!(
             !entries.is_empty(),
-            Failure::new(Class::NotFound, format!("snapshot {number} has nothing in or below {given}"))
+            Failure::new(Class::NotFound, format!("restore point {number} has nothing in or below {given}"))
                 .advise(
                     "Choose an earlier one with --snapshot. A plugin's repository is named like yum/tools."
                 )
@@ -295,7 +295,7 @@ impl Restorer {
         let to = if is_by_tag { reference(entry) } else { entry.digest.to_string() };
         // Also for a manifest that is present, since the registry may have lost its blobs.
         let request = self.prepare(&entry.repository, entry.digest, &to, 0).await?;
-        let request = request.context("the snapshot lacks its manifest")?;
+        let request = request.context("the restore point lacks its manifest")?;
         // The conditions protect what somebody has pushed since the comparison.
         let request = match found {
             Some(found) if *found == entry.digest => return Ok(None),
@@ -389,7 +389,7 @@ impl Report {
         if conflicts.is_empty() {
             let verb = if *dry_run { "Would restore" } else { "Restored" };
             println!(
-                "{verb} {restored} tags and manifests of snapshot {snapshot} to {address}, which had {present} already."
+                "{verb} {restored} tags and manifests of restore point {snapshot} to {address}, which had {present} already."
             );
             repositories.iter().for_each(|name| println!("repository: {}", names::short(name)));
         }
@@ -414,7 +414,7 @@ impl Report {
             Failure::new(
                 Class::Failed,
                 format!(
-                    "nothing was restored, because tags have changed since the snapshot ({})",
+                    "nothing was restored, because tags have changed since the restore point ({})",
                     self.conflicts.len()
                 )
             )

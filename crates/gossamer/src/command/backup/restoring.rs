@@ -81,7 +81,11 @@ pub(in crate::command) async fn restore(
     let damaged = report.restore.registry.map_or(0, |registry| registry.damaged.len());
     unless_damaged(damaged, "the registry lacks blobs that are damaged in the backup", PUSH_AGAIN)?;
     let left_out = report.configuration.map_or(0, |it| it.left_out.len());
-    unless_damaged(left_out, "the snapshot lacks files of the configuration", "Put them back from elsewhere.")
+    unless_damaged(
+        left_out,
+        "the restore point lacks files of the configuration",
+        "Put them back from elsewhere.",
+    )
 }
 
 /// The configuration gets its name last, so that no core starts with it on an empty registry if this is killed. After
@@ -167,14 +171,15 @@ fn decrypt(files: &mut Attachments, key: Option<&Path>, config: &Path) -> anyhow
     let Some(key) = key else {
         ensure!(
             config.exists() || !files.contains_key(ENCRYPTED),
-            "{} does not exist. The snapshot has it, encrypted: name the file with the secret key in --age-key",
+            "{} does not exist. The restore point has it, encrypted: name the file with the secret key in --age-key",
             config.display()
         );
         return Ok(None);
     };
     let content = files.remove(ENCRYPTED);
-    let content = content
-        .context("nothing in this snapshot is encrypted, and it has no configuration: leave out --age-key")?;
+    let content = content.context(
+        "nothing in this restore point is encrypted, and it has no configuration: leave out --age-key",
+    )?;
     let (identity, configuration) = encrypted::decrypt(&content, key)?;
     for (name, content) in identity {
         files.entry(name).or_insert(content);
@@ -196,10 +201,10 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
         }
         SavedIdentity::Readable => "Kept the core's identity and certificate authority.",
         SavedIdentity::Encrypted => {
-            "The core's keys and the configuration in the snapshot are encrypted, and were not restored. That takes --age-key."
+            "The core's keys and the configuration in the restore point are encrypted, and were not restored. That takes --age-key."
         }
         SavedIdentity::Absent => {
-            "The snapshot has no identity: each core makes its own from the root in `ca`."
+            "The restore point has no identity: each core makes its own from the root in `ca`."
         }
     };
     println!("{sentence}");
@@ -213,7 +218,7 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
         println!("The configuration names {}, which is not in the backup: put it back.", file.display());
     }
     for file in restore.kept.iter().chain(configuration.iter().flat_map(|it| &it.kept)) {
-        println!("Kept {}, which differs from the file in the snapshot.", file.display());
+        println!("Kept {}, which differs from the file in the restore point.", file.display());
     }
     if restore.lacks_root_key {
         println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");

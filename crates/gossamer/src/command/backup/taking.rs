@@ -56,15 +56,15 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
         Output::Text => print_text(&report),
     }
     let damaged = report.backup.damaged.len();
-    unless_damaged(damaged, "the snapshot lacks blobs that are damaged in the registry", PUSH_AGAIN)?;
+    unless_damaged(damaged, "the restore point lacks blobs that are damaged in the registry", PUSH_AGAIN)?;
     unless_damaged(
         report.unreadable.len(),
-        "the snapshot lacks files of the configuration",
+        "the restore point lacks files of the configuration",
         "Run the command as a user who can read them.",
     )?;
     ensure!(
         !report.backup.identity_is_outdated,
-        Failure::new(Class::Ailing, "the snapshot has a root key from before the last `ca rotate`")
+        Failure::new(Class::Ailing, "the restore point has a root key from before the last `ca rotate`")
             .advise("Back up the core that holds the root key.")
     );
     Ok(())
@@ -103,14 +103,14 @@ fn print_text(Report { backup, encrypted, unreadable }: &Report) {
         encrypted.iter().for_each(|file| println!("  {}", file.display()));
     }
     if let Some(number) = backup.identity_from {
-        println!("This core lacks the root key, so the identity is still that of snapshot {number}.");
+        println!("This core lacks the root key, so the identity is still that of restore point {number}.");
     }
     if backup.lacks_root_key {
         println!("{NO_ROOT_KEY} Back up the first core of the mesh, which holds it.");
     }
     if !backup.removed.is_empty() {
         let freed = HumanBytes(backup.freed_bytes);
-        println!("Removed {} older snapshots and {freed} of blobs.", backup.removed.len());
+        println!("Removed {} older restore points and {freed} of blobs.", backup.removed.len());
     }
     backup.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
     unreadable.iter().for_each(|reason| println!("left out: {reason}"));

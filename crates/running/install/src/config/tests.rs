@@ -77,7 +77,7 @@ fn the_example_shows_every_provider_and_every_key() {
         ("greeter", "oci://127.0.0.1:5000/plugins/greeter:0.3.0"),
         ("notes", "file:./dist/notes.zip"),
         ("sensor", "gs://team-plugins/sensor_linux_amd64.zip"),
-        ("task-neo", "go+https://registry.example.org/artifacts/go/team#example.org/plugins/task/neo@v0.2.0"),
+        ("task-neo", "go+https://registry.example.org/artifacts/go/shop#example.org/plugins/task/neo@v0.2.0"),
         ("transport", "s3://team-plugins/etl/transport.tar.gz"),
     ];
     let config = Config::read(&path).unwrap();
