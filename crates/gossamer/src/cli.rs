@@ -595,7 +595,7 @@ pub(crate) enum Push {
     /// Publish a directory as a version of a Go module.
     #[command(disable_version_flag = true)]
     Go {
-        /// Repository: `go/team`, or just `team`.
+        /// Repository: `go/shop`, or just `shop`.
         #[arg(long)]
         repo: String,
         /// The version, such as `v1.2.0`; `MODULE@VERSION` for a directory without `go.mod`.

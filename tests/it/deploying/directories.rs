@@ -11,6 +11,7 @@ use super::browser::Browser;
 use super::console::with_npm;
 use super::jobs::plugin;
 use super::{LOOPBACK, core, site};
+use crate::manual;
 
 const HOST: &str = "host";
 const API: &str = "127.0.0.1:5000/api/v1";
@@ -42,8 +43,8 @@ fn directory_site(programs: &[&str]) -> Option<Site> {
 
 /// The manual's sample for this kind of server.
 fn sample(kind: &str) -> String {
-    let blocks = include_str!("../../../docs/operating/ldap.md").split("```");
-    let mut samples = blocks.filter_map(|block| block.strip_prefix("toml"));
+    let page = manual::page("operating/ldap");
+    let mut samples = page.split("```").filter_map(|block| block.strip_prefix("toml"));
     samples.find(|sample| sample.contains(kind)).unwrap().to_owned() + "ca = 'ldap-ca.pem'\n"
 }
 
@@ -73,7 +74,8 @@ fn clients_get_the_role_of_a_nested_group_and_lose_it(site: &Site, [leave, join,
     let Some(npm) = with_npm() else { return };
     let _npm = plugin(site, "npm", "npm", "");
     site.until_instances(HOST, "npm", 1);
-    let lookup = site.sh("gossamer user lookup ann");
+    let [commands] = manual::blocks("operating/ldap");
+    let lookup = site.sh(&commands);
     assert!(lookup.contains("group/company/dev\n") && lookup.ends_with("developer in shop"), "{lookup}");
 
     site.sh("mkdir package; echo a >package/a; tar -cf app.tar package; podman import -q app.tar app

@@ -21,7 +21,7 @@ const ROOM_FOR_SETTINGS: Usage = Usage { bytes: 64 << 10, manifests: 16, tags: 4
 #[serde(deny_unknown_fields)]
 pub struct Quota {
     /// The quota covers this repository and all below it, taken together. Without this key, it covers all repositories.
-    /// Example: `"team/a"`.
+    /// Example: `"shop/a"`.
     #[serde(default)]
     pub below: Option<RepositoryName>,
     /// How many bytes of blobs and manifests these repositories may hold. A blob that is in several repositories counts

@@ -218,7 +218,7 @@ pub(crate) struct Gateway {
     /// Limits what plugins get by subscribing, to these patterns of `repositories` and `media_types`. An empty list
     /// allows nothing. The entry `"*"` is for all plugins that have none of their own. Without one, such a plugin may
     /// subscribe to everything, just as it may pull everything. Must be the same on all cores. Example:
-    /// `{ scan = { repositories = ["team/**"] }, "*" = { repositories = [] } }`.
+    /// `{ scan = { repositories = ["shop/**"] }, "*" = { repositories = [] } }`.
     pub(crate) subscriptions: SubscriptionLimits,
 }
 

@@ -60,7 +60,7 @@ pub(crate) struct Restore {
     /// Restore the certificate authority and the core's other files, and leave the registry as it is.
     #[arg(long, conflicts_with = "reuse_store")]
     pub identity_only: bool,
-    /// Push only this repository, and those below it, to the running core at --address: team/app, yum/tools.
+    /// Push only this repository, and those below it, to the running core at --address: shop/app, yum/tools.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["reuse_store", "identity_only"])]
     pub repository: Option<RepositoryName>,
     /// Move back the tags that have changed since the backup. Default: refuse, and change nothing.

@@ -54,7 +54,7 @@ pub(crate) struct Which {
     /// Only events for this plugin, or for a sink: `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: Option<String>,
-    /// Only events of this repository, such as `team/app` or `npm/shop`; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `shop/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
     /// Like --repository, but `npm/shop` means both the image and the npm repository of that name.
@@ -107,7 +107,7 @@ pub(crate) struct EventsReplay {
     /// The plugin, or `sink:NAME`.
     #[arg(long, alias = "subscriber", value_name = "NAME")]
     pub plugin: String,
-    /// Only events of this repository, such as `team/app` or `npm/shop`; with `/**` at the end, also of those below it.
+    /// Only events of this repository, such as `shop/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
     /// Like --repository, but `npm/shop` means both the image and the npm repository of that name.

@@ -31,7 +31,8 @@ pub(crate) struct GuardFlags {
     /// The public key of the scanner whose reports `--refuse` reads for images.
     #[arg(long, value_name = "FILE", group = "lists", help_heading = HEADING)]
     pub scanner: Vec<PathBuf>,
-    /// Only report what this command's `--refuse` and `--require-signature` would refuse. Alone, it is for all but blocks.
+    /// Only report what this command's `--refuse` and `--require-signature` would refuse. Without those, the whole guard
+    /// only reports, except that its blocks still refuse.
     #[arg(long, conflicts_with_all = ["enforce", "remove"], help_heading = HEADING)]
     pub report_only: bool,
     /// Refuse all that the guard only reports so far.

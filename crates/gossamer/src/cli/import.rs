@@ -8,12 +8,12 @@ use clap::{Args, ValueEnum};
 pub(crate) struct Import {
     /// The server to copy from: `https://nexus.example.org`. With `--into`, one repository's URL, or a directory.
     pub source: String,
-    /// Only these repositories, such as `team/app` or `yum/tools`, and those below them. With `--into`, only these packages or directories. Default: all.
+    /// Only these repositories, such as `shop/app` or `yum/tools`, and those below them. With `--into`, only these packages or directories. Default: all.
     pub repositories: Vec<String>,
     /// What the source is. Default: an OCI registry, such as Harbor, Beskar or Gossamer.
     #[arg(long, value_name = "KIND")]
     pub from: Option<SourceKind>,
-    /// The repository that gets the packages of `--from npm`, `maven` or `pypi`, such as `npm/team`.
+    /// The repository that gets the packages of `--from npm`, `maven` or `pypi`, such as `npm/shop`.
     #[arg(long, value_name = "REPOSITORY", requires = "from")]
     pub into: Option<String>,
     /// Write the settings with which the URLs of Nexus or Artifactory keep working to this file, to add to a core's.

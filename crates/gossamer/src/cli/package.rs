@@ -6,7 +6,7 @@ use clap::Subcommand;
 pub(crate) enum Package {
     /// Search a repository's own packages. `gossamer ls` lists all that it stores.
     Search {
-        /// The repository, with its format: `npm/team`.
+        /// The repository, with its format: `npm/shop`.
         repository: String,
         /// Only packages that have all these words in their name or description.
         words: Vec<String>,
@@ -14,7 +14,7 @@ pub(crate) enum Package {
     /// Delete a package, one of its versions, a file or a tag. Except in yum, the names of deleted packages stay taken,
     /// and still hide the same names at the upstream.
     Delete {
-        /// The repository, with its format: `npm/team`.
+        /// The repository, with its format: `npm/shop`.
         repository: String,
         /// The package. Without a version, all its versions are deleted. For static, a file's path; for images, a tag.
         #[arg(value_name = "NAME[@VERSION]")]
@@ -31,7 +31,7 @@ pub(crate) enum Package {
     },
     /// Have the format read the published files again, after an upgrade with which it finds more in them.
     Reinspect {
-        /// The repository, with its format: `gems/team`.
+        /// The repository, with its format: `gems/shop`.
         repository: String,
         /// Only this package.
         #[arg(value_name = "NAME")]
@@ -42,7 +42,7 @@ pub(crate) enum Package {
     },
     /// Delete what was fetched from upstreams, so that it is fetched again.
     Purge {
-        /// The repository, with its format: `npm/team`.
+        /// The repository, with its format: `npm/shop`.
         repository: String,
         /// Only this package.
         #[arg(value_name = "NAME")]

@@ -12,9 +12,9 @@ pub(crate) enum Pypi {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PypiUpstream {
-    /// The repository: `pypi/team`, or just `team`.
+    /// The repository: `pypi/shop`, or just `shop`.
     pub repository: String,
-    /// The index to use from now on: `https://pypi.org/simple/`.
+    /// The index to use from now on: `https://mirror.example.org/simple/`.
     #[arg(conflicts_with = "remove")]
     pub url: Option<String>,
     /// Use no upstream any longer.
@@ -24,7 +24,7 @@ pub(crate) struct PypiUpstream {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct PypiYank {
-    /// The repository: `pypi/team`, or just `team`.
+    /// The repository: `pypi/shop`, or just `shop`.
     pub repository: String,
     /// The project: `demo`.
     pub project: String,

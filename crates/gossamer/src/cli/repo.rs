@@ -11,7 +11,7 @@ use super::GuardFlags;
 pub(crate) enum Repo {
     /// Create an empty repository. A first upload or `repo set` does that too.
     Create {
-        /// The repository, with its format: `npm/team`.
+        /// The repository, with its format: `npm/shop`.
         repository: String,
     },
     /// List the names of the repositories that you may pull. `gossamer ls` shows more.
@@ -21,8 +21,8 @@ pub(crate) enum Repo {
     },
     /// Delete a repository with everything in it, an image, or one tag. Repositories below its name stay.
     Delete {
-        /// The repository, as `gossamer ls` shows it: `team/app`, `yum/testing`. Or a tag: `team/app:1`. Or an image with
-        /// all its tags, platforms and signatures: `team/app@sha256:...`.
+        /// The repository, as `gossamer ls` shows it: `shop/app`, `yum/testing`. Or a tag: `shop/app:1`. Or an image with
+        /// all its tags, platforms and signatures: `shop/app@sha256:...`.
         repository: String,
         /// Do not ask for confirmation. Needed without a terminal.
         #[arg(long, short)]
@@ -33,7 +33,7 @@ pub(crate) enum Repo {
     },
     /// List what users and rules have deleted, or bring it back with its signatures.
     Undo {
-        /// The repository, also a deleted one: `npm/team`, `team/app`.
+        /// The repository, also a deleted one: `npm/shop`, `shop/app`.
         repository: String,
         /// What to bring back: packages (`NAME[@VERSION]`), files, tags or digests. `*` and `?` are wildcards.
         names: Vec<String>,
@@ -43,14 +43,14 @@ pub(crate) enum Repo {
     /// Show what `repo set` changes.
     #[command(name = "show", alias = "settings")]
     Settings {
-        /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache for images: `hub`.
+        /// The repository, with its format: `npm/shop`. Or one of images, or the prefix of a cache for images: `hub`.
         repository: String,
     },
     /// Add the files or images of one repository to another of the same format, with their signatures. No bytes are copied.
     Promote(RepoPromote),
     /// Make a copy of a repository as it is now. The copy never changes.
     Snapshot {
-        /// The source, with its plugin: `yum/stable`. Or a repository of images: `team/app`.
+        /// The source, with its plugin: `yum/stable`. Or a repository of images: `shop/app`.
         from: String,
         /// The new repository: `yum/stable-2026-q1`.
         to: String,
@@ -60,7 +60,7 @@ pub(crate) enum Repo {
     },
     /// Delete a snapshot with everything in it.
     DeleteSnapshot {
-        /// The snapshot, with its plugin: `yum/stable-2026-q1`. Or one of images: `team/app-2026`.
+        /// The snapshot, with its plugin: `yum/stable-2026-q1`. Or one of images: `shop/app-2026`.
         repository: String,
     },
     /// Show or set what a repository keeps. The rest is deleted, now and later.
@@ -71,7 +71,7 @@ pub(crate) enum Repo {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RepoPromote {
-    /// The source, with its plugin: `yum/testing`. Or a repository of images: `team/app`.
+    /// The source, with its plugin: `yum/testing`. Or a repository of images: `shop/app`.
     pub from: String,
     /// The target: `yum/stable`.
     pub to: String,
@@ -127,7 +127,7 @@ pub(crate) struct RepoKeep {
 #[derive(Clone, Debug, Args)]
 #[command(group(ArgGroup::new("lists").multiple(true)))]
 pub(crate) struct RepoSet {
-    /// The repository, with its format: `npm/team`. Or one of images, or the prefix of a cache or a group for images: `hub`. For a
+    /// The repository, with its format: `npm/shop`. Or one of images, or the prefix of a cache or a group for images: `hub`. For a
     /// guard or immutable tags also a pattern: `prod/**`, or `**` for the whole registry.
     pub repository: String,
     /// Where the packages or images come from that the repository does not have. yum, ostree and mirror copy all of it.

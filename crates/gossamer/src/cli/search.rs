@@ -4,7 +4,7 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct Search {
-    /// Parts of names, a reference such as `team/app:1.2` or `left-pad@1.0.0`, or the beginning of a digest.
+    /// Parts of names, a reference such as `shop/app:1.2` or `left-pad@1.0.0`, or the beginning of a digest.
     #[arg(required = true)]
     pub words: Vec<String>,
     /// Show only matches of this kind.

@@ -4,7 +4,7 @@ use crate::netrc::Netrc;
 use crate::{Client, Settings};
 
 const UNBOUND_ADVICE: &str = "Whoever may set up a mirror or an upstream can use these. Add `repositories PATTERN,PATTERN` \
-    to each login, and a file `repositories` beside each certificate; docs/operating/outgoing-requests.md has examples.";
+    to each login, and a file `repositories` beside each certificate; docs/reference/older-ways.md has examples.";
 
 const INVALID_ADVICE: &str =
     "Correct the file, which needs no restart. Until then no repository gets these logins.";

@@ -38,7 +38,7 @@ fn write_upstreams(world: &World) {
 }
 
 fn download(version: &str) -> String {
-    format!("ask artifacts/npm/public/left-pad/-/left-pad-{version}.tgz -o got || {{ cat got; false; }}")
+    format!("ask artifacts/npm/shop/left-pad/-/left-pad-{version}.tgz -o got || {{ cat got; false; }}")
 }
 
 #[test]
@@ -48,17 +48,16 @@ fn the_page_on_guards_works() {
     let [refuse, hide, activity, trial, block, waive, signatures, scans] = blocks("operating/guards");
     write_upstreams(&world);
     world.sh("gossamer plugin add advisories --variable SSL_CERT_FILE=$HOME/ca.crt
-        gossamer repo set npm/public --upstream https://mirror.example.org --upstream-allow 10.1.0.1 --upstream-authority ca.crt");
+        gossamer repo set npm/shop --upstream https://mirror.example.org --upstream-allow 10.1.0.1 --upstream-authority ca.crt");
 
     // Unlike OSV, its mock has no public address.
     world.prints(&refuse.replace(&format!("{OSV}/"), &format!("{OSV}/ --allow 10.1.0.1")), &[]);
-    let reason = format!(
-        "refused by the guard of npm/public: left-pad@1.2.0 has {CRITICAL} (critical, fixed in 1.3.0)"
-    );
+    let reason =
+        format!("refused by the guard of npm/shop: left-pad@1.2.0 has {CRITICAL} (critical, fixed in 1.3.0)");
     world.refuses(&download("1.2.0"), &reason);
     world.sh(&download("1.3.0"));
 
-    let listed = "ask artifacts/npm/public/left-pad | jq -r '.versions | keys[]' | xargs";
+    let listed = "ask artifacts/npm/shop/left-pad | jq -r '.versions | keys[]' | xargs";
     assert_eq!(world.sh(listed), "1.2.0 1.3.0 1.4.0");
     world.prints(&hide, &[]);
     assert_eq!(world.sh(listed), "1.3.0 1.4.0");
@@ -81,12 +80,12 @@ fn the_page_on_guards_works() {
 
 /// `formats::scans` runs the job with Trivy.
 fn images(world: &World, signatures: &str, scans: &str) {
-    let pull = "ask v2/prod/app/manifests/1";
-    world.sh("for key in release scanner; do cosign generate-key-pair --output-key-prefix $key; done; image prod/app:1 >digest");
+    let pull = "ask v2/shop/app/manifests/1";
+    world.sh("for key in release scanner; do cosign generate-key-pair --output-key-prefix $key; done; image shop/app:1 >digest");
     world.prints(signatures, &[]);
     world.refuses(pull, "not signed");
     world.sh(&format!(
-        "cosign sign --yes --key release.key --use-signing-config=false --tlog-upload=false registry.example.org:5000/prod/app@$(cat digest)
+        "cosign sign --yes --key release.key --use-signing-config=false --tlog-upload=false registry.example.org:5000/shop/app@$(cat digest)
         {pull}"
     ));
 

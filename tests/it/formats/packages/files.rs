@@ -19,38 +19,42 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     let Some(world) = World::new(&["nginx"]) else { return };
     let mut world = world.with_packages("", &[]);
     world.processes.push(world.replica("static", "static"));
-    world.eventually("gossamer repo settings static/releases");
+    world.eventually("gossamer repo settings static/shop-releases");
     let names = ["v1.2/tool.tar.gz", "v1.2/latest.json", "x/APKINDEX.tar.gz", "late", "own"];
     let publish = |content: &str| names.map(|name| world.write(format!("www/releases/{name}"), content));
-    let path = |name: &str| format!("/artifacts/static/releases/file/{name}");
+    let path = |name: &str| format!("/artifacts/static/shop-releases/file/{name}");
     let contents = || names.map(|name| world.get(&path(name)));
     publish("old");
     let [_, _, _, _, cache] = steps("formats/upstreams");
     world.sh(&cache);
     assert_eq!(contents(), ["old"; 5]);
     publish("newer");
-    world.sh("printf mine >own; gossamer push static --repo releases own
-        gossamer repo set static/releases --refresh 0s --changing late --reserve 'secret/*'");
+    world.sh("printf mine >own; gossamer push static --repo shop-releases own
+        gossamer repo set static/shop-releases --refresh 0s --changing late --reserve 'secret/*'");
     assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
     publish("");
     assert_eq!(contents(), ["old", "newer", "newer", "newer", "mine"]);
     assert_eq!(["absent", "secret/a", "/secret/a"].map(|name| world.status("", &path(name))), ["404"; 3]);
     assert!(!world.read("mirror.log").contains("secret"));
     world.refuses(
-        "gossamer repo set static/releases --minimum-age 3d",
+        "gossamer repo set static/shop-releases --minimum-age 3d",
         "kind static, which has no minimum age",
     );
     world.eventually(
-        "gossamer repo keep static/releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
+        "gossamer repo keep static/shop-releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
     );
 
-    assert!(!world.sh("gossamer repo keep static/releases --older-than 1s --dry-run").contains("latest"));
+    assert!(
+        !world.sh("gossamer repo keep static/shop-releases --older-than 1s --dry-run").contains("latest")
+    );
 
-    let entries =
-        world.get("/api/v1/content/entries?repository=artifacts/static/releases&view=files&directory=v1.2");
+    let entries = world
+        .get("/api/v1/content/entries?repository=artifacts/static/shop-releases&view=files&directory=v1.2");
     assert!(entries.contains(r#""v1.2/tool.tar.gz""#), "{entries}");
     for typed in ["x/", "'*.json'"] {
-        assert!(world.sh(&format!("gossamer package purge static/releases {typed}")).contains("Deleted 1 "));
+        assert!(
+            world.sh(&format!("gossamer package purge static/shop-releases {typed}")).contains("Deleted 1 ")
+        );
     }
 
     world.processes.pop();

@@ -160,15 +160,15 @@ fn the_page_on_images(world: &World) {
     let [push, immutable, block, promote] = steps("formats/images");
     let app = format!("{REGISTRY}/shop/app");
     world.sh(&format!(
-        "{push}podman push {app}:1.4 {app}:2.0; podman push {app}:1.4 {app}:v1
+        "{push}podman push {app}:1.4 {app}:1.4.1; podman push {app}:1.4 {app}:v1
         podman build --label older=image --tag {app}:1.3 app; podman push {app}:1.3\n{immutable}{block}"
     ));
     world.refuses(&format!("podman push {app}:1.3 {app}:v1"), "immutable");
     world.refuses(&format!("podman pull {app}:1.3"), "see ticket 12");
     let said = world.sh(&promote);
-    assert!(said.contains("Promoted 2 tags") && said.contains("prod/app-2026"), "{said}");
-    let listed = world.sh("gossamer ls prod");
-    assert!(listed.contains("prod/app") && !listed.contains("app-2026"), "{listed}");
+    assert!(said.contains("Promoted 2 tags") && said.contains("shop/released-2026"), "{said}");
+    let listed = world.sh("gossamer ls shop");
+    assert!(listed.contains("shop/released") && !listed.contains("released-2026"), "{listed}");
 }
 
 fn caching_for_ci(world: &World) {

@@ -72,7 +72,7 @@ fn maven_and_gradle_deploy_and_resolve_each_others_snapshots() {
     world.sh("cd resolved; cmp app-1.0-SNAPSHOT.jar ../target/app-1.0-SNAPSHOT.jar; test -s app-1.0-SNAPSHOT-tests.jar
         cmp library-2.0-SNAPSHOT.jar ../build/libs/library-2.0-SNAPSHOT.jar; cmp junit-4.13.2.jar ../www/maven2/junit/junit/4.13.2/*.jar");
     assert_eq!(listed(&world, "com/acme/app/1.0-SNAPSHOT", "buildNumber"), "2");
-    assert!(world.sh("gossamer package search maven/tested greets").contains("com.acme:app"));
+    assert!(world.sh("gossamer package search maven/shop-tested greets").contains("com.acme:app"));
 
     // What Maven would have left on a plain server, and what the upstream has.
     for (directory, theirs) in [

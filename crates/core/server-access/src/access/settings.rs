@@ -88,7 +88,7 @@ pub struct Rule {
     /// and `**`. Example: `["group/dev"]`.
     pub principals: Vec<String>,
     /// The repositories in which the rule applies. `*` matches within one part of a name, `**` also matches slashes,
-    /// and `${user}` stands for the user's name. Example: `["team/**"]`.
+    /// and `${user}` stands for the user's name. Example: `["shop/**"]`.
     #[serde(default)]
     pub repositories: Vec<String>,
     /// The rights that the rule gives: `pull`, `push`, `create`, `update`, `delete`, `list`, `configure`, `observe`,

@@ -18,7 +18,7 @@ use url::{Host, Url};
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Config {
-    /// The name under which the cache appears. With the prefix `hub`, a pull of `hub/team/app` fetches `team/app` from
+    /// The name under which the cache appears. With the prefix `hub`, a pull of `hub/shop/app` fetches `shop/app` from
     /// the upstream. Nobody can push below the prefix. Example: `"hub"`.
     pub prefix: RepositoryName,
     /// The upstream registry, without a path. Example: `"https://registry.example.org"`.
