@@ -48,6 +48,9 @@ fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
         site.read("admin.token").trim()
     );
     assert!(site.fails("laptop", get).contains("401"));
+    // Over HTTP/2, curl shows the refusal of an upload only if the stream is not reset at once.
+    let upload = format!("head -c 30000000 /dev/zero >large; {get} --http2 -T large");
+    assert!(site.fails("laptop", &upload).contains("401"));
     // Another address gets none of the credentials, and loopback no proxy.
     let local = "SSL_CERT_FILE='my mesh/tls.pem' https_proxy=http://127.0.0.1:9 gossamer --address https://localhost:5000 doctor";
     assert!(site.fails(HOST, local).contains("401"));

@@ -5,6 +5,7 @@ mod connection;
 pub mod descriptors;
 mod heads;
 mod idle;
+mod lingering;
 mod measure;
 mod mesh;
 mod pace;

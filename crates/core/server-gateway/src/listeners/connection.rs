@@ -28,6 +28,7 @@ use tower::Service as _;
 
 use super::answers::Answers;
 use super::idle::Idle;
+use super::lingering::lingering;
 use super::pace::{Paced, Patience};
 use super::path_token::PathToken;
 use super::proxies::Hop;
@@ -158,7 +159,11 @@ async fn converse(
         let mut app = app.clone();
         async move {
             let is_http2 = request.version() == Version::HTTP_2;
+            let lingers = is_http2 && link.is_none();
             let mut request = request.map(|body| paced(body, patience, link));
+            if lingers {
+                request = request.map(lingering);
+            }
             let unread = refusal.is_none().then(|| Unread::watch(&mut request)).flatten();
             let Ok(mut response) = match refusal {
                 Some(refusal) => Ok(refusal),

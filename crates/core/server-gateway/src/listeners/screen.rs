@@ -16,10 +16,10 @@ use super::heads::Heads;
 
 /// How long a client may keep sending after the last answer. If a connection is closed while data is arriving, it is
 /// reset, and the client may lose the answer that it has not read yet.
-const LINGER: Duration = Duration::from_secs(2);
+pub(super) const LINGER: Duration = Duration::from_secs(2);
 
 /// The maximum number of bytes to read for this purpose; more than any refused head has.
-const LINGER_BYTES_MAX: u64 = 16 << 20;
+pub(super) const LINGER_BYTES_MAX: u64 = 16 << 20;
 
 /// The same bounds for the rest of a package's upload, and the longest pause in it.
 const UPLOAD_LINGER: Duration = Duration::from_secs(120);
