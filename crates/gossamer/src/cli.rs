@@ -552,11 +552,11 @@ pub(crate) struct Explain {
     /// A header of the request, as for curl. May be repeated.
     #[arg(short = 'H', long = "header", value_name = "NAME: VALUE", requires = "url")]
     pub headers: Vec<String>,
-    /// Who sends the request: an account, `anonymous`, `admin`, `oidc/ISSUER/SUBJECT`, `certificate/NAME` or
-    /// `plugin/NAME`. By default you.
+    /// Who sends the request: an account, `anonymous`, `admin`, `oidc/ISSUER/SUBJECT`, `ldap/DIRECTORY/NAME`,
+    /// `certificate/NAME` or `plugin/NAME`. By default you.
     #[arg(short, long, requires = "url")]
     pub user: Option<String>,
-    /// A group of a user who has no account, such as `ISSUER/GROUP`. May be repeated.
+    /// A group of a user who has no account, such as `ISSUER/GROUP`, in place of those that the core knows. May be repeated.
     #[arg(long = "group", value_name = "GROUP", requires = "user")]
     pub groups: Vec<String>,
     /// The body of the request, or `@FILE`: a management call's JSON, or a manifest.

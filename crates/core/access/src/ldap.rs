@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use url::Url;
 
 pub use config::{Config, Kind};
-pub use entry::is_name;
+pub use entry::{is_name, lower_case};
 pub use rejected::Rejected;
 
 use self::connection::{Connection, Unbound};

@@ -64,7 +64,12 @@ fn a_user_logs_in_with_real_clients_and_loses_access_when_disabled() {
 #[test]
 fn every_kind_of_group_counts_and_a_filter_limits_who_logs_in() {
     let Some((core, _slapd, site)) = start(&[], "") else { return };
+    let explained =
+        "gossamer explain --user ldap/company/ann GET /v2/shop/app/tags/list | grep 'role.*developer'";
+    site.sh(explained);
     assert_user(&site, "ANN:Secret-of-ann-1", "ldap/company/ann", &["dev", "web"]);
+    site.sh(explained);
+    site.sh("gossamer user lookup ldap/company/ann");
     assert_user(&site, BOB, "ldap/company/bob", &["ops", "unique", "users"]);
     assert_user(&site, "guest:Secret-of-guest-1", "ldap/company/guest", &[]);
     site.sh("gossamer team add shop ldap/company/bob --role owner");

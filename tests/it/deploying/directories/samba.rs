@@ -24,7 +24,9 @@ fn a_user_of_a_domain_logs_in_with_real_clients_and_loses_access_when_disabled()
     // The core looks at the entry again every three seconds.
     site.sh("date +%s >began");
     an_old_password_locks_nobody_out(&site, "[ $(($(date +%s) - $(cat began))) -ge 15 ]");
-    for credentials in [ANN, "ANN:Secret-of-ann-1", "ann@example.org:Secret-of-ann-1"] {
+    for credentials in
+        [ANN, "ANN:Secret-of-ann-1", "ann@example.org:Secret-of-ann-1", r"EXAMPLE\ann:Secret-of-ann-1"]
+    {
         assert_user(&site, credentials, "ldap/company/ann", &["dev", "domain users", "users", "web"]);
     }
     let tool = |arguments: &str| format!("samba-tool {arguments} --configfile dc/etc/smb.conf");

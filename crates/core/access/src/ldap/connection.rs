@@ -20,6 +20,9 @@ const PAGE_ENTRIES: i32 = 500;
 
 const UNBIND_TIMEOUT: Duration = Duration::from_secs(1);
 
+const CONNECTING_ADVICE: &str =
+    "check that the port is the scheme's, and that `ca` has the server's authority";
+
 const INVALID_CREDENTIALS: u32 = 49;
 
 /// The other results with which servers refuse one user: constraintViolation, inappropriateAuthentication,
@@ -59,8 +62,9 @@ impl Connection {
             None => LdapConnSettings::new(),
         };
         let opened = within(deadline, LdapConnAsync::from_url_with_settings(settings, url)).await;
-        let (driver, ldap) =
-            opened.map_err(|cause| unavailable(Step::Connect, url, "cannot connect", cause))?;
+        let (driver, ldap) = opened.map_err(|cause| {
+            unavailable(Step::Connect, url, "cannot connect", format_args!("{cause}; {CONNECTING_ADVICE}"))
+        })?;
         #[expect(clippy::disallowed_methods, reason = "it ends when `ldap` is dropped")]
         tokio::spawn(driver.drive());
         Ok(Self { ldap, url: url.clone(), deadline })
@@ -142,8 +146,7 @@ async fn within<T>(deadline: Instant, work: impl Future<Output = Result<T, LdapE
         Ok(Err(LdapError::LdapResult { result })) => Err(described(&result, &[])),
         Ok(Err(LdapError::Io { source })) => Err(source.to_string()),
         Ok(Err(LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream)) => {
-            Err("the connection was closed: check the port and the scheme, and whether the server demands a \
-                 client certificate"
+            Err("the server has closed the connection, perhaps because it demands a client certificate"
                 .to_owned())
         }
         Ok(Err(other)) => Err(other.to_string()),
@@ -161,7 +164,7 @@ fn described(result: &LdapResult, secrets: &[&str]) -> String {
         32 => " (the base does not exist, or this account may not read it)",
         34 => " (the DN is malformed)",
         49 => " (invalid credentials)",
-        50 => " (insufficient access)",
+        50 => " (insufficient access: set bind_dn to an account that may read this)",
         _ => "",
     };
     reason(&format!("result {}{meaning}", result.rc), Some(&result.text), secrets)

@@ -68,6 +68,15 @@ pub fn is_name(name: &str) -> bool {
     is_group_name(name) && name == name.trim() && !name.contains(['/', '*', ':'])
 }
 
+/// A letter stays if its lower case is several, as that of `İ` is. Servers would not find the entry by those.
+pub fn lower_case(name: &str) -> String {
+    let lower = |letter: char| {
+        let mut lower = letter.to_lowercase();
+        lower.next().filter(|_| lower.next().is_none()).unwrap_or(letter)
+    };
+    name.chars().map(lower).collect()
+}
+
 /// Rules read `company//dev` as `company/dev`, which is another group.
 fn is_group_name(name: &str) -> bool {
     let is_like_path = name.starts_with('/') || name.contains("//");
@@ -132,7 +141,7 @@ impl Entry {
 
     /// None if no rule could name the group.
     pub(super) fn group_name(&self, kind: Kind) -> Option<String> {
-        self.name(kind.group_attribute()).map(str::to_lowercase).filter(|name| is_group_name(name))
+        self.name(kind.group_attribute()).map(lower_case).filter(|name| is_group_name(name))
     }
 
     /// In hexadecimal.

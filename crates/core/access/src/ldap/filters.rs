@@ -7,10 +7,12 @@ use super::{Config, Kind};
 
 /// Matches the users who log in with this name, whatever the configured filter says of them.
 pub(super) fn user(config: &Config, name: &str) -> String {
-    let named = equals(config.name_attribute(), name);
     match config.kind {
-        Kind::Openldap => named,
+        Kind::Openldap => equals(config.name_attribute(), name),
         Kind::ActiveDirectory => {
+            // People type `DOMAIN\name`, as they do at Windows.
+            let name = name.split_once('\\').map_or(name, |(_, name)| name);
+            let named = equals(config.name_attribute(), name);
             let by_address =
                 if name.contains('@') { equals("userPrincipalName", name) } else { String::new() };
             format!("(&(objectCategory=person)(objectClass=user)(|{named}{by_address}))")

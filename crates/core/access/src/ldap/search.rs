@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use ldap3::Scope;
 
 use super::connection::{Connection, Search};
-use super::entry::{Entry, is_name};
+use super::entry::{Entry, is_name, lower_case};
 use super::{Config, Failure, Person, Step, Verdict, filters};
 
 /// Of one user, as in a token.
@@ -34,7 +34,7 @@ pub(super) async fn person(
     if let Some(state) = entry.why_disabled(now) {
         return Err(Step::Entry.fails(Verdict::Refused, format_args!("{dn} {state}")));
     }
-    let name = entry.name(config.name_attribute()).map(str::to_lowercase).filter(|name| is_name(name));
+    let name = entry.name(config.name_attribute()).map(lower_case).filter(|name| is_name(name));
     let unusable = || Step::Entry.fails(Verdict::Refused, format_args!("no user can have the name of {dn}"));
     Ok(Person {
         server: connection.server(),

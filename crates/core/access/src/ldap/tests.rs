@@ -208,3 +208,8 @@ fn a_password_is_sent_rarely_if_failures_are_hidden_or_answers_are_lost() {
         assert_eq!(sent, in_an_hour);
     }
 }
+
+#[test]
+fn a_name_in_lower_case_still_finds_its_entry() {
+    assert_eq!(["Jürgen", "İPEK", "ΟΔΟΣ"].map(lower_case), ["jürgen", "İpek", "οδοσ"]);
+}

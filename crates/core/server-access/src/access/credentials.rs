@@ -1,6 +1,7 @@
 //! Parses `Authorization` headers (RFC 7617, RFC 6750). Credentials are never printed.
 
 use std::fmt;
+use std::string::FromUtf8Error;
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -31,7 +32,9 @@ impl Credentials {
         if !scheme.eq_ignore_ascii_case("basic") {
             return None;
         }
-        let pair = String::from_utf8(decode(rest)?).ok()?;
+        // pip and twine send Latin-1, as browsers once did.
+        let latin_1 = |error: FromUtf8Error| error.as_bytes().iter().copied().map(char::from).collect();
+        let pair = String::from_utf8(decode(rest)?).unwrap_or_else(latin_1);
         let (name, password) = pair.split_once(':')?;
         Some(Self::Basic { name: name.to_owned(), password: password.to_owned() })
     }

@@ -99,7 +99,7 @@ async fn first_with_name<F: Future<Output = Result<Person, Failure>>>(
     directories: &[Arc<Directory>],
     ask: impl Fn(Arc<Directory>) -> F,
 ) -> Option<Result<(Arc<Directory>, Person), Refused>> {
-    let mut furthest: Option<Refused> = None;
+    let mut unknown: Option<Refused> = None;
     for directory in directories {
         let failure = match ask(Arc::clone(directory)).await {
             Ok(person) => return Some(Ok((Arc::clone(directory), person))),
@@ -109,12 +109,23 @@ async fn first_with_name<F: Future<Output = Result<Person, Failure>>>(
         if refused.failure.verdict != Verdict::Unknown {
             return Some(Err(refused));
         }
-        furthest = furthest.filter(|earlier| earlier.failure.step >= refused.failure.step).or(Some(refused));
+        unknown = Some(match unknown {
+            Some(earlier) => earlier.and(refused),
+            None => refused,
+        });
     }
-    furthest.map(Err)
+    unknown.map(Err)
 }
 
 impl Refused {
+    /// For a name that neither of two directories has.
+    fn and(self, later: Self) -> Self {
+        let step = self.failure.step.max(later.failure.step);
+        let reason = format!("{}; {}", self.failure, later.failure);
+        let directory = format!("{}, {}", self.directory, later.directory);
+        Self { directory, failure: Failure { step, reason, ..later.failure } }
+    }
+
     fn into_refusal(self, name: &str) -> Refusal {
         let Self { directory, failure } = self;
         // Until an entry has it, the name may be a password in the wrong field.
@@ -163,7 +174,7 @@ impl Access {
         {
             return None;
         }
-        let name = typed.to_lowercase();
+        let name = ldap::lower_case(typed);
         let attempt = Attempt { name: &name, ..attempt };
         let key = rules.directories.rejected.key(&name, password);
         // It reads all names, which a pull should not do for each of its layers.

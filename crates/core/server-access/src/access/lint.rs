@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use gossamer_access::ldap::lower_case;
 use gossamer_wildcard::Syntax;
 
 use super::settings::{OWN_NAMESPACE, Right, Rule, Settings};
@@ -266,8 +267,8 @@ fn why_nobody_in_directory(pattern: &str, is_directory: bool) -> Option<String> 
         Some(format!("access.ldap has no directory named {directory:?}"))
     } else if name.contains(",dc=") || name.contains(",DC=") {
         Some("write the name, as `gossamer user lookup` shows it, and not the DN".to_owned())
-    } else if name != name.to_lowercase() {
-        Some(format!("a directory's users and groups are written in lower case: {:?}", name.to_lowercase()))
+    } else if name != lower_case(name) {
+        Some(format!("a directory's users and groups are written in lower case: {}", lower_case(name)))
     } else {
         None
     }

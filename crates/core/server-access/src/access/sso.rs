@@ -299,7 +299,9 @@ impl Access {
             Issuer::Provider(_) => {
                 format!("{name} must sign in again, in the console or with `gossamer login --sso`")
             }
-            Issuer::Directory(_) => format!("{name} must log in again with their password"),
+            Issuer::Directory(_) => format!(
+                "the directory has not confirmed {name}, who must log in again. `gossamer user lookup` shows whether they can"
+            ),
         }))
     }
 }

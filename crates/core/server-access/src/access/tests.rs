@@ -43,6 +43,9 @@ fn credentials_are_read_in_two_schemes_and_print_nothing() {
     assert_eq!(Credentials::parse("Basic YW55Ym9keTpzZXNhbWU="), basic("anybody", "sesame"));
     assert_eq!(Credentials::parse("basic OnNlc2FtZQ"), basic("", "sesame")); // unpadded
     assert_eq!(Credentials::parse("Basic YTpiOmM="), basic("a", "b:c"));
+    for in_utf_8_and_latin_1 in ["Basic YTpww6Q=", "Basic YTpw5A=="] {
+        assert_eq!(Credentials::parse(in_utf_8_and_latin_1), basic("a", "pä"));
+    }
     assert_eq!(Credentials::parse("bEARER  x"), Some(Credentials::Bearer("x".to_owned())));
     for text in
         ["", "Basic", "Bearer", "Basic c2VzYW1l", "Basic ???", "Digest sesame", "sesame", "Basic /w=="]

@@ -13,7 +13,9 @@ use crate::print;
 /// Fails if a login would.
 pub(super) async fn run(api: &Api, name: String, output: Output) -> anyhow::Result<()> {
     let mut query = UserLookupQuery::default();
-    query.name = name;
+    // Of a principal, a login has only the last part.
+    let is_principal = name.starts_with("ldap/") || name.starts_with("user/");
+    query.name = name.rsplit('/').next().filter(|_| is_principal).unwrap_or(&name).to_owned();
     let request = api.request(Method::GET, "/api/v1/lookup-user").query(&query);
     let answer = resource::call::<UserLookup>(api, request).await?;
     answer.print(output, show)?;

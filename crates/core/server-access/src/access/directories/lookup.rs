@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use gossamer_access::ldap::Directory;
+use gossamer_access::ldap::{self, Directory};
 
 use super::{Refused, first_with_name};
+use crate::access::principal::LDAP;
 use crate::access::sso::SignedIn;
 use crate::access::{Access, Principal, Rules, StoreError};
 
@@ -39,9 +40,14 @@ impl Access {
                  local user's",
             ));
         }
+        let name = &ldap::lower_case(name);
         let find = |directory: Arc<Directory>| async move { directory.find(name).await };
         let (directory, person) = match first_with_name(&rules.directories.all, find).await {
-            None => return Ok(failed("there is no local user with this name, and access.ldap is empty")),
+            None => {
+                return Ok(failed(
+                    "there is no local user with this name, and access.ldap is empty. After a change of the file, send the core SIGHUP",
+                ));
+            }
             Some(Err(Refused { directory, failure })) => {
                 let failure = Some((failure.step.word(), failure.reason));
                 return Ok(Lookup { directory: Some(directory), failure, ..Lookup::default() });
@@ -58,6 +64,24 @@ impl Access {
             failure: why_not_admitted(&rules, &principal).or(taken),
             principal: Some(principal),
         })
+    }
+
+    /// The user with the groups that their provider or directory gives them. Anybody else stays as they are.
+    #[doc(hidden)]
+    pub async fn with_groups(&self, principal: Principal) -> Principal {
+        let name = principal.name();
+        if let Ok(user) = self.signed_in(&name).await {
+            return user.principal();
+        }
+        let rules = self.rules.load_full();
+        let named = name.strip_prefix(LDAP).and_then(|name| name.split_once('/'));
+        if let Some((directory, name)) = named
+            && let Some(directory) = rules.directories.named(directory)
+            && let Ok(person) = directory.find(name).await
+        {
+            return SignedIn::of_directory(directory, &person).principal();
+        }
+        principal
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) async fn explain(
     PathToken::conceal(&mut request);
     admin.gateway.move_token(&mut request);
     request.headers_mut().remove(http::header::AUTHORIZATION); // the question names the user
-    let (principal, is_known) = principal(&question, &admin.gateway.access, asker)?;
+    let (principal, is_known) = principal(&question, &admin.gateway.access, asker).await?;
     request.extensions_mut().insert(principal.clone());
     if let Some(admission) = &admission {
         request.extensions_mut().insert(admission.clone());
@@ -107,7 +107,7 @@ fn request(question: &api::ExplainQuery) -> Result<http::Request<Body>, Problem>
 }
 
 /// The principal with its groups, and whether it could log in.
-fn principal(
+async fn principal(
     question: &api::ExplainQuery,
     access: &Access,
     asker: Principal,
@@ -119,6 +119,9 @@ fn principal(
     let groups: Vec<String> =
         question.groups.iter().flat_map(|groups| groups.lines()).map(str::to_owned).collect();
     match named.transpose()? {
+        Some(Principal::User(user)) if user.kind == UserKind::Oidc && groups.is_empty() => {
+            Ok((access.with_groups(Principal::User(user)).await, true))
+        }
         Some(Principal::User(user)) if user.kind != UserKind::Password => {
             Ok((Principal::User(Arc::new(User { groups, ..User::clone(&user) })), true))
         }
