@@ -149,7 +149,7 @@ fn the_commands_that_it_prints_for_older_settings_do_the_same() {
             { name = "chat", url = "http://127.0.0.1:9/a-secret-of-some-length", secret_file = "admin.token", allow = ["127.0.0.0/8"] },
         ]"#;
     site.write("older.toml", older);
-    let said = site.sh("gossamer config check older.toml");
+    let said = site.sh("gossamer config check older.toml 2>&1");
     assert!(said.contains("has no flag for timeout_ms") && !said.contains("a-secret"), "{said}");
 
     let _core = super::core(&site, HOST, super::LOOPBACK);

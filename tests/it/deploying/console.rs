@@ -308,6 +308,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
             .replace("content/repository", "content/repository?repository=artifacts/static/docs")
             .replace("content/name", "content/name?repository=static/docs")
             .replace("content/entries", "'content/entries?repository=team/app&view=tags'")
+            .replace("lookup-user", "lookup-user?name=ops")
             .replace("v1/search", "v1/search?words=hello")
             .replace("content/artifact", "'content/artifact?stored=team/app&tag=1'")
             .replace("content/groups", "content/groups?repository=team/app")

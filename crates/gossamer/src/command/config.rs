@@ -41,7 +41,7 @@ pub(super) async fn run(command: Config, output: Output) -> anyhow::Result<ExitC
             if problem.is_none() && matches!(kind, Kind::Core) { replacements_in(file) } else { Vec::new() };
         if output == Output::Text {
             for replacement in &replacements {
-                println!("{}: note: {replacement}", file.display());
+                eprintln!("{}: note: {replacement}", file.display());
             }
             warnings.iter().for_each(|warning| println!("{}: warning: {warning}", file.display()));
             println!("{}: {}", file.display(), problem.clone().unwrap_or_else(|| kind.approval()));
