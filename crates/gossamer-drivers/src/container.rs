@@ -18,7 +18,7 @@ mod runner;
 mod stats;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -173,22 +173,8 @@ impl Container {
     async fn wait_for_start(&self, handle: &Handle, program: String, privileged: bool) -> Result<(), Error> {
         let state = record::state(&handle.directory);
         let task = self.tasks.get(&handle.task)?;
-        let told = async {
-            loop {
-                if let Ok(told) = record::read(&state, runner::BEGAN) {
-                    break told;
-                }
-                tokio::time::sleep(BEGINNING).await;
-            }
-        };
-        let refusal = tokio::select! {
-            biased;
-            told = told => match told {
-                StartOutcome::Started => return Ok(()),
-                StartOutcome::Refused(reason) => reason,
-            },
-            exit = task.ended() => format!("its runner {}", exit.exit),
-        };
+        let ended = async { task.ended().await.exit };
+        let StartOutcome::Refused(refusal) = start_outcome(&state, ended).await else { return Ok(()) };
         self.tasks.destroy(&handle.task, true).await?;
         if privileged && refusal.contains("operation not permitted") {
             return Err(Error::refused(
@@ -352,5 +338,39 @@ impl Driver for Container {
 
     fn events(&self) -> broadcast::Receiver<Event> {
         self.tasks.events()
+    }
+}
+
+/// What the runner reports in the directory `state`, at the latest when it has `ended`.
+async fn start_outcome(state: &Path, ended: impl Future<Output = Exit>) -> StartOutcome {
+    let told = async {
+        loop {
+            if let Ok(told) = record::read(state, runner::BEGAN) {
+                break told;
+            }
+            tokio::time::sleep(BEGINNING).await;
+        }
+    };
+    let exit = tokio::select! {
+        told = told => return told,
+        exit = ended => exit,
+    };
+    // It may have reported and ended between two looks.
+    record::read(state, runner::BEGAN).unwrap_or_else(|_| StartOutcome::Refused(format!("its runner {exit}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_report_counts_also_if_the_runner_ends_right_after_it() {
+        let state = tempfile::tempdir().unwrap();
+        let ended = async {
+            tokio::task::yield_now().await;
+            record::write(state.path(), runner::BEGAN, &StartOutcome::Started).unwrap();
+            Exit { ended: Ended::Code(0), oom_killed: false, timed_out: false }
+        };
+        assert_eq!(start_outcome(state.path(), ended).await, StartOutcome::Started);
     }
 }
