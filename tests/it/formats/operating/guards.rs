@@ -12,7 +12,7 @@ const OSV: &str = "osv-vulnerabilities.storage.googleapis.com";
 const CRITICAL: &str = "GHSA-2222-3333-4444";
 const HIGH: &str = "GHSA-5555-6666-7777";
 
-/// Of `left-pad`, 1.2.0 has the critical vulnerability, 1.3.0 the high one, and 1.4.0 none.
+/// `left-pad` 1.2.0 has the critical vulnerability, 1.3.0 the high one, and 1.4.0 none.
 fn write_upstreams(world: &World) {
     let time = "2026-01-01T00:00:00Z";
     for (id, severity, from, fixed) in

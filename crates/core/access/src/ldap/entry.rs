@@ -128,7 +128,7 @@ impl Entry {
         self.text(attribute)?.parse().ok()
     }
 
-    /// Of several values the one in the DN, and otherwise the lowest, so that an alias gives no second name.
+    /// The attribute's value that is in the DN, or else its lowest, so that an alias gives no second name.
     pub(super) fn name(&self, attribute: &str) -> Option<&str> {
         let texts = || self.all(attribute).filter_map(|value| str::from_utf8(value).ok());
         let dn = self.dn.to_lowercase();

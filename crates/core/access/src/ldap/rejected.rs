@@ -26,9 +26,9 @@ pub struct Rejected {
 
 #[derive(Debug)]
 struct Rejection {
-    /// Before the password was last sent.
+    /// The entry's state before the password was last sent.
     state: PasswordState,
-    /// Of that time.
+    /// The outcome of that attempt.
     verdict: Verdict,
     sent: Instant,
     /// How often it was sent before that. Each time doubles the pause.

@@ -9,7 +9,7 @@ use super::connection::{Connection, Search};
 use super::entry::{Entry, is_name, lower_case};
 use super::{Config, Failure, Person, Step, Verdict, filters};
 
-/// Of one user, as in a token.
+/// The most groups that one user can have, as in a token.
 const GROUPS_MAX: usize = 2_048;
 
 /// In one filter. Servers limit the size of a request.

@@ -13,7 +13,7 @@ use crate::print;
 /// Fails if a login would.
 pub(super) async fn run(api: &Api, name: String, output: Output) -> anyhow::Result<()> {
     let mut query = UserLookupQuery::default();
-    // Of a principal, a login has only the last part.
+    // People log in with only the last part of their principal.
     let is_principal = name.starts_with("ldap/") || name.starts_with("user/");
     query.name = name.rsplit('/').next().filter(|_| is_principal).unwrap_or(&name).to_owned();
     let request = api.request(Method::GET, "/api/v1/lookup-user").query(&query);
