@@ -5,7 +5,6 @@ mod connection;
 pub mod descriptors;
 mod heads;
 mod idle;
-mod lingering;
 mod measure;
 mod mesh;
 mod pace;

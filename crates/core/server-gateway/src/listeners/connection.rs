@@ -28,12 +28,11 @@ use tower::Service as _;
 
 use super::answers::Answers;
 use super::idle::Idle;
-use super::lingering::lingering;
 use super::pace::{Paced, Patience};
 use super::path_token::PathToken;
 use super::proxies::Hop;
 use super::screen::{Screen, Verdict, screen};
-use super::unread::Unread;
+use super::unread::{Unread, lingering};
 use super::{CertificateEnd, Config, Secured};
 use crate::responses::problem::Problem;
 

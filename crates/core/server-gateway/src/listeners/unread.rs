@@ -1,6 +1,7 @@
-//! Keeps an HTTP/1 connection usable after a request whose body nobody has read, or tells the client that it ends.
+//! Discards the rest of a request's body that nobody has read.
 //!
-//! By itself, hyper closes such a connection without saying so, and the client's next request fails.
+//! By itself, hyper closes such a connection of HTTP/1 without saying so, and the client's next request fails. In HTTP/2 it
+//! resets the stream at once. The protocol allows that, but curl 7 then reports a broken stream, and not the refusal.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,8 +14,10 @@ use bytes::Bytes;
 use http::header::{CONNECTION, EXPECT};
 use http::{HeaderMap, HeaderValue, Request, Version};
 use http_body::{Body as _, Frame, SizeHint};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Limited};
 use tokio::runtime::Handle;
+
+use super::screen::{LINGER, LINGER_BYTES_MAX};
 
 /// Up to this size, reading the rest of a body is cheaper than a new connection.
 const REST_BYTES_MAX: u64 = 64 << 10;
@@ -29,8 +32,22 @@ pub(super) struct Unread {
 
 struct WatchedBody {
     body: Body,
-    is_reusable: Arc<AtomicBool>,
+    protocol: Protocol,
+    /// At its end, or at an error.
     has_ended: bool,
+}
+
+enum Protocol {
+    Http1 { is_reusable: Arc<AtomicBool> },
+    Http2,
+}
+
+/// Delays the reset of an HTTP/2 stream, within the bounds for a connection that is closed.
+pub(super) fn lingering(body: Body) -> Body {
+    if body.is_end_stream() {
+        return body;
+    }
+    Body::new(WatchedBody { body, protocol: Protocol::Http2, has_ended: false })
 }
 
 impl Unread {
@@ -42,8 +59,8 @@ impl Unread {
         // A client that waits for `100 Continue` may never send it.
         let is_reusable =
             Arc::new(AtomicBool::new(is_small(&body) && !request.headers().contains_key(EXPECT)));
-        *request.body_mut() =
-            Body::new(WatchedBody { body, is_reusable: Arc::clone(&is_reusable), has_ended: false });
+        let protocol = Protocol::Http1 { is_reusable: Arc::clone(&is_reusable) };
+        *request.body_mut() = Body::new(WatchedBody { body, protocol, has_ended: false });
         Some(Self { is_reusable })
     }
 
@@ -67,9 +84,11 @@ impl http_body::Body for WatchedBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        self.has_ended = frame.is_none();
-        let is_reusable = frame.as_ref().is_none_or(|frame| frame.is_ok() && is_small(&self.body));
-        self.is_reusable.store(is_reusable, Ordering::Release);
+        self.has_ended = !matches!(frame, Some(Ok(_)));
+        if let Protocol::Http1 { is_reusable } = &self.protocol {
+            let can_finish = frame.as_ref().is_none_or(|frame| frame.is_ok() && is_small(&self.body));
+            is_reusable.store(can_finish, Ordering::Release);
+        }
         Poll::Ready(frame.map(|frame| frame.map_err(axum::Error::into_inner)))
     }
 
@@ -84,14 +103,19 @@ impl http_body::Body for WatchedBody {
 
 impl Drop for WatchedBody {
     fn drop(&mut self) {
-        let has_rest = !self.has_ended && !self.body.is_end_stream();
-        if has_rest
-            && self.is_reusable.load(Ordering::Acquire)
-            && let Ok(runtime) = Handle::try_current()
-        {
-            let rest = std::mem::take(&mut self.body);
-            // It ends with the connection, whose task is tracked.
-            runtime.spawn(async { drop(tokio::time::timeout(REST_TIMEOUT, rest.collect()).await) });
+        if self.has_ended || self.body.is_end_stream() {
+            return;
         }
+        let (bytes_max, timeout) = match &self.protocol {
+            Protocol::Http1 { is_reusable } if !is_reusable.load(Ordering::Acquire) => return,
+            Protocol::Http1 { .. } => (REST_BYTES_MAX, REST_TIMEOUT),
+            Protocol::Http2 => (LINGER_BYTES_MAX, LINGER),
+        };
+        let Ok(runtime) = Handle::try_current() else { return };
+        let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+        let mut rest = Limited::new(std::mem::take(&mut self.body), bytes_max);
+        let discarding = async move { while let Some(Ok(_)) = rest.frame().await {} };
+        // It ends with the connection, whose task is tracked.
+        runtime.spawn(async move { tokio::time::timeout(timeout, discarding).await });
     }
 }
