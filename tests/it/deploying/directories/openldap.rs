@@ -70,6 +70,7 @@ fn every_kind_of_group_counts_and_a_filter_limits_who_logs_in() {
     assert_user(&site, "ANN:Secret-of-ann-1", "ldap/company/ann", &["dev", "web"]);
     site.sh(explained);
     site.sh("gossamer user lookup ldap/company/ann");
+    site.refuses("gossamer user lookup ldap/other/ann", "logs in as ldap/company/ann");
     assert_user(&site, BOB, "ldap/company/bob", &["ops", "unique", "users"]);
     assert_user(&site, "guest:Secret-of-guest-1", "ldap/company/guest", &[]);
     site.sh("gossamer team add shop ldap/company/bob --role owner");

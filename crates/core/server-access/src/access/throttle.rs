@@ -144,7 +144,9 @@ impl Throttle {
 
     /// Those of the account at the address and of the address, with the failures that each has free.
     fn keys(&self, attempt: &Attempt<'_>) -> [(u64, u32); 2] {
-        [(Some(attempt.name), FREE_PASSWORDS), (None, FREE_ACCOUNTS)]
+        // Active Directory finds the same account for `DOMAIN\name` with any domain.
+        let account = attempt.name.find('\\').map_or(attempt.name, |at| &attempt.name[at..]);
+        [(Some(account), FREE_PASSWORDS), (None, FREE_ACCOUNTS)]
             .map(|(name, free)| (self.hasher.hash_one((name, attempt.network)), free))
     }
 

@@ -18,6 +18,14 @@ pub(super) async fn run(api: &Api, name: String, output: Output) -> anyhow::Resu
     query.name = name.rsplit('/').next().filter(|_| is_principal).unwrap_or(&name).to_owned();
     let request = api.request(Method::GET, "/api/v1/lookup-user").query(&query);
     let answer = resource::call::<UserLookup>(api, request).await?;
+    if let Some(found) = &answer.typed.principal
+        && is_principal
+        && found.to_lowercase() != name.to_lowercase()
+    {
+        let message =
+            format!("the name {} logs in as {}, and not as {name}", query.name, print::visible(found));
+        bail!(Failure::new(Class::Failed, message));
+    }
     answer.print(output, show)?;
     if let Some((step, reason)) = answer.typed.failed_step.zip(answer.typed.reason) {
         let message = format!("a login fails at the step `{step}`: {}", print::visible(&reason));

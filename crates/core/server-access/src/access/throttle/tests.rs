@@ -50,3 +50,13 @@ fn a_repeated_password_counts_once_and_different_ones_each_time() {
     }
     assert!(throttle.turn(&attempt("right"), now) > Some(now));
 }
+
+#[test]
+fn another_domain_before_a_name_gives_no_further_guesses() {
+    let (throttle, now) = (Throttle::default(), tokio::time::Instant::now().into_std());
+    for domain in 1..=6 {
+        throttle.note(&attempt(&format!(r"{domain}\ann"), "wrong", "192.0.2.1"), false, now);
+    }
+    assert!(throttle.turn(&attempt(r"7\ann", "wrong", "192.0.2.1"), now) > Some(now));
+    assert_eq!(throttle.turn(&attempt(r"7\bob", "wrong", "192.0.2.1"), now), Some(now));
+}
