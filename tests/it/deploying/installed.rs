@@ -59,7 +59,8 @@ fn tour(site: &Site, prefix: &str) {
 
 #[test]
 fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_that_they_need() {
-    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo", "python3"]) else {
+    let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo", "python3", "mdbook"])
+    else {
         return;
     };
     // An unoptimised program is large, and takes minutes to compress well.
@@ -76,6 +77,7 @@ fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_tha
     for (unpacked, prefix) in [("deb/usr", "/usr"), ("tar", "/usr/local")] {
         let programs =
             site.run(HOST, &format!("grep -ho '^ExecStart=[^ ]*' {unpacked}/lib/systemd/system/* | uniq"));
+        assert!(site.path(format!("{unpacked}/share/doc/gossamer/html/index.html")).is_file());
         assert_eq!(programs, format!("ExecStart={prefix}/bin/gossamer"));
     }
     tour(&site, "deb/usr");

@@ -18,6 +18,9 @@ fn the_console_leads_to_three_books_with_a_search_that_cannot_read_its_session()
     site.eventually("curl -sS 127.0.0.1:5000/console/manual/ | grep 'not installed'");
     site.sh(&format!("'{SITE}' usr/share/doc/gossamer/html; echo a >usr/share/doc/gossamer/outside"));
     assert_eq!(site.curl("--path-as-is 127.0.0.1:5000/console/manual/../outside").0 / 100, 4);
+    site.sh("ln -s endless usr/share/doc/gossamer/html/endless");
+    let status = |name| site.curl(&format!("127.0.0.1:5000/console/manual/{name}")).0;
+    assert_eq!(["docs", "index.html/a", "endless"].map(status), [404, 404, 500]);
 
     let browser = Browser::start(&site);
     browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/console/" }));

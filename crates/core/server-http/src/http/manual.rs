@@ -1,13 +1,16 @@
 //! `/console/manual/`: the manual as a site, from the directory that a release installs beside the program.
 
 use std::io;
+use std::io::ErrorKind::{InvalidFilename, NotADirectory, NotFound};
 use std::path::{Path, PathBuf};
 
+use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use http::header::{
     ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS,
 };
+use tokio_util::io::ReaderStream;
 
 pub(super) const PREFIX: &str = "/console/manual/";
 
@@ -21,10 +24,21 @@ const POLICY: &str =
 const ABSENT: &str = "This page of the manual is not installed. The package, the tarball and the image have the manual. \
     In a checkout, read docs/README.md, or run .ci/site to build it for this place.\n";
 
+const CHUNK_BYTES: usize = 64 << 10;
+
 /// `name` is what follows [`PREFIX`].
 pub(super) async fn answer(name: String) -> Response {
     let name = if name.is_empty() { "index.html" } else { &name };
-    let Ok(content) = read(name).await else { return (StatusCode::NOT_FOUND, ABSENT).into_response() };
+    let content = match open(name).await {
+        Ok(content) => content,
+        Err(error) if [NotFound, NotADirectory, InvalidFilename].contains(&error.kind()) => {
+            return (StatusCode::NOT_FOUND, ABSENT).into_response();
+        }
+        Err(error) => {
+            let cause = format!("This page of the manual cannot be read: {error}\n");
+            return (StatusCode::INTERNAL_SERVER_ERROR, cause).into_response();
+        }
+    };
     let head = [
         (CONTENT_TYPE, super::console::media_type(name)),
         (CONTENT_SECURITY_POLICY, POLICY),
@@ -36,9 +50,14 @@ pub(super) async fn answer(name: String) -> Response {
     (head, content).into_response()
 }
 
-async fn read(name: &str) -> io::Result<Vec<u8>> {
-    let path = path(&std::env::current_exe()?, name).ok_or(io::ErrorKind::NotFound)?;
-    tokio::fs::read(path).await
+/// A stream, because anybody may ask, and the index of the search has megabytes.
+async fn open(name: &str) -> io::Result<Body> {
+    let path = path(&std::env::current_exe()?, name).ok_or(NotFound)?;
+    let file = tokio::fs::File::open(path).await?;
+    if !file.metadata().await?.is_file() {
+        return Err(NotFound.into());
+    }
+    Ok(Body::from_stream(ReaderStream::with_capacity(file, CHUNK_BYTES)))
 }
 
 /// None for a name that could lead out of the directory. Nothing in it is decoded.
