@@ -135,33 +135,44 @@ fn the_end_of_the_clients_certificate_is_told_until_it_is_renewed() {
 #[test]
 fn the_commands_that_it_prints_for_older_settings_do_the_same() {
     let Some(site) = site(&[HOST], &[]) else { return };
-    let older = r#"mesh = 'test'
-        data = '/nonexistent'
-        access.anonymous_pull = true
+    let older = r#"access.anonymous_pull = true
         access.rules = [
             { principals = ["user/admin"], actions = ["administer"] },
-            { principals = ["group/dev", "group/ops"], repositories = ["shop/**"], actions = ["pull", "push"] },
+            { principals = ["group/dev", "group/ops"], repositories = ["shop/**", "mirror/**"], actions = ["pull", "push"] },
         ]
-        registry.collection.rules = [{ repositories = "ci/.*", keep_newest = 10, keep_days = 14 }]
+        registry.collection.rules = [
+            { repositories = "prod/.*" },
+            { repositories = "ci/.*", keep = ["v.*"], keep_newest = 10, keep_days = 14 },
+            { repositories = ".*", keep_newest = 0, untagged_days = 0 },
+        ]
         caches = [{ prefix = "hub", url = "http://127.0.0.1:9", default_namespace = "library", tag_seconds = 5, mirror_of = ["a.test"] }]
         webhooks = [
             { name = "ci", url = "http://127.0.0.1:9/ci", secret_file = "admin.token", allow = ["127.0.0.0/8"], timeout_ms = 5 },
-            { name = "chat", url = "http://127.0.0.1:9/a-secret-of-some-length", secret_file = "admin.token", allow = ["127.0.0.0/8"] },
+            { name = "chat", url = "http://127.0.0.1:9/a-secret", secret_file = "admin.token", allow = ["127.0.0.0/8"], backfill = true },
         ]"#;
-    site.write("older.toml", older);
-    let said = site.sh("gossamer config check older.toml 2>&1");
+    let mut core = super::core(&site, HOST, &format!("{}{older}", super::LOOPBACK));
+    let said = site.sh("gossamer config check host.toml 2>&1");
     assert!(said.contains("has no flag for timeout_ms") && !said.contains("a-secret"), "{said}");
+    assert!(said.contains("remove it, restart the core, and run `gossamer repo set hub "), "{said}");
 
+    site.sh("echo http://127.0.0.1:9/chat >URL-FILE; gossamer config check host.toml --output json >checked");
+    let run = |remove_first: bool| {
+        site.sh(&format!(
+            r#"jq -r '.files[].replacements[] | select(.remove_first == {remove_first}).command' checked >commands
+            sed 's|REPOSITORIES|"ci/**"|; s|TAGS|"v*"|' commands | sh -e"#
+        ))
+    };
+    run(false);
+    assert!(core.stop().success());
     let _core = super::core(&site, HOST, super::LOOPBACK);
-    site.sh("echo http://127.0.0.1:9/chat >FILE
-        gossamer config check older.toml --output json | jq -r '.files[].replacements[].command' >commands
-        sed 's|PATTERN|\"ci/**\"|' commands | sh -e");
+    run(true);
     let set = site.json(HOST, "curl -sS -u admin:$(cat admin.token) 127.0.0.1:5000/api/v1/export");
     let names = |kind: &str| {
         set[kind].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect::<Vec<_>>()
     };
     assert_eq!([names("rules"), names("webhooks")], [["public", "rule-2"], ["chat", "ci"]]);
-    assert_eq!(set["rules"][1]["repositories"][0], "shop/**");
+    assert_eq!(set["rules"][1]["repositories"], serde_json::json!(["shop/**", "mirror/**"]));
+    assert_eq!(set["webhooks"][0]["backfill"], true);
     assert_eq!(set["webhooks"][1]["derived"], true);
     let cache = site.sh("gossamer repo show hub --output json | jq -c .");
     assert!(cache.contains(r#""mirror_of":["a.test"]"#) && cache.contains(r#""tag_seconds":5"#), "{cache}");

@@ -4,8 +4,7 @@ use std::fmt;
 
 use toml::{Table, Value};
 
-/// Such a part of a URL is probably its secret.
-const SECRET_CHARACTERS_MIN: usize = 16;
+use crate::names;
 
 #[derive(serde::Serialize)]
 pub(super) struct Replacement {
@@ -14,6 +13,8 @@ pub(super) struct Replacement {
     pub(super) command: String,
     /// The keys of the entry for which the command has no equal.
     pub(super) without: Vec<String>,
+    /// A core refuses the command while its file has the entry.
+    pub(super) remove_first: bool,
 }
 
 /// What `gossamer init` writes has none.
@@ -39,7 +40,8 @@ pub(super) fn of(core: &Table) -> Vec<Replacement> {
 
 impl Replacement {
     fn new(setting: &str, arguments: &str) -> Self {
-        Self { setting: setting.to_owned(), command: format!("gossamer {arguments}"), without: Vec::new() }
+        let command = format!("gossamer {arguments}");
+        Self { setting: setting.to_owned(), command, without: Vec::new(), remove_first: false }
     }
 
     fn add(&mut self, flag: &str, value: &str) {
@@ -51,21 +53,26 @@ impl Replacement {
 
 impl fmt::Display for Replacement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { setting, command, without } = self;
-        write!(f, "{setting} still works. In its place, you can run `{command}`")?;
+        let Self { setting, command, without, remove_first } = self;
+        let first = if *remove_first { "remove it, restart the core, and " } else { "" };
+        write!(f, "{setting} still works. To replace it, {first}run `{command}`")?;
         if without.is_empty() { Ok(()) } else { write!(f, ", which has no flag for {}", without.join(", ")) }
     }
 }
 
-/// None for a rule of administrators. In the file, it cannot be deleted by mistake.
 fn rule(entry: &Table, number: usize) -> Option<Replacement> {
-    if text(entry, "actions").split(',').any(|right| right == "administer") {
+    // In the file, the rule of the administrators cannot be deleted by mistake.
+    if items(entry, "actions").any(|right| right == "administer") {
+        return None;
+    }
+    // The command would split such a name in two.
+    if items(entry, "principals").chain(items(entry, "repositories")).any(|name| name.contains(',')) {
         return None;
     }
     let mut rule =
         Replacement::new(&format!("rule {number} of access.rules"), &format!("rule set rule-{number}"));
     rule.add("--principals", &text(entry, "principals"));
-    rule.add("--repositories", &text(entry, "repositories"));
+    rule.add("--repositories", &patterns(entry));
     rule.add("--rights", &text(entry, "actions"));
     Some(rule)
 }
@@ -74,6 +81,7 @@ fn cache(entry: &Table) -> Replacement {
     let prefix = text(entry, "prefix");
     let mut cache =
         Replacement::new(&format!("the cache {prefix}"), &format!("repo set {}", quoted(&prefix)));
+    cache.remove_first = true;
     cache.add("--upstream", &text(entry, "url"));
     for (key, value) in entry {
         match (key.as_str(), value) {
@@ -81,7 +89,10 @@ fn cache(entry: &Table) -> Replacement {
             ("allow", Value::Array(networks)) => {
                 networks.iter().for_each(|network| cache.add("--upstream-allow", &plain(network)));
             }
-            ("credentials_file", _) => cache.command += " --upstream-user NAME --upstream-password-file FILE",
+            ("credentials_file", _) => {
+                cache.add("--upstream-user", "USER");
+                cache.add("--upstream-password-file", "PASSWORD-FILE");
+            }
             (_, Value::Array(_)) => cache.add("--option", &format!("{key}={}", serde_json::json!(value))),
             _ => cache.add("--option", &format!("{key}={}", plain(value))),
         }
@@ -93,19 +104,16 @@ fn webhook(entry: &Table) -> Replacement {
     let name = text(entry, "name");
     let mut webhook =
         Replacement::new(&format!("the webhook {name}"), &format!("webhook set {}", quoted(&name)));
-    let url = text(entry, "url");
-    let has_secret =
-        url.contains('?') || url.split('/').skip(3).any(|part| part.len() >= SECRET_CHARACTERS_MIN);
-    if has_secret {
-        webhook.add("--url-file", "FILE");
-    } else {
-        webhook.add("--url", &url);
-    }
+    webhook.remove_first = true;
+    // Any part of a URL may be its secret.
+    webhook.add("--url-file", "URL-FILE");
     for (key, value) in entry {
         match key.as_str() {
+            "backfill" if value.as_bool() == Some(true) => webhook.command += " --backfill",
             "name" | "url" | "backfill" | "derived" => {}
+            "repositories" => webhook.add("--repositories", &patterns(entry)),
             "ca_file" => webhook.add("--authority", &plain(value)),
-            "secret_file" | "repositories" | "media_types" | "mode" | "allow" => {
+            "secret_file" | "media_types" | "mode" | "allow" => {
                 webhook.add(&format!("--{}", key.replace('_', "-")), &plain(value));
             }
             _ => webhook.without.push(key.clone()),
@@ -118,17 +126,42 @@ fn webhook(entry: &Table) -> Replacement {
 
 /// The rule has regular expressions, which cannot be turned into patterns. So the command deletes nothing yet.
 fn retention(entry: &Table, number: usize) -> Replacement {
-    let arguments = format!("repo keep PATTERN {}", text(entry, "keep_newest"));
+    let [newest, days, untagged_days] =
+        ["keep_newest", "keep_days", "untagged_days"].map(|key| entry.get(key).and_then(Value::as_integer));
     let mut keep =
-        Replacement::new(&format!("rule {number} of registry.collection.rules"), arguments.trim_end());
-    for (key, flag) in [("keep_days", "--older-than"), ("untagged_days", "--untagged-for")] {
-        keep.add(flag, &entry.get(key).map(|days| format!("{days}d")).unwrap_or_default());
+        Replacement::new(&format!("rule {number} of registry.collection.rules"), "repo keep REPOSITORIES");
+    let deletes_tags = newest.is_some() || days.is_some();
+    // To the command, a count of 0 means all.
+    let count = newest.filter(|count| *count > 0);
+    if let Some(count) = count {
+        keep.command += &format!(" {count}");
     }
-    if !text(entry, "keep").is_empty() {
-        keep.add("--protect", "PATTERN");
+    if days.is_some() || (deletes_tags && count.is_none()) {
+        keep.add("--older-than", &period(days.unwrap_or(0)));
+    }
+    keep.add("--untagged-for", &untagged_days.map(period).unwrap_or_default());
+    if deletes_tags && items(entry, "keep").next().is_some() {
+        keep.add("--protect", "TAGS");
+    } else if !deletes_tags && untagged_days.is_none() {
+        keep.add("--protect", "*");
     }
     keep.command += " --dry-run";
     keep
+}
+
+/// The command takes no time of 0.
+fn period(days: i64) -> String {
+    if days == 0 { "1s".to_owned() } else { format!("{days}d") }
+}
+
+/// In the file, `npm/shop` is an image. A command would take it for a repository of npm.
+fn patterns(entry: &Table) -> String {
+    let literal = items(entry, "repositories").map(|pattern| names::literal(pattern, &[]));
+    literal.collect::<Vec<_>>().join(",")
+}
+
+fn items<'a>(entry: &'a Table, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    entry.get(key).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }
 
 fn text(entry: &Table, key: &str) -> String {
@@ -147,4 +180,34 @@ fn plain(value: &Value) -> String {
 fn quoted(text: &str) -> String {
     let is_safe = text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_./:,=@".contains(letter));
     if is_safe { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn commands(file: &str) -> Vec<String> {
+        of(&file.parse().unwrap()).into_iter().map(|replacement| replacement.command).collect()
+    }
+
+    #[test]
+    fn a_retention_rule_with_zeros_or_without_limits_deletes_what_it_did() {
+        for (keys, arguments) in [
+            ("keep_newest = 3, keep = ['v.*']", "3 --protect TAGS"),
+            ("keep_newest = 0", "--older-than 1s"),
+            ("keep_newest = 0, keep_days = 14", "--older-than 14d"),
+            ("keep_newest = 3, keep_days = 0", "3 --older-than 1s"),
+            ("untagged_days = 0, keep = ['v.*']", "--untagged-for 1s"),
+            ("keep = ['v.*']", "--protect '*'"),
+        ] {
+            let file = format!("registry.collection.rules = [{{ repositories = 'ci/.*', {keys} }}]");
+            assert_eq!(commands(&file), [format!("gossamer repo keep REPOSITORIES {arguments} --dry-run")]);
+        }
+    }
+
+    #[test]
+    fn a_rule_whose_names_a_command_would_split_gets_none() {
+        let file = "access.rules = [{ principals = ['oidc/x/CN=a,OU=b'], repositories = ['**'], actions = ['pull'] }]";
+        assert_eq!(commands(file), [""; 0]);
+    }
 }
