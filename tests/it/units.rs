@@ -9,6 +9,7 @@ use gossamer_tests::{tool, wait};
 use serde_json::Value;
 
 use crate::PROGRAMS;
+use crate::manual::{blocks, lines};
 
 const UNITS: [&str; 4] = [
     "gossamer-agent.service",
@@ -162,19 +163,48 @@ fn the_processes_of_an_agent_outlive_it_unless_its_unit_is_stopped() {
     wait::blocking("only the core is left", || wait::equal(members(&machine).len(), 1));
 }
 
-#[test]
-fn what_init_writes_runs_under_the_units_and_its_user_may_deploy() {
-    let Some(machine) = Machine::boot(PROGRAMS.gossamer) else { return };
+/// A machine on which the package is installed, and nothing else is done.
+fn machine_with_the_units() -> Option<Machine> {
+    let machine = Machine::boot(PROGRAMS.gossamer)?;
     for unit in UNITS {
         std::fs::copy(example(unit), machine.path("etc/systemd/system").join(unit)).unwrap();
     }
-    let shell = |script: &str| {
-        let script = format!(
-            "unset GOSSAMER_TOKEN_FILE; export HOME=/root; mkdir -p /root/demo; cd; umask 077\n{script}"
-        );
-        std::fs::write(machine.path("etc/script"), script).unwrap();
-        machine.run("sh -e /etc/script")
-    };
+    Some(machine)
+}
+
+/// Runs a script as root, who has not logged in to a core.
+fn as_root(machine: &Machine, script: &str) -> String {
+    let start = "unset GOSSAMER_TOKEN_FILE; export HOME=/root; mkdir -p /root/demo; cd; umask 077; sudo() { \"$@\"; }";
+    std::fs::write(machine.path("etc/script"), format!("{start}\n{script}")).unwrap();
+    machine.run("sh -e /etc/script")
+}
+
+#[test]
+fn the_manual_sets_a_registry_up_under_systemd_and_finds_its_audit_records() {
+    let Some(machine) = machine_with_the_units() else { return };
+    std::fs::write(machine.path("etc/hosts"), "10.0.0.1 registry.example.org\n").unwrap();
+    let [_, _, systemd, ..] = blocks::<9>("operating/deploying");
+    let [init, enable, login] = lines(&systemd);
+    let typed = "echo a-long-password |";
+    as_root(&machine, &format!("rmdir /etc/gossamer\n{typed} {init}\n{enable}\n{typed} {login}"));
+    wait::blocking("the three formats serve", || {
+        let plugins = as_root(&machine, "gossamer mesh plugins --output json");
+        wait::equal(plugins.matches("\"admitted\"").count(), 3)
+    });
+
+    as_root(&machine, "echo hello >note; gossamer push static --repo shop note; journalctl --sync");
+    let [audit, _] = blocks("operating/monitoring");
+    let [_, from_journal] = lines(&audit);
+    let records = as_root(&machine, from_journal);
+    let is_of_the_push =
+        |line: &str| ["Committed", "user/ada", "static/shop"].iter().all(|text| line.contains(text));
+    assert!(records.lines().any(is_of_the_push), "{records}");
+}
+
+#[test]
+fn what_init_writes_runs_under_the_units_and_its_user_may_deploy() {
+    let Some(machine) = machine_with_the_units() else { return };
+    let shell = |script: &str| as_root(&machine, script);
     // A unit that was started too early has created the state directory, for its own user.
     shell(
         "rmdir /etc/gossamer; ! systemctl start gossamer-core; systemctl stop gossamer-core; echo a-long-password >password

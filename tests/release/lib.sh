@@ -30,6 +30,11 @@ eventually() {
     sleep 0.5
   done
 }
+# Usage: printed PAGE NUMBER. That block of commands on one of the manual's pages for operators.
+printed() {
+  awk -v wanted="$2" '/^```/ { is_in = /^```sh/ && ++number == wanted; next } is_in { print; has_any = 1 }
+    END { exit !has_any }' "$checkout/docs/operating/$1.md"
+}
 has_logged() { [[ $(podman logs "$1" 2>&1) = *"$2"* ]]; }
 show_logs() {
   local status=$? name

@@ -374,7 +374,8 @@ fn the_example_checks_each_package_and_the_policy_demands_its_report() {
     site.sh(&format!(
         "cp -r {CONFIG}/checks .; sed -i 's/-----BEGIN.*KEY/Name: clean/' checks/no_keys/assets/main.py"
     ));
-    site.sh("gossamer job deploy checks; gossamer job sweep no_keys --follow; rm clean-*.whl");
+    let [_, _, sweep] = crate::manual::blocks("jobs/writing-jobs");
+    site.sh(&format!("gossamer job deploy checks\n{sweep}rm clean-*.whl"));
     site.refuses(&format!("{download} clean"), "403");
     site.sh(&format!("{download} leaky"));
 }

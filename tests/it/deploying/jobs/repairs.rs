@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::{BOB, CURL, mesh, plugin, project, runs_when, three_days};
+use crate::manual::{blocks, lines};
 
 #[test]
 fn a_replay_keeps_earlier_results_marks_dependents_and_is_cancelled_as_a_whole() {
@@ -44,6 +45,24 @@ fn a_replay_keeps_earlier_results_marks_dependents_and_is_cancelled_as_a_whole()
         "newer\n[]"
     );
     site.refuses(&format!("gossamer job logs {run} --earlier 3"), "it has 2");
+}
+
+#[test]
+fn the_page_on_scheduling_replays_a_week() {
+    let Some((site, _core)) = mesh(&[], "") else { return };
+    let schedule = json!({ "start_date": "2026-03-01", "end_date": "2026-03-02", "interval": "0 2 * * *" });
+    let job = json!({ "schedule": schedule, "behavior": { "catch_up": true } });
+    project(&site, &[("load", job, "cat $TOP/source")]);
+    let _jobs = plugin(&site, "jobs", "one", "");
+    site.sh("echo old >source; gossamer job deploy demo");
+    runs_when(&site, "length == 2 and all(.state == \"success\")");
+
+    let [block] = blocks("jobs/scheduling");
+    let [dry_run, replay, earlier] = lines(&block);
+    assert!(site.sh(&format!("echo newer >source; {dry_run} 2>&1")).contains("would queue 2 runs"));
+    site.sh(replay);
+    assert_eq!(site.sh("gossamer job logs load.20260301T020000Z --follow"), "newer");
+    assert_eq!(site.sh(earlier), "old");
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn the_pages_on_deploying_certificates_and_monitoring_work() {
     assert!(joined.stop().success());
     world.prints(&format!("{join_often}gossamer token list"), &["notes", "unlimited"]);
 
-    // `journalctl` needs systemd too.
+    // `units` also runs `journalctl`.
     let [audit, traces] = blocks("operating/monitoring");
     let [from_file, _from_journal] = lines(&audit);
     world.sh("gossamer push static --repo shop password; ln -s serve.log core.log");
