@@ -60,10 +60,10 @@ times := [finished(scan) |
 	finished(scan) < time.now_ns() + time.parse_duration_ns("10m")
 ]
 
-critical contains object.get(flaw, "VulnerabilityID", "a critical flaw") if {
+critical contains object.get(vulnerability, "VulnerabilityID", "a critical vulnerability") if {
 	some scan in scans
 	finished(scan) == max(times)
 	some result in scan.scanner.result.Results
-	some flaw in result.Vulnerabilities
-	flaw.Severity == "CRITICAL"
+	some vulnerability in result.Vulnerabilities
+	vulnerability.Severity == "CRITICAL"
 }

@@ -1,5 +1,7 @@
 //! The commands in the manual's pages, as they are written.
 
+use gossamer_tests::rpms::{Packager, Rpm};
+
 use super::{HOST, World};
 use crate::registry::image_layout;
 
@@ -42,66 +44,78 @@ fn start_dev(world: &mut World, plugin: &str) {
     world.until_instances(HOST, plugin, 1);
 }
 
-/// Pastes a page's commands beside `dev`, and returns what they print.
-fn paste(world: &mut World, page: &str, plugin: &str) -> String {
-    start_dev(world, plugin);
+/// Pastes a page's commands, and returns what they print.
+fn paste(world: &World, page: &str) -> String {
     world.sh(&format!("export LANG=C.UTF-8\n{}", blocks(page, "sh")))
 }
 
 #[test]
 fn files_go_up_as_a_directory_and_come_down_with_wget_only_when_they_have_changed() {
-    let Some(mut world) = World::new(&["wget"]) else { return };
-    assert_eq!(paste(&mut world, "formats/files", "static").matches(": OK").count(), 3);
+    let Some(world) = World::new(&["nginx", "wget"]) else { return };
+    let world = world.with_packages("", &["static"]);
+    world.sh("echo ca_certificate = $HOME/ca.crt >.wgetrc");
+    assert_eq!(paste(&world, "formats/files").matches(": OK").count(), 3);
     assert_eq!(world.read("copy/guides/Grüße aus Köln.txt"), "servus\n");
 
-    let wget = "wget -N -S -P again http://127.0.0.1:5000/artifacts/static/docs/file/index.txt 2>&1";
+    let wget = "wget -N -S -P again https://registry.example.org/artifacts/static/shop/file/index.txt 2>&1";
     world.eventually(&format!("{wget} | grep '304 Not Modified'"));
-    world.sh(&format!("echo HELLO >site/index.txt; gossamer push static --repo docs site/index.txt; {wget}"));
+    world.sh(&format!("echo HELLO >site/index.txt; gossamer push static --repo shop site/index.txt; {wget}"));
     assert_eq!(world.read("again/index.txt"), "HELLO\n");
     world.refuses(
-        "ln -s .. site/guides/up; gossamer push static --repo docs site",
+        "ln -s .. site/guides/up; gossamer push static --repo shop site",
         "a link to a directory that it is in",
     );
 }
 
 #[test]
-fn the_page_on_jobs_works() {
+fn the_pages_on_jobs_work() {
     let Some(mut world) = World::new(&[]) else { return };
-    let said = paste(&mut world, "jobs/writing-jobs", "jobs");
+    start_dev(&mut world, "jobs");
+    // `deploying::jobs` sweeps with the example.
+    let [first_job, rule, _sweep] = crate::manual::blocks("jobs/writing-jobs");
+    let said = world.sh(&first_job);
     assert!(said.contains("Hello, 20") && said.contains("greet.20260101T020000Z"), "{said}");
+    let said = world.sh(&format!("{rule}gossamer rule list"));
+    assert!(said.contains("group/data") && said.contains("deploy"), "{said}");
 }
 
 #[test]
 fn the_page_on_promotion_works() {
-    let Some(mut world) = World::new(&[]) else { return };
-    let said = paste(&mut world, "formats/promotion", "static");
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let world = world.with_packages("", &["static"]);
+    let said = paste(&world, "formats/promotion");
     assert!(
         said.contains("Promoted 2 files")
             && said.contains("Would delete app-1.8.tar\n")
             && said.contains("Deleted app-1.8.tar\n"),
         "{said}"
     );
-    assert_eq!(world.sh("curl -f 127.0.0.1:5000/artifacts/static/stable-2026/file/app-1.10.tar"), "1.10");
+    assert_eq!(world.get("/artifacts/static/shop-2026/file/app-1.10.tar"), "1.10");
 }
 
 #[test]
 fn the_page_on_rpm_repositories_works() {
-    let Some(mut world) = World::new(&["dnf", "createrepo_c", "gpg"]).map(World::with_web) else { return };
-    world.rpm(".", "hello", "1.0");
-    world.rpm("www/epel/9", "goodbye", "1.0");
+    let Some(world) = World::new(&["nginx", "dnf", "createrepo_c"]) else { return };
+    let Some(packager) = Packager::find(&world.path("gpg")) else { return };
+    let world = world.with_packages("", &["yum"]);
+    for (directory, name, key) in [(".", "hello", "keys.asc"), ("www/epel/9", "goodbye", "upstream.asc")] {
+        let rpm = packager.sign(Rpm::new(name, "1.0"));
+        world.write(format!("{directory}/{}", rpm.file()), &rpm.content);
+        world.write(key, packager.public_key());
+    }
     world.write("comps.xml", "<comps><group><id>greeters</id><name>Greeters</name><packagelist><packagereq>hello</packagereq></packagelist></group></comps>");
     world.sh("createrepo_c --general-compress-type xz www/epel/9");
-    world.sh("export GNUPGHOME=$HOME/gpg; mkdir -m 700 gpg; gpg --batch --passphrase '' --quick-generate-key rpm@example.org rsa2048 sign never
-        gpg --armor --export >keys.asc; gpgconf --kill gpg-agent");
-    paste(&mut world, "formats/rpm", "yum");
-    world.rpm(".", "unsigned", "1.0");
-    world.refuses("gossamer push yum --repo tools unsigned-*.rpm", "not signed");
+    world.sh("mkdir etc etc-work; sed -i 's|reposdir=/dev/null|reposdir=/etc/yum.repos.d --setopt=sslcacert=$HOME/ca.crt|' bin/dnf");
+    // What `setup` writes to /etc must not reach this machine.
+    let own_etc = "mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=etc-work none /etc; mount --bind hosts /etc/hosts";
+    let said = world
+        .sh(&format!("{own_etc}\n{}dnf group info greeters | grep -c hello", blocks("formats/rpm", "sh")));
+    assert!(said.ends_with("\n1"), "{said}");
     assert_eq!(world.read("root/opt/hello") + &world.read("root/opt/goodbye"), "hello 1.0\ngoodbye 1.0\n");
-    assert!(
-        world
-            .sh("dnf --repofrompath=tools,http://127.0.0.1:5000/artifacts/yum/tools/repo group info greeters")
-            .contains("hello")
-    );
+    assert_eq!(world.sh("cat etc/yum.repos.d/*.repo | grep -c '^gpgcheck *= *1'"), "2");
+
+    world.rpm(".", "unsigned", "1.0");
+    world.refuses("gossamer push yum --repo shop unsigned-*.rpm", "not signed");
 }
 
 #[test]
@@ -132,21 +146,25 @@ fn the_page_on_python_packages_works_and_twine_shows_why_it_is_refused() {
 
 #[test]
 fn the_page_on_mirrors_works() {
-    let Some(mut world) = World::new(&["rsync"]).map(World::with_rsync) else { return };
+    let Some(world) = World::new(&["nginx", "rsync"]).map(World::with_rsync) else { return };
+    let world = world.with_packages("", &["mirror"]);
     world.sh("echo read me >www/README; touch www/disk.iso");
-    let said = paste(&mut world, "formats/mirrors", "mirror");
+    let said = paste(&world, "formats/mirrors");
     assert!(said.contains("+ README\n") && !said.contains("disk.iso") && said.ends_with("read me"), "{said}");
 }
 
 #[test]
 fn the_page_on_ostree_works() {
-    let Some(mut world) = World::new(&["ostree", "gpg"]).map(World::with_web) else { return };
+    let Some(world) = World::new(&["nginx", "ostree", "gpg"]) else { return };
+    let world = world.with_packages("", &["ostree"]);
     world.signed_ostree();
-    let said = paste(&mut world, "formats/ostree", "ostree");
+    // ostree trusts no other authority than the system's and that of the login.
+    world.sh("gossamer login https://registry.example.org --token-file token --ca ca.crt");
+    let said = paste(&world, "formats/ostree");
     assert!(said.contains(&world.sh("ostree rev-parse --repo=www/ostree linux/stable")), "{said}");
     assert_eq!(world.sh("ostree cat --repo=client demo/stable /greeting"), "hello");
     assert_eq!(
-        world.sh("curl -fL 127.0.0.1:5000/artifacts/ostree/stable-2026/repo/refs/heads/demo/stable"),
+        world.get("/artifacts/ostree/shop-2026/repo/refs/heads/demo/stable"),
         world.sh("ostree rev-parse --repo=build demo/stable")
     );
 }
@@ -165,8 +183,9 @@ fn the_page_on_importing_works() {
 
 #[test]
 fn the_page_on_repositories_works() {
-    let Some(mut world) = World::new(&[]) else { return };
-    let said = paste(&mut world, "formats/repositories", "static");
+    let Some(world) = World::new(&["nginx"]) else { return };
+    let world = world.with_packages("", &["static"]);
+    let said = paste(&world, "formats/repositories");
     assert!(said.contains("static/shop  static  own") && said.contains("Deleted 1 files"), "{said}");
     assert_eq!(world.read("copy.tar"), "hello\n");
 }

@@ -6,7 +6,7 @@ use gossamer_test_stores::{Postgres, S3};
 use gossamer_tests::process::Process;
 use serde_json::json;
 
-use super::manual::blocks;
+use super::manual::{blocks, blocks_in, section};
 use super::{HOST, World};
 
 const URL: &str = "https://registry.example.org";
@@ -47,11 +47,9 @@ fn two_cores(s3: &S3) -> Option<World> {
 fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     let s3 = S3::start();
     let Some(world) = two_cores(&s3) else { return };
-    let manual = blocks("operating/access-tokens", "sh");
-    let (own, robots) = manual.split_once("gossamer access-token create 2027").unwrap();
-    world.sh(&format!(
-        "{own}export GOSSAMER_TOKEN_FILE=admin.token\ngossamer access-token create 2027{robots}"
-    ));
+    let own = blocks("operating/access-tokens", "sh");
+    let robots = blocks_in(&section("reference/older-ways", "An administrator's robot"), "sh").concat();
+    world.sh(&format!("{own}export GOSSAMER_TOKEN_FILE=admin.token\n{robots}"));
     world.rpm("rpms", "tool", "1");
     world.wheel("dist", "app", "1.0");
     let podman = "export REGISTRY_AUTH_FILE=auth.json; podman";
