@@ -1,3 +1,3 @@
-# Scans images for guards with `--refuse`: `gossamer job deploy config/trivy`.
+# Scans images for guards with `--refuse`: docs/operating/guards.md has the steps.
 project:
   name: trivy

@@ -67,6 +67,8 @@ impl StepConfinement {
         own.hidden.extend(drivers.secret_files());
         // The node's key and database lie beside it.
         own.hidden.extend(std::path::absolute(directory)?.parent().map(Path::to_owned));
+        // It may be a link to another place.
+        own.hidden.insert(directory.canonicalize()?);
         own.protected.extend(drivers.programs());
         own.installed.extend(env::var_os("GOSSAMER_PLUGINS").map(PathBuf::from));
         let owner = directory.to_owned();

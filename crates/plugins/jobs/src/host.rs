@@ -177,9 +177,10 @@ impl Host {
         Ok(found.started_by(move |launch| confinement.confine_launch(launch)))
     }
 
-    /// With a directory for each project that this instance has owned.
+    /// With a directory for each project that this instance has owned. Its path has no links, because a confined step
+    /// cannot follow one in a hidden directory, and an agent links a process's directory to that of its predecessor.
     pub(crate) fn projects(&self) -> io::Result<PathBuf> {
-        std::path::absolute(self.context.directory.join("projects"))
+        Ok(self.context.directory.canonicalize()?.join("projects"))
     }
 }
 

@@ -81,7 +81,7 @@ fn the_page_on_guards_works() {
 /// `formats::scans` runs the job with Trivy.
 fn images(world: &World, signatures: &str, scans: &str) {
     let pull = "ask v2/shop/app/manifests/1";
-    world.sh("for key in release scanner; do cosign generate-key-pair --output-key-prefix $key; done; image shop/app:1 >digest");
+    world.sh("cosign generate-key-pair --output-key-prefix release; image shop/app:1 >digest");
     world.prints(signatures, &[]);
     world.refuses(pull, "not signed");
     world.sh(&format!(
@@ -89,13 +89,14 @@ fn images(world: &World, signatures: &str, scans: &str) {
         {pull}"
     ));
 
-    world.sh(&format!(
-        r#"cp -r {}/../config .
-        printf '%s\n' "secrets.SCANNER_KEY.file = '$HOME/scanner.key'" "secrets.SCANNER_PASSWORD.file = '$HOME/password'" >drivers.toml
-        gossamer plugin add jobs --variable GOSSAMER_DRIVERS=$HOME/drivers.toml"#,
-        env!("CARGO_MANIFEST_DIR")
-    ));
-    world.prints(scans, &["begins a sweep now"]);
+    // The plugin runs already, so the page's command replaces its process.
+    world.sh(&format!("cp -r {}/../config/trivy .; gossamer plugin add jobs", env!("CARGO_MANIFEST_DIR")));
+    world.write(
+        "trivy/scan/assets/main.sh",
+        r#"printf '%s\n%s' "$SCANNER_KEY" "$COSIGN_PASSWORD" | tr -d '\n' | sha256sum"#,
+    );
+    world.prints(&scans.replace("/srv/", "$HOME/"), &["begins a sweep now"]);
     world.refuses(pull, "no signed scan yet");
-    world.eventually("gossamer job runs | grep scan");
+    let secrets = world.sh(r"cat scanner.key scanner.password | tr -d '\n' | sha256sum");
+    world.eventually(&format!("gossamer job logs scan | grep '{secrets}'"));
 }
