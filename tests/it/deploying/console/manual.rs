@@ -21,6 +21,7 @@ fn the_console_leads_to_three_books_with_a_search_that_cannot_read_its_session()
     site.sh("ln -s endless usr/share/doc/gossamer/html/endless");
     let status = |name| site.curl(&format!("127.0.0.1:5000/console/manual/{name}")).0;
     assert_eq!(["docs", "index.html/a", "endless"].map(status), [404, 404, 500]);
+    assert!(site.curl("127.0.0.1:5000/console/manual/typo.html").1.contains("no such page"));
 
     let browser = Browser::start(&site);
     browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/console/" }));
@@ -46,4 +47,8 @@ fn the_console_leads_to_three_books_with_a_search_that_cannot_read_its_session()
     browser.find("h1", "LDAP and Active Directory");
     browser.click("nav//a", "Teams");
     browser.find("h1", "Teams");
+
+    browser.post("/url", &json!({ "url": "http://127.0.0.1:5000/console/manual/docs/jobs/scheduling.html" }));
+    let top = "document.querySelector('nav a.active').getBoundingClientRect().top";
+    assert_eq!(browser.script(&format!("return {top} < innerHeight")), true, "the sidebar shows the page");
 }

@@ -21,18 +21,23 @@ const DIRECTORY: &str = "share/doc/gossamer/html";
 const POLICY: &str =
     "sandbox allow-scripts allow-popups allow-popups-to-escape-sandbox; frame-ancestors 'none'";
 
-const ABSENT: &str = "This page of the manual is not installed. The package, the tarball and the image have the manual. \
+const INDEX: &str = "index.html";
+
+const NO_PAGE: &str = "The manual has no such page. It begins at /console/manual/.\n";
+
+const ABSENT: &str = "The manual is not installed. The package, the tarball and the image have it. \
     In a checkout, read docs/README.md, or run .ci/site to build it for this place.\n";
 
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// `name` is what follows [`PREFIX`].
 pub(super) async fn answer(name: String) -> Response {
-    let name = if name.is_empty() { "index.html" } else { &name };
+    let name = if name.is_empty() { INDEX } else { &name };
     let content = match open(name).await {
         Ok(content) => content,
         Err(error) if [NotFound, NotADirectory, InvalidFilename].contains(&error.kind()) => {
-            return (StatusCode::NOT_FOUND, ABSENT).into_response();
+            let cause = if open(INDEX).await.is_ok() { NO_PAGE } else { ABSENT };
+            return (StatusCode::NOT_FOUND, cause).into_response();
         }
         Err(error) => {
             let cause = format!("This page of the manual cannot be read: {error}\n");
