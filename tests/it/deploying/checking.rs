@@ -143,7 +143,7 @@ fn the_commands_that_it_prints_for_older_settings_do_the_same() {
         registry.collection.rules = [
             { repositories = "prod/.*" },
             { repositories = "ci/.*", keep = ["v.*"], keep_newest = 10, keep_days = 14 },
-            { repositories = ".*", keep_newest = 0, untagged_days = 0 },
+            { repositories = "scratch", keep_newest = 0, untagged_days = 0 },
         ]
         caches = [{ prefix = "hub", url = "http://127.0.0.1:9", default_namespace = "library", tag_seconds = 5, mirror_of = ["a.test"] }]
         webhooks = [
@@ -159,13 +159,14 @@ fn the_commands_that_it_prints_for_older_settings_do_the_same() {
     let run = |remove_first: bool| {
         site.sh(&format!(
             r#"jq -r '.files[].replacements[] | select(.remove_first == {remove_first}).command' checked >commands
-            sed 's|REPOSITORIES|"ci/**"|; s|TAGS|"v*"|' commands | sh -e"#
+            while read -r command; do sh -c "$command" </dev/null; done <commands"#
         ))
     };
     run(false);
     assert!(core.stop().success());
     let _core = super::core(&site, HOST, super::LOOPBACK);
     run(true);
+    assert!(!site.sh("gossamer events lanes").contains("unknown"));
     let set = site.json(HOST, "curl -sS -u admin:$(cat admin.token) 127.0.0.1:5000/api/v1/export");
     let names = |kind: &str| {
         set[kind].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect::<Vec<_>>()

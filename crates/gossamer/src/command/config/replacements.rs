@@ -13,7 +13,7 @@ pub(super) struct Replacement {
     pub(super) command: String,
     /// The keys of the entry for which the command has no equal.
     pub(super) without: Vec<String>,
-    /// A core refuses the command while its file has the entry.
+    /// The command stores nothing while the core's file has the entry.
     pub(super) remove_first: bool,
 }
 
@@ -34,7 +34,9 @@ pub(super) fn of(core: &Table) -> Vec<Replacement> {
     all.extend(entries("access.rules").zip(1..).filter_map(|(entry, number)| rule(entry, number)));
     all.extend(entries("caches").map(cache));
     all.extend(entries("webhooks").map(webhook));
-    all.extend(entries("registry.collection.rules").zip(1..).map(|(entry, number)| retention(entry, number)));
+    // A rule shields its repositories from the later ones, so either all are replaced or none.
+    let rules = entries("registry.collection.rules").zip(1..).map(|(entry, number)| retention(entry, number));
+    all.extend(rules.collect::<Option<Vec<_>>>().unwrap_or_default());
     all
 }
 
@@ -121,15 +123,19 @@ fn webhook(entry: &Table) -> Replacement {
     }
     // The command has another default.
     webhook.add("--derived", &entry.get("derived").map_or("true".to_owned(), plain));
+    // Otherwise the event log would keep growing for the file's webhook.
+    webhook.add("&& gossamer events forget", &format!("sink:{name}"));
     webhook
 }
 
-/// The rule has regular expressions, which cannot be turned into patterns. So the command deletes nothing yet.
-fn retention(entry: &Table, number: usize) -> Replacement {
+/// The command only lists what it would delete. None if patterns cannot say what the rule's regular expressions do.
+fn retention(entry: &Table, number: usize) -> Option<Replacement> {
+    let repositories = images_matching(&text(entry, "repositories"))?;
+    let protected: Vec<_> = items(entry, "keep").map(tags_matching).collect::<Option<_>>()?;
     let [newest, days, untagged_days] =
         ["keep_newest", "keep_days", "untagged_days"].map(|key| entry.get(key).and_then(Value::as_integer));
-    let mut keep =
-        Replacement::new(&format!("rule {number} of registry.collection.rules"), "repo keep REPOSITORIES");
+    let setting = format!("rule {number} of registry.collection.rules");
+    let mut keep = Replacement::new(&setting, &format!("repo keep {}", quoted(&repositories)));
     let deletes_tags = newest.is_some() || days.is_some();
     // To the command, a count of 0 means all.
     let count = newest.filter(|count| *count > 0);
@@ -140,13 +146,32 @@ fn retention(entry: &Table, number: usize) -> Replacement {
         keep.add("--older-than", &period(days.unwrap_or(0)));
     }
     keep.add("--untagged-for", &untagged_days.map(period).unwrap_or_default());
-    if deletes_tags && items(entry, "keep").next().is_some() {
-        keep.add("--protect", "TAGS");
-    } else if !deletes_tags && untagged_days.is_none() {
+    if deletes_tags {
+        protected.iter().for_each(|tags| keep.add("--protect", tags));
+    } else if untagged_days.is_none() {
         keep.add("--protect", "*");
     }
     keep.command += " --dry-run";
-    keep
+    Some(keep)
+}
+
+/// For a name, or all below one. There is none for `.*`, because `**` would also cover packages and files.
+fn images_matching(expression: &str) -> Option<String> {
+    let (name, below) = expression.strip_suffix("/.*").map_or((expression, ""), |name| (name, "/**"));
+    let pattern = format!("{name}{below}");
+    let is_of_format = name.starts_with("artifacts") || names::literal(&pattern, &[]) != pattern;
+    (is_literal(name) && !is_of_format).then_some(pattern)
+}
+
+/// For a tag, or all with a beginning.
+fn tags_matching(expression: &str) -> Option<String> {
+    let (start, rest) = expression.strip_suffix(".*").map_or((expression, ""), |start| (start, "*"));
+    is_literal(start).then(|| format!("{start}{rest}"))
+}
+
+fn is_literal(expression: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_/".contains(letter);
+    expression.starts_with(char::is_alphanumeric) && expression.chars().all(is_plain)
 }
 
 /// The command takes no time of 0.
@@ -193,7 +218,7 @@ mod tests {
     #[test]
     fn a_retention_rule_with_zeros_or_without_limits_deletes_what_it_did() {
         for (keys, arguments) in [
-            ("keep_newest = 3, keep = ['v.*']", "3 --protect TAGS"),
+            ("keep_newest = 3, keep = ['v.*', 'latest']", "3 --protect 'v*' --protect latest"),
             ("keep_newest = 0", "--older-than 1s"),
             ("keep_newest = 0, keep_days = 14", "--older-than 14d"),
             ("keep_newest = 3, keep_days = 0", "3 --older-than 1s"),
@@ -201,7 +226,16 @@ mod tests {
             ("keep = ['v.*']", "--protect '*'"),
         ] {
             let file = format!("registry.collection.rules = [{{ repositories = 'ci/.*', {keys} }}]");
-            assert_eq!(commands(&file), [format!("gossamer repo keep REPOSITORIES {arguments} --dry-run")]);
+            assert_eq!(commands(&file), [format!("gossamer repo keep 'ci/**' {arguments} --dry-run")]);
+        }
+    }
+
+    #[test]
+    fn no_retention_rule_gets_a_command_if_one_would_cover_something_else() {
+        for other in ["'.*'", "'ci-.*'", "'npm/.*'", "'artifacts/static/.*'", "'ci/.*', keep = ['v[0-9]+']"] {
+            let rules =
+                format!("{{ repositories = 'prod/.*' }}, {{ keep_newest = 1, repositories = {other} }}");
+            assert_eq!(commands(&format!("registry.collection.rules = [{rules}]")), [""; 0], "{other}");
         }
     }
 
