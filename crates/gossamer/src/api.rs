@@ -156,7 +156,7 @@ impl Api {
             let advice = if Chain(&error).to_string().contains("certificate") {
                 "To trust the core's certificate, give it to `gossamer login --ca FILE`, or set SSL_CERT_FILE."
             } else {
-                "Is a core running there? Start one with `gossamer dev`, or set --address."
+                "Is the registry running there? Start it, or name another with `gossamer login` or --address. To try one, run `gossamer dev`."
             };
             let failure = Failure::new(Class::Unavailable, format!("cannot reach {}", self.address)).advise(advice);
             anyhow::Error::new(error.without_url()).context(failure)

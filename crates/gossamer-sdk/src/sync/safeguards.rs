@@ -70,7 +70,7 @@ impl Safeguards {
         }
         Err(format!(
             "the sync would delete {deleted} of {before} files, more than {percent}%, so it has published nothing. If the \
-             upstream is right, sync with --allow-deletions (in the API: allow_deletions), or set --max-delete-percent"
+             upstream is right, sync with --allow-deletions (in the API: allow_deletions), or set the option max_delete_percent"
         ))
     }
 

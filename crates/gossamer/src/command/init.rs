@@ -228,7 +228,7 @@ fn access(layout: &Layout, user: &FirstUser) -> String {
     let [user, hash_end] = [user.name.as_str(), hash_end].map(toml::Value::from);
     let accounts = quoted(layout.accounts());
     format!(
-        "# If the first user's password is lost, run `gossamer user passwd NAME --accounts FILE` with this file.\n\
+        "# If the first user's password is lost, log in with the core's admin.token, and run `gossamer user passwd NAME`.\n\
          accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\n\
          rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
     )

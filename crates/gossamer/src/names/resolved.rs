@@ -133,7 +133,9 @@ impl Resolved {
             && let Some(path) = self.name().strip_prefix("artifacts/")
         {
             let sentence = match format_of(path) {
-                Some(absent) => format!("no plugin {absent} is known here: see `gossamer mesh plugins`"),
+                Some(absent) => format!(
+                    "no plugin {absent} is known here: an administrator adds a format with `gossamer plugin add`"
+                ),
                 None => format!("name one repository of {path}, such as {path}/shop"),
             };
             return Failure::new(Class::NotFound, sentence);

@@ -70,7 +70,8 @@ impl Upstream {
             return Err(Error::invalid("client_key needs client_certificate"));
         } else if url.starts_with("rsync:") {
             return Err(Error::invalid(
-                "only the plugin mirror speaks rsync, with the login in its GOSSAMER_NETRC and the networks in its GOSSAMER_EGRESS_ALLOW",
+                "only the plugin mirror speaks rsync, and takes that login from its GOSSAMER_NETRC. To allow a network, set \
+                 the rsync URL alone, and then --upstream https://HOST:873 with --upstream-allow",
             ));
         }
         let origin = origin(&url)?;

@@ -436,12 +436,15 @@ impl Snapshot {
 
     /// Explains why no version of this plugin handles requests. The cause is for operators, not for clients.
     fn unrouted(&self, plugin: &PluginName) -> NoRoute {
-        let reason = match self.plugins.get(plugin) {
-            Some(_) => format!("the plugin {plugin} is known here, but no version of it is admitted"),
-            None => format!("no plugin {plugin} is known here"),
-        };
         // Clients take 404 to mean that a package does not exist, and some remember it.
         let exists = self.expected.contains_key(plugin);
+        let reason = match self.plugins.get(plugin) {
+            Some(_) => format!("the plugin {plugin} is known here, but no version of it is admitted"),
+            None if exists => format!("no plugin {plugin} is known here"),
+            None => format!(
+                "no plugin {plugin} is known here: an administrator adds a format with `gossamer plugin add`"
+            ),
+        };
         NoRoute {
             status: if exists { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::NOT_FOUND },
             reason,
