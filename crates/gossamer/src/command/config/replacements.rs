@@ -1,5 +1,7 @@
 //! The commands that do what older settings in a core's file do. Pure.
 
+mod retention;
+
 use std::fmt;
 
 use toml::{Table, Value};
@@ -34,9 +36,8 @@ pub(super) fn of(core: &Table) -> Vec<Replacement> {
     all.extend(entries("access.rules").zip(1..).filter_map(|(entry, number)| rule(entry, number)));
     all.extend(entries("caches").map(cache));
     all.extend(entries("webhooks").map(webhook));
-    // A rule shields its repositories from the later ones, so either all are replaced or none.
-    let rules = entries("registry.collection.rules").zip(1..).map(|(entry, number)| retention(entry, number));
-    all.extend(rules.collect::<Option<Vec<_>>>().unwrap_or_default());
+    let rules: Vec<_> = entries("registry.collection.rules").collect();
+    all.extend(retention::of(&rules).unwrap_or_default());
     all
 }
 
@@ -128,60 +129,9 @@ fn webhook(entry: &Table) -> Replacement {
     webhook
 }
 
-/// The command only lists what it would delete. None if patterns cannot say what the rule's regular expressions do.
-fn retention(entry: &Table, number: usize) -> Option<Replacement> {
-    let repositories = images_matching(&text(entry, "repositories"))?;
-    let protected: Vec<_> = items(entry, "keep").map(tags_matching).collect::<Option<_>>()?;
-    let [newest, days, untagged_days] =
-        ["keep_newest", "keep_days", "untagged_days"].map(|key| entry.get(key).and_then(Value::as_integer));
-    let setting = format!("rule {number} of registry.collection.rules");
-    let mut keep = Replacement::new(&setting, &format!("repo keep {}", quoted(&repositories)));
-    let deletes_tags = newest.is_some() || days.is_some();
-    // To the command, a count of 0 means all.
-    let count = newest.filter(|count| *count > 0);
-    if let Some(count) = count {
-        keep.command += &format!(" {count}");
-    }
-    if days.is_some() || (deletes_tags && count.is_none()) {
-        keep.add("--older-than", &period(days.unwrap_or(0)));
-    }
-    keep.add("--untagged-for", &untagged_days.map(period).unwrap_or_default());
-    if deletes_tags {
-        protected.iter().for_each(|tags| keep.add("--protect", tags));
-    } else if untagged_days.is_none() {
-        keep.add("--protect", "*");
-    }
-    keep.command += " --dry-run";
-    Some(keep)
-}
-
-/// For a name, or all below one. There is none for `.*`, because `**` would also cover packages and files.
-fn images_matching(expression: &str) -> Option<String> {
-    let (name, below) = expression.strip_suffix("/.*").map_or((expression, ""), |name| (name, "/**"));
-    let pattern = format!("{name}{below}");
-    let is_of_format = name.starts_with("artifacts") || names::literal(&pattern, &[]) != pattern;
-    (is_literal(name) && !is_of_format).then_some(pattern)
-}
-
-/// For a tag, or all with a beginning.
-fn tags_matching(expression: &str) -> Option<String> {
-    let (start, rest) = expression.strip_suffix(".*").map_or((expression, ""), |start| (start, "*"));
-    is_literal(start).then(|| format!("{start}{rest}"))
-}
-
-fn is_literal(expression: &str) -> bool {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_/".contains(letter);
-    expression.starts_with(char::is_alphanumeric) && expression.chars().all(is_plain)
-}
-
-/// The command takes no time of 0.
-fn period(days: i64) -> String {
-    if days == 0 { "1s".to_owned() } else { format!("{days}d") }
-}
-
 /// In the file, `npm/shop` is an image. A command would take it for a repository of npm.
 fn patterns(entry: &Table) -> String {
-    let literal = items(entry, "repositories").map(|pattern| names::literal(pattern, &[]));
+    let literal = items(entry, "repositories").map(names::literal_anywhere);
     literal.collect::<Vec<_>>().join(",")
 }
 
@@ -211,32 +161,15 @@ fn quoted(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn commands(file: &str) -> Vec<String> {
+    pub(super) fn commands(file: &str) -> Vec<String> {
         of(&file.parse().unwrap()).into_iter().map(|replacement| replacement.command).collect()
     }
 
     #[test]
-    fn a_retention_rule_with_zeros_or_without_limits_deletes_what_it_did() {
-        for (keys, arguments) in [
-            ("keep_newest = 3, keep = ['v.*', 'latest']", "3 --protect 'v*' --protect latest"),
-            ("keep_newest = 0", "--older-than 1s"),
-            ("keep_newest = 0, keep_days = 14", "--older-than 14d"),
-            ("keep_newest = 3, keep_days = 0", "3 --older-than 1s"),
-            ("untagged_days = 0, keep = ['v.*']", "--untagged-for 1s"),
-            ("keep = ['v.*']", "--protect '*'"),
-        ] {
-            let file = format!("registry.collection.rules = [{{ repositories = 'ci/.*', {keys} }}]");
-            assert_eq!(commands(&file), [format!("gossamer repo keep 'ci/**' {arguments} --dry-run")]);
-        }
-    }
-
-    #[test]
-    fn no_retention_rule_gets_a_command_if_one_would_cover_something_else() {
-        for other in ["'.*'", "'ci-.*'", "'npm/.*'", "'artifacts/static/.*'", "'ci/.*', keep = ['v[0-9]+']"] {
-            let rules =
-                format!("{{ repositories = 'prod/.*' }}, {{ keep_newest = 1, repositories = {other} }}");
-            assert_eq!(commands(&format!("registry.collection.rules = [{rules}]")), [""; 0], "{other}");
-        }
+    fn a_pattern_for_images_stays_one_whichever_formats_there_are() {
+        let file = "access.rules = [{ principals = ['anonymous'], repositories = ['helm/**', 'artifacts/go/**'], actions = ['pull'] }]";
+        let arguments = "--principals anonymous --repositories '/helm/**,artifacts/go/**' --rights pull";
+        assert_eq!(commands(file), [format!("gossamer rule set rule-1 {arguments}")]);
     }
 
     #[test]
