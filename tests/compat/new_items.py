@@ -35,6 +35,9 @@ FOR_OUTSIDE_USE = {
 # The names of the harness and its helpers begin so. They are no part of a release.
 TEST_CRATES = "gossamer_test"
 
+# Released as modules of gossamer_server_gateway, which re-exports all of it. Its items are compared there.
+MOVED = {"gossamer_server_admission"}
+
 HIDDEN = {"other": "#[doc(hidden)]"}
 
 
@@ -114,7 +117,7 @@ def new_paths(released: Path, current: Path) -> list[str]:
 def main(released: Path, current: Path, names: list[str]) -> None:
     found = []
     for name in names or sorted(file.stem for file in current.glob("*.json")):
-        if name not in FOR_OUTSIDE_USE and not name.startswith(TEST_CRATES):
+        if name not in FOR_OUTSIDE_USE | MOVED and not name.startswith(TEST_CRATES):
             found += new_paths(released / f"{name}.json", current / f"{name}.json")
     if found:
         sys.exit("These items are new. Make them private or #[doc(hidden)]:\n  " + "\n  ".join(found))

@@ -233,6 +233,7 @@ fn author(prefix: &str) -> Author {
 impl Proxied {
     /// For requests that keep nothing in the cache any longer.
     #[must_use]
+    #[doc(hidden)]
     pub fn without_use(self) -> Self {
         Self { is_use: false, ..self }
     }

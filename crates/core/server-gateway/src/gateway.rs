@@ -74,11 +74,13 @@ pub struct Gateway {
     pub decisions: Arc<Decisions>,
     pub trials: Trials,
     pub blobs: BlobAnswers,
+    #[doc(hidden)]
     pub memory: Memory,
 }
 
 /// What a gateway remembers between requests. Forgetting it changes no answer.
 #[derive(Default)]
+#[doc(hidden)]
 pub struct Memory {
     choices: supplied::Choices,
     indexes: indexes::Indexes,

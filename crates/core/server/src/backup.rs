@@ -100,12 +100,15 @@ pub enum Error {
     #[error(
         "the core's keys in this restore point are encrypted; name the file with the secret key in `--age-key`"
     )]
+    #[doc(hidden)]
     Encrypted,
     #[error(
         "this core lacks the root key, so an encrypted restore point would lack it too; back up the core that holds it"
     )]
+    #[doc(hidden)]
     NoRootKey,
     #[error("cannot encrypt the keys")]
+    #[doc(hidden)]
     Encrypt(#[source] io::Error),
     #[error("cannot read the core's key; run this as the core's user")]
     Key(#[from] KeyError),

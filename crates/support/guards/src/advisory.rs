@@ -29,6 +29,7 @@ pub struct Advisory {
     pub stated_aliases: Vec<String>,
     /// Why the record applies only in part, or not as it was written.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub defect: Option<String>,
 }
 
@@ -62,6 +63,7 @@ impl Advisory {
     }
 
     /// Whether it is for this ecosystem. One for `Debian` is for each release.
+    #[doc(hidden)]
     pub fn is_for(&self, ecosystem: &str) -> bool {
         self.ecosystem == ecosystem || self.ecosystem == ecosystems::directory(ecosystem)
     }

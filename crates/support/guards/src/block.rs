@@ -42,6 +42,7 @@ impl Block {
 
 impl Versions {
     /// Reads what people write in a block, or in the rule of a clean-up.
+    #[doc(hidden)]
     pub fn parse(text: &str, is_semver: bool) -> Result<Self, String> {
         if text.trim() == "*" {
             return Ok(Self::all());

@@ -12,12 +12,15 @@ pub const VERDICTS_PATH: &str = "/gossamer/v1/verdicts";
 pub const ADVISORIES_PATH: &str = "/gossamer/v1/advisories";
 
 /// At a core: from a [`HidingQuery`] to a [`Hiding`](crate::hiding::Hiding).
+#[doc(hidden)]
 pub const HIDING_PATH: &str = "/gossamer/v1/hiding";
 
 /// At a core: from a [`DownloadQuery`] to null, or to what the client would get once the file is stored: [`Refused`].
+#[doc(hidden)]
 pub const DOWNLOAD_PATH: &str = "/gossamer/v1/download";
 
 /// In a download that a core forwards, if indexes leave refused versions out. Its value changes when those can change.
+#[doc(hidden)]
 pub const STATE_HEADER: &str = "gossamer-guards";
 
 /// Of each of these bodies.
@@ -45,6 +48,7 @@ pub struct AdvisoryQuery {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct HidingQuery {
     /// Where the fetched files of these packages are stored.
     pub part: RepositoryName,
@@ -68,6 +72,7 @@ pub struct DownloadQuery {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Refused {
     pub status: u16,
     pub code: String,

@@ -22,6 +22,7 @@ pub struct Evidence {
     /// From advisories.
     pub flaws: BTreeSet<Flaw>,
     /// The ids of the flaws for which a waiver must have its own name.
+    #[doc(hidden)]
     pub own_flaws: BTreeSet<String>,
     /// Why there may be more flaws.
     pub unjudged: Option<String>,
@@ -33,11 +34,13 @@ pub struct Evidence {
     pub signers: BTreeSet<String>,
     /// The newest by each key. None for what cannot be scanned.
     pub scans: Option<BTreeMap<String, Arc<Scan>>>,
+    #[doc(hidden)]
     pub fix: Fix,
 }
 
 /// What a reason says about fixes.
 #[derive(Clone, Debug, Default)]
+#[doc(hidden)]
 pub enum Fix {
     /// The first version without each flaw, which may have others.
     #[default]

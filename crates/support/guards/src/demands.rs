@@ -15,6 +15,7 @@ struct Demands<'a> {
 }
 
 /// Whether `further` guards, such as those of a group, refuse packages that a repository's `own` guards let pass.
+#[doc(hidden)]
 pub fn refuse_more(
     further: &[Arc<ActiveGuard>],
     own: &[Arc<ActiveGuard>],

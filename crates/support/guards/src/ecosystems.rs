@@ -47,12 +47,14 @@ pub fn normalised_in(format: &str, package: &str) -> String {
 }
 
 /// Whether a name, in which `*` matches any text, means this package.
+#[doc(hidden)]
 pub fn names_package(format: &str, pattern: &str, package: &str) -> bool {
     Syntax::Name.matches(&normalised_in(format, pattern), &normalised_in(format, package))
 }
 
 /// Other names under which advisories know a version, each with that version. Go has `stdlib` 1.21.0-rc.2 in
 /// `golang.org/toolchain` v0.0.1-go1.21rc2.linux-amd64.
+#[doc(hidden)]
 pub fn other_names(format: &str, package: &str, version: &str) -> Vec<(&'static str, String)> {
     let of_toolchain =
         version.strip_prefix("v0.0.1-go").filter(|_| (format, package) == ("go", "golang.org/toolchain"));

@@ -33,9 +33,11 @@ pub struct Guard {
     pub report: BTreeSet<Severity>,
     /// Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
     pub only_fixed: bool,
     /// Whether indexes leave out the upstream's versions that any guard refuses.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
     pub hide_refused: bool,
     /// Whether advisories also apply to what was published or imported here.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -91,6 +93,7 @@ pub struct Waiver {
 
 impl Waiver {
     /// Whether it is for this package, or this repository of images.
+    #[doc(hidden)]
     pub fn names(&self, name: &str) -> bool {
         if self.format == IMAGE {
             return Syntax::Name.matches(&self.package, name);

@@ -28,6 +28,7 @@ pub struct ActiveGuard {
     /// By format.
     blocks: BTreeMap<String, ByPackage>,
     /// Differs for guards that do, and is the same at each core.
+    #[doc(hidden)]
     pub fingerprint: Digest,
 }
 
@@ -122,6 +123,7 @@ impl ActiveGuard {
     }
 
     /// Whether it demands a signature or a scan, and does more than report.
+    #[doc(hidden)]
     pub fn can_refuse_any_image(&self) -> bool {
         !self.is_readable
             || self.enforces_scans()

@@ -8,6 +8,7 @@ mod decision;
 mod demands;
 pub mod ecosystems;
 mod guard;
+#[doc(hidden)]
 pub mod hiding;
 mod in_force;
 mod scan;
@@ -17,6 +18,7 @@ pub mod source;
 #[cfg(test)]
 mod tests;
 mod versions;
+#[doc(hidden)]
 pub mod vulnerabilities;
 
 pub use advisory::{Advisory, Flaw};

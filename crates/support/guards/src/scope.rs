@@ -63,6 +63,7 @@ impl<'a> Scope<'a> {
     }
 
     /// Whether it can name an image below the prefix of a cache. Only the core knows that of a team.
+    #[doc(hidden)]
     pub fn reaches_below(self, prefix: &str) -> bool {
         let (Self::Pattern(name) | Self::Repository(name)) = self else { return false };
         let mut components = name.split('/');

@@ -49,6 +49,7 @@ pub struct Source {
     /// Of the last sync.
     pub failures: Vec<String>,
     /// The version of the rules by which all its records were read. With later rules, a sync reads them again.
+    #[doc(hidden)]
     pub reader: u32,
 }
 
@@ -77,8 +78,10 @@ pub struct Directory {
     /// Records that name no package of this ecosystem, or no version of it.
     pub without_effect: u64,
     /// How many records apply only in part, or not as they were written.
+    #[doc(hidden)]
     pub partial: u64,
     /// The newest of those, each as its id and the reason.
+    #[doc(hidden)]
     pub partial_records: Vec<String>,
     /// All that it has had, such as `Debian:12`.
     pub ecosystems: BTreeSet<String>,
@@ -142,6 +145,7 @@ fn read_lines(packed: &[u8], is_wanted: impl Fn(&str) -> bool) -> io::Result<Vec
 }
 
 /// Each is the JSON of an advisory, with its line break.
+#[doc(hidden)]
 pub fn each_line(packed: &[u8], visit: &mut dyn FnMut(&str) -> io::Result<()>) -> io::Result<()> {
     let mut lines = BufReader::new(GzDecoder::new(packed)).take(LAYER_BYTES_MAX);
     let mut line = String::new();

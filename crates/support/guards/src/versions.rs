@@ -91,6 +91,7 @@ impl Versions {
     }
 
     /// Whether a bound of a range is no version.
+    #[doc(hidden)]
     pub fn has_odd_bound(&self, order: &Order) -> bool {
         self.ranges.iter().flatten().filter_map(Event::version).any(|bound| order(bound, bound).is_none())
     }

@@ -22,6 +22,7 @@ pub enum BackupError {
     )]
     OtherCore { directory: PathBuf, core: String },
     #[error("the keys in {0} are encrypted so far; give `--age-recipient`, or back up to another place")]
+    #[doc(hidden)]
     Encrypted(PathBuf),
     #[error("there is no such restore point in {0}; `gossamer backup --list` shows what there is")]
     NoSnapshot(PathBuf),

@@ -69,6 +69,7 @@ answers! {
         grace_seconds: u64,
         /// The size of the blobs that stay in storage only so that deletions can be undone.
         #[serde(default)]
+        #[doc(hidden)]
         undoable_bytes: u64,
         removals: Vec<Removal>,
         objects: Vec<StoredObject>,

@@ -61,6 +61,7 @@ impl Proxied {
     }
 
     /// Whether the upstream has a repository of this name. `asked` is a manifest that it may have.
+    #[doc(hidden)]
     pub fn is_at_upstream<'a>(&'a self, asked: Option<&'a Reference>) -> BoxFuture<'a, Result<bool, Miss>> {
         Box::pin(async move {
             if let Some(reference) = asked {

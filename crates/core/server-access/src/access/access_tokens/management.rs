@@ -46,8 +46,10 @@ pub enum TokenError {
     #[error("{0}")]
     Forbidden(String),
     #[error("{0}")]
+    #[doc(hidden)]
     Missing(Box<Missing>),
     #[error("{0}")]
+    #[doc(hidden)]
     NoBinding(String),
     #[error("there is no such access token: see `gossamer access-token list`")]
     Unknown,
