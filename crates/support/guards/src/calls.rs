@@ -59,6 +59,7 @@ pub struct HidingQuery {
 
 /// About a file of an upstream that is not fetched yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct DownloadQuery {
     /// Where it would be stored.
     pub part: RepositoryName,
