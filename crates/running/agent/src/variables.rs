@@ -60,6 +60,10 @@ pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
 
 /// Names the settings of plugins that the agent has and no manifest does.
 pub(crate) fn ignored(Loaded { desired, rules, .. }: &Loaded) -> Option<Finding> {
+    // Such as the agent of `gossamer dev`, whose variables are meant for the plugins that run beside it.
+    if desired.workloads.is_empty() {
+        return None;
+    }
     let mut set: Vec<_> = desired.workloads.values().flat_map(|workload| names(&workload.manifest)).collect();
     if !rules.proxied.is_empty() {
         set.extend(OF_PROXIES.map(str::to_owned));

@@ -50,7 +50,8 @@ fn the_manual_takes_a_plugin_from_new_to_removed() {
         &site,
         "GOSSAMER_BIND=127.0.0.1:7000 GOSSAMER_NETRC=netrc GOSSAMER_EGRESS_ALLOW=10.1.0.0/16",
     );
-    until_found(&site, "setting-ignored", "the agent has GOSSAMER_NETRC");
+    site.eventually("gossamer doctor >findings; grep 'Asked 2 nodes' findings");
+    assert!(!site.read("findings").contains("setting-ignored"), "no plugin lacks the variable yet");
     site.sh(publish);
     let mistaken =
         add.replace("--agent static,", "--plugin ").replace("upgrade", "upgrade --timeout-seconds 1");
@@ -58,6 +59,7 @@ fn the_manual_takes_a_plugin_from_new_to_removed() {
     until_found(&site, "process-stalled", "not granted the plugin notes.*has no effect");
     site.write("agent.toml", &settings);
     site.sh(add);
+    until_found(&site, "setting-ignored", "the agent has GOSSAMER_NETRC");
     assert_eq!(site.sh(&format!("{AGENT} exec notes -- printenv GOSSAMER_EGRESS_ALLOW")), "10.1.0.0/16");
 
     site.sh(&format!(
