@@ -6,7 +6,7 @@
 name: gossamer
 
 x-plugin: &plugin
-  image: gossamer:0.4.0
+  image: gossamer:0.5.0
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 35s
@@ -20,7 +20,7 @@ x-plugin: &plugin
 
 services:
   core:
-    image: gossamer:0.4.0
+    image: gossamer:0.5.0
     build: { context: .., dockerfile: config/Containerfile }
     command: [core, --config, /etc/gossamer/core.toml]
     restart: unless-stopped
@@ -35,7 +35,7 @@ services:
 
   # Creates one token for all instances of each plugin, unless it has one. Delete the volume `tokens` for new ones.
   tokens: &tokens
-    image: gossamer:0.4.0
+    image: gossamer:0.5.0
     pull_policy: never
     depends_on:
       core: { condition: service_healthy }
@@ -57,7 +57,7 @@ services:
     command: ["[ -s agent.token ] || gossamer token create --agent '*' --uses unlimited --ttl 366d >agent.token"]
 
   agent:
-    image: gossamer:0.4.0
+    image: gossamer:0.5.0
     pull_policy: never
     command: [agent, --config, /etc/gossamer/agent.toml]
     restart: unless-stopped

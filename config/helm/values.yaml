@@ -1,7 +1,7 @@
 # Every value, with its default. docs/operating/kubernetes.md explains the chart.
 
 # Built from config/Containerfile, and pushed to a registry that the cluster can reach.
-image: gossamer:0.4.0
+image: gossamer:0.5.0
 imagePullSecrets: []
 
 # The name of the mesh, which cannot be changed later.
