@@ -1,4 +1,6 @@
-//! The program as its packages install it, far from the repository.
+//! The README's commands, with the program as cargo builds it and as its packages install it.
+
+use std::path::Path;
 
 use gossamer_tests::site::Site;
 
@@ -14,15 +16,16 @@ fn commands(heading: &str) -> String {
     section.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect()
 }
 
-/// Runs the README's first command and its tour with the program that is installed below `prefix`.
-fn tour(site: &Site, prefix: &str) {
+/// Runs the README's first command, with `launcher` for its `cargo run --`. Then runs its tour with the program that is
+/// installed below `prefix`.
+fn tour(site: &Site, prefix: &str, launcher: &str) {
     let prelude =
         format!("export PATH=$PWD/{prefix}/bin:$PATH XDG_DATA_HOME=$PWD/{prefix}/data\ncd {prefix}\n");
     let start = commands("# Gossamer")
         .lines()
         .next()
         .unwrap()
-        .replace("cargo run --", "exec unshare --pid --fork --mount-proc --kill-child gossamer");
+        .replace("cargo run --", &format!("exec unshare --pid --fork --mount-proc --kill-child {launcher}"));
     let log = format!("{prefix}/dev.log");
     let mut dev = site.start(HOST, &log, &format!("{prelude}{start}"));
     site.until_instances(HOST, "static", 2);
@@ -57,6 +60,24 @@ fn tour(site: &Site, prefix: &str) {
     site.until(HOST, "! curl -s 127.0.0.1:5000");
 }
 
+/// The other tests run a program that is linked differently.
+#[test]
+#[ignore = "it needs cargo's build folder, so .ci/run runs it after clippy"]
+fn cargo_run_starts_a_registry_on_which_the_tour_works() {
+    let Some(site) = site(&[HOST], &["skopeo", "nsenter", "cargo", "python3"]) else { return };
+    // The site's commands have an empty environment, in which cargo would find neither its compiler nor its build.
+    let variables =
+        ["CARGO_HOME", "CARGO_INCREMENTAL", "CARGO_TARGET_DIR", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"];
+    let variables =
+        variables.iter().filter_map(|name| Some(format!("{name}='{}' ", std::env::var(name).ok()?)));
+    let cargo = format!("env --chdir '{CONFIG}/..' {}cargo", String::from_iter(variables));
+    site.run(HOST, &format!("{cargo} build --frozen"));
+
+    let built = Path::new(PROGRAMS.gossamer).with_file_name("gossamer");
+    site.run(HOST, &format!("mkdir -p checkout/bin; ln -s '{}' checkout/bin", built.display()));
+    tour(&site, "checkout", &format!("{cargo} run --"));
+}
+
 #[test]
 fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_that_they_need() {
     let Some(site) = site(&[HOST], &["dpkg-deb", "strip", "skopeo", "nsenter", "cargo", "python3", "mdbook"])
@@ -80,8 +101,8 @@ fn the_debian_package_and_the_tarball_run_the_tour_and_write_crates_with_all_tha
         assert!(site.path(format!("{unpacked}/share/doc/gossamer/html/index.html")).is_file());
         assert_eq!(programs, format!("ExecStart={prefix}/bin/gossamer"));
     }
-    tour(&site, "deb/usr");
-    tour(&site, "tar");
+    tour(&site, "deb/usr", "gossamer");
+    tour(&site, "tar", "gossamer");
     for (kind, library) in [("plugin", "gossamer-sdk"), ("driver", "gossamer-drivers")] {
         site.run(HOST, &format!("tar/bin/gossamer {kind} new my-{kind}"));
         let mut cargo = std::process::Command::new(env!("CARGO"));

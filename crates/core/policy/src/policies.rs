@@ -49,7 +49,7 @@ pub struct Tuning {
     pub threads: usize,
     /// How long one evaluation of a policy may take by the clock. A busy machine needs at least 250.
     pub evaluation_ms_max: u64,
-    /// The address space of an evaluator process, including its program.
+    /// How much memory the policies in one evaluator process may allocate together.
     pub memory_bytes_max: u64,
     /// How many decisions the core remembers, so that it need not evaluate a policy again; 0 for none.
     pub memo_entries: usize,

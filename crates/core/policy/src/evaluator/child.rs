@@ -1,7 +1,8 @@
 //! The main loop of an evaluator child. Single-threaded; it exits when its socket closes.
 
 use std::collections::HashMap;
-use std::io::{self, BufReader};
+use std::fs;
+use std::io::{self, BufReader, Write as _};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
@@ -26,7 +27,11 @@ const FILES_MAX: u64 = 3;
 pub fn evaluator_main() -> ExitCode {
     match serve() {
         Ok(()) => ExitCode::SUCCESS,
-        Err(_) => ExitCode::FAILURE,
+        Err(error) => {
+            // The parent reads this to say why the child has ended.
+            let _ = writeln!(io::stderr(), "{error}");
+            ExitCode::FAILURE
+        }
     }
 }
 
@@ -42,12 +47,26 @@ fn serve() -> io::Result<()> {
 /// and time.
 fn enforce(limits: &Limits) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
+    // The kernel counts the program too, and its size says nothing about what a policy may allocate.
+    let address_space_max = address_space_bytes()?.saturating_add(limits.memory_bytes);
     setrlimit(Resource::Core, both(0))?;
     setrlimit(Resource::Fsize, both(0))?;
     setrlimit(Resource::Nofile, both(FILES_MAX))?;
-    setrlimit(Resource::As, both(limits.memory_bytes))?;
+    setrlimit(Resource::As, both(address_space_max))?;
     setrlimit(Resource::Cpu, both(limits.cpu.as_secs()))?;
     Ok(())
+}
+
+/// The address space that this process has so far.
+fn address_space_bytes() -> io::Result<u64> {
+    const STATUS: &str = "/proc/self/status";
+    let status = fs::read(STATUS)
+        .map_err(|error| io::Error::new(error.kind(), format!("cannot read {STATUS}: {error}")))?;
+    let status = String::from_utf8_lossy(&status);
+    let size = status.lines().find_map(|line| line.strip_prefix("VmSize:")?.strip_suffix("kB"));
+    let kibibytes = size.and_then(|size| size.trim().parse::<u64>().ok());
+    let kibibytes = kibibytes.ok_or_else(|| io::Error::other(format!("{STATUS} has no VmSize")))?;
+    Ok(kibibytes.saturating_mul(1024))
 }
 
 fn both(limit: u64) -> Rlimit {

@@ -24,7 +24,7 @@ const LOADED_MAX: usize = 64;
 pub(super) struct Worker {
     stream: BufReader<UnixStream>,
     /// Dropped with the worker, which kills the child.
-    _process: Process,
+    process: Process,
     /// The policies that the child has loaded, the most recently used one last.
     loaded: VecDeque<Digest>,
     /// Wall-clock time spent on tasks, which is never less than the processor time that the child has used.
@@ -63,11 +63,16 @@ impl Worker {
     pub(super) async fn start(spawner: &Spawner, limits: &Limits) -> io::Result<Self> {
         let (process, socket) = spawner.spawn().await?;
         let mut stream = BufReader::new(UnixStream::from_std(socket)?);
-        frames::send(&mut stream, limits).await?;
-        match frames::receive(&mut stream).await? {
-            Report::Ready => {
-                Ok(Self { stream, _process: process, loaded: VecDeque::new(), busy: Duration::ZERO })
-            }
+        let greeting = async {
+            frames::send(&mut stream, limits).await?;
+            frames::receive(&mut stream).await
+        };
+        let Ok(report) = greeting.await else {
+            let cause = process.cause_of_death().await;
+            return Err(io::Error::other(format!("it ended before it was ready: {cause}")));
+        };
+        match report {
+            Report::Ready => Ok(Self { stream, process, loaded: VecDeque::new(), busy: Duration::ZERO }),
             Report::Loaded(_)
             | Report::Lookup(_)
             | Report::Body
@@ -75,6 +80,11 @@ impl Worker {
             | Report::Now
             | Report::Evaluated(_) => Err(nonsense()),
         }
+    }
+
+    /// Says how the child has ended, after a conversation has broken off.
+    pub(super) async fn cause_of_death(self) -> String {
+        self.process.cause_of_death().await
     }
 
     /// Completes one task. After an error, or if this future is dropped before it completes, drop the worker.

@@ -21,7 +21,7 @@ const LENGTH_BYTES: usize = 4;
 /// The limits of a child. This is the first message to it, before any untrusted content.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Limits {
-    /// Address space, including the program itself.
+    /// What the child may allocate after its start.
     pub(super) memory_bytes: u64,
     /// Processor time for the whole life of the child.
     pub(super) cpu: Duration,

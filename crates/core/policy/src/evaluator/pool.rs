@@ -179,9 +179,14 @@ impl Shared {
                     self.record_death("idle");
                 }
                 Some(Err(Broken::Before(error) | Broken::During(error))) => {
-                    warn!(%error, "An evaluator died during a task");
+                    let cause = worker.cause_of_death().await;
+                    warn!(%error, cause, "An evaluator died during a task");
                     self.record_death("died");
-                    return Err(EvalError::Evaluator("it died during the evaluation".to_owned()));
+                    return Err(EvalError::Evaluator(format!(
+                        "it died during the evaluation: {cause}. Policies may allocate {} bytes, which \
+                         policies.tuning.memory_bytes_max sets",
+                        self.limits.memory_bytes
+                    )));
                 }
                 None => {
                     warn!(

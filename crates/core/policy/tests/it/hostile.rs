@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gossamer_policy::{EvalError, Input, Policies, Refused, Tuning};
+use gossamer_policy::{Config, EvalError, Input, Policies, Refused, Tuning};
 
 use crate::support::{PLACES, Place, Registry, decide, forward, policies, policies_with, source};
 
@@ -158,6 +158,29 @@ async fn memory_eaters_die_alone() {
     let pairs = "count([[a, b, a, b] | some a in many; some b in many])";
     let error = harm(&policies, &evil_at("/evil", pairs)).await;
     assert!(matches!(error, EvalError::Evaluator(_)), "{error}");
+    for part in ["memory allocation of", "policies.tuning.memory_bytes_max"] {
+        assert!(error.to_string().contains(part), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn the_limit_on_memory_does_not_count_the_program() {
+    let memory_bytes_max = 8 * 1024 * 1024;
+    let program = std::fs::metadata(env!("CARGO_BIN_EXE_gossamer-evaluator")).unwrap();
+    assert!(program.len() > memory_bytes_max);
+    let policies = policies_with(Tuning { memory_bytes_max, ..Tuning::default() }).await;
+    let policy = policies.admit(&source(&evil_at("/evil", "count(many)"), "")).await.unwrap();
+    let registry = Arc::new(Registry::default());
+    let decided = decide(&policies, &policy, Input::new("GET", "/evil"), &registry).await.unwrap();
+    assert_eq!(decided.0, forward("9000"));
+}
+
+#[tokio::test]
+async fn an_evaluator_that_does_not_start_is_reported_with_what_it_said() {
+    let arguments = ["-c", "echo no such library >&2; exit 127"].map(Into::into).to_vec();
+    let config = Config { program: "/bin/sh".into(), arguments, tuning: Tuning::default() };
+    let error = config.start().await.err().unwrap().to_string();
+    assert!(error.contains("no such library, exit status: 127"), "{error}");
 }
 
 #[tokio::test]

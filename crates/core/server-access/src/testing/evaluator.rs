@@ -2,9 +2,6 @@
 
 use gossamer_policy::{Config, Policies, Tuning};
 
-/// A debug binary with all tests in it exceeds the normal memory limit of an evaluator.
-const MEMORY_BYTES: u64 = 4 << 30;
-
 /// Evaluates policies as a core does. The child runs [`evaluator_child`] and nothing else.
 pub(crate) async fn policies() -> Policies {
     let (_crate_name, child) = concat!(module_path!(), "::evaluator_child").split_once("::").unwrap();
@@ -12,7 +9,7 @@ pub(crate) async fn policies() -> Policies {
     let config = Config {
         program: std::env::current_exe().unwrap(),
         arguments: arguments.map(Into::into).to_vec(),
-        tuning: Tuning { memory_bytes_max: MEMORY_BYTES, ..Tuning::default() },
+        tuning: Tuning::default(),
     };
     config.start().await.unwrap()
 }
