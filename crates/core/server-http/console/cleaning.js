@@ -4,7 +4,7 @@ import { get, post, put } from "./api.js";
 import { manage } from "./calls.js";
 import { advised, dialogButton, list } from "./dialog.js";
 import { h, omitted, warning } from "./dom.js";
-import { area, currentPage, input, lines, typed } from "./forms.js";
+import { area, choice, currentPage, input, lines, typed } from "./forms.js";
 import { counted } from "./listing.js";
 
 /** @import { Step } from "./dialog.js" */
@@ -16,8 +16,24 @@ import { counted } from "./listing.js";
 
 const LISTED_MAX = 500;
 
+const ORIGINS = [
+  ["", "own ones, and with a time also fetched ones"],
+  ["own", "only own ones"],
+  ["fetched", "only fetched ones"],
+];
+
 /** @param {KeepRule} rule */
-export function kept({ versions, pre_releases: preReleases, older_than: age, unused_for: unused, protect }) {
+export function kept(rule) {
+  const sentences = [
+    keptVersions(rule),
+    rule.untagged_for && `Deletes images that have had no tag for ${rule.untagged_for}.`,
+    rule.only && `Deletes only ${rule.only} versions.`,
+  ];
+  return sentences.filter(Boolean).join(" ") || "No rule.";
+}
+
+/** Null if the rule keeps all. @param {KeepRule} rule */
+function keptVersions({ versions, pre_releases: preReleases, older_than: age, unused_for: unused, protect }) {
   const countsVersions = typeof versions === "number";
   const countsPreReleases = typeof preReleases === "number";
   const parts = [
@@ -26,7 +42,7 @@ export function kept({ versions, pre_releases: preReleases, older_than: age, unu
     age && `what is younger than ${age}`,
     unused && `what was used within ${unused}`,
   ].filter((part) => typeof part === "string");
-  if (parts.length === 0) return "No rule.";
+  if (parts.length === 0) return null;
   const patterns = (protect ?? []).map((pattern) => `what matches “${pattern}”`);
   return `Keeps ${new Intl.ListFormat("en").format([...parts, ...patterns])}.`;
 }
@@ -44,10 +60,16 @@ function protectedBy(values, { protect = [] }) {
   return patterns;
 }
 
-/** @param {URLSearchParams} values @param {KeepRule} stored */
-function ruleOf(values, stored) {
+/** @param {Repository} about @param {KeepRule} rule */
+const showsUntagged = (about, rule) => !about.plugin || Boolean(rule.untagged_for);
+
+/** @param {Repository} about @param {URLSearchParams} values @param {KeepRule} stored @returns {KeepRule} */
+function ruleOf(about, values, stored) {
   const count = (/** @type {string} */ name) => (values.has(name) ? Number(values.get(name)) : undefined);
   return {
+    ...stored,
+    ...(showsUntagged(about, stored) && { untagged_for: typed(values, "untagged_for") }),
+    only: /** @type {KeepRule["only"]} */ (typed(values, "only")),
     versions: count("versions"),
     pre_releases: count("pre_releases"),
     older_than: typed(values, "older_than"),
@@ -124,7 +146,10 @@ export const cleanUp = (about, rule) =>
       input("Keep what is younger than", { name: "older_than", value: rule.older_than }, "Such as 30d."),
       input("Keep what was used within", { name: "unused_for", value: rule.unused_for }),
       area("Always keep", "protect", rule.protect?.join("\n"), "One pattern on each line, such as v* or latest."),
+      showsUntagged(about, rule) &&
+        input("Keep images without a tag for", { name: "untagged_for", value: rule.untagged_for }, "Such as 7d."),
+      choice("Versions that may be deleted", { name: "only", value: rule.only }, ORIGINS),
     ],
     button: "Preview",
-    next: (values) => preview(about, ruleOf(values, rule)),
+    next: (values) => preview(about, ruleOf(about, values, rule)),
   }));

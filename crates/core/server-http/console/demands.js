@@ -94,12 +94,18 @@ export const editButton = (name) =>
 const demandsOf = (guard) =>
   JSON.stringify({ ...guard, blocks: undefined, waivers: undefined, revision: undefined, warnings: undefined });
 
+/** @param {GuardResource} guard */
+function reachOfForm({ name }) {
+  const reach = reachOf(name);
+  return { ...reach, canHide: reach.hasPackages && !WITHOUT_HIDING.includes(reach.format ?? "") };
+}
+
 /** Only those that can apply to its repositories. @param {GuardResource} guard */
 function fields(guard) {
-  const { hasImages, hasPackages, format } = reachOf(guard.name);
-  const canHide = hasPackages && !WITHOUT_HIDING.includes(format ?? "");
+  const { hasImages, hasPackages, format, canHide } = reachOfForm(guard);
   // Scans of images report no malware.
-  const offered = THRESHOLDS.filter((one) => hasPackages || one !== "malware").toReversed();
+  const isSet = (/** @type {Severity} */ one) => guard.refuse?.includes(one) || guard.report?.includes(one);
+  const offered = THRESHOLDS.filter((one) => hasPackages || one !== "malware" || isSet(one)).toReversed();
   const thresholds = [["", "nothing"], ...offered.map((one) => [one, thresholdInWords(one)])];
   const unrated = guard.refuse?.includes("unrated") ? "refuse" : guard.report?.includes("unrated") && "report";
   return [
@@ -144,20 +150,24 @@ const imageFields = ({ name, signers, scanners, report_unsigned: reportsUnsigned
   ]),
 ];
 
-/** @param {GuardResource} shown @param {URLSearchParams} values @returns {Omit<GuardResource, "name">} */
+/** Has only the keys that the form shows.
+ * @param {GuardResource} shown @param {URLSearchParams} values @returns {Omit<GuardResource, "name">} */
 function entered(shown, values) {
+  const { hasImages, hasPackages, format, canHide } = reachOfForm(shown);
   // The name of an ecosystem may have spaces, as that of Rocky Linux has.
   const ecosystems = (values.get("ecosystems") ?? "").split(",").map((name) => name.trim());
   return {
     refuse: severities(shown, values, "refuse"),
     report: severities(shown, values, "report"),
     only_fixed: values.has("only_fixed"),
-    hide_refused: values.has("hide_refused"),
-    also_published: values.has("also_published"),
-    ecosystems: ecosystems.filter(Boolean),
-    signers: keys(values, "signers", shown.signers),
-    scanners: keys(values, "scanners", shown.scanners),
-    report_unsigned: values.has("report_unsigned"),
+    ...(canHide && { hide_refused: values.has("hide_refused") }),
+    ...(hasPackages && { also_published: values.has("also_published") }),
+    ...(format && { ecosystems: ecosystems.filter(Boolean) }),
+    ...(hasImages && {
+      signers: keys(values, "signers", shown.signers),
+      scanners: keys(values, "scanners", shown.scanners),
+      report_unsigned: values.has("report_unsigned"),
+    }),
   };
 }
 

@@ -129,8 +129,18 @@ export function suggestingLines(label, { name, value, adding }, source, hint) {
 /** @param {URLSearchParams} values @param {string} name */
 export const typed = (values, name) => values.get(name)?.trim() || undefined;
 
-/** @param {URLSearchParams} values @param {string} name */
-export const words = (values, name) => (values.get(name) ?? "").split(/[\s,]+/).filter(Boolean);
+/**
+ * Commas and spaces separate them, except in what is stored already, such as a directory's group `domain users`.
+ * @param {URLSearchParams} values
+ * @param {string} name
+ * @param {string[]} [stored] What the field began with.
+ */
+export function words(values, name, stored = []) {
+  const text = values.get(name) ?? "";
+  if (text === stored.join(", ")) return stored;
+  const parts = text.split(",").map((part) => part.trim());
+  return parts.flatMap((part) => (stored.includes(part) ? part : part.split(/\s+/))).filter(Boolean);
+}
 
 /** @param {URLSearchParams} values @param {string} name */
 export const lines = (values, name) =>

@@ -43,7 +43,8 @@ export function mirrorSettings({ plugin, settings, url: former }, values) {
     if (values.has("unsigned")) options.gpg_key = undefined;
   }
   if (keys) options.gpg_key = base64(`${keys}\n`);
-  return { upstream, refresh_seconds: Math.round(Number(values.get("hours")) * HOUR_SECONDS), options };
+  const every = Math.round(Number(values.get("hours")) * HOUR_SECONDS);
+  return { ...settings, upstream, refresh_seconds: every, options };
 }
 
 /** @param {string} text */

@@ -213,6 +213,9 @@ function packageFields(session, stored) {
   ];
 }
 
+/** @param {Settings} settings */
+const showsAssignments = ({ includes, assigned }) => Boolean(includes ?? assigned);
+
 /** @param {Session} session @param {Stored} stored */
 function groupFields(session, { name, plugin, settings }) {
   const ofFormat = visibleRepositories(session, plugin ?? "");
@@ -228,7 +231,7 @@ function groupFields(session, { name, plugin, settings }) {
   return fieldset(
     "Group",
     members,
-    settings.includes &&
+    showsAssignments(settings) &&
       area(
         FIELDS.assign,
         "assigned",
@@ -256,7 +259,7 @@ function enteredSettings(stored, values) {
 }
 
 /** @param {Stored} stored @param {URLSearchParams} values @returns {Settings} */
-function packageSettings({ plugin, resource, settings: present }, values) {
+function packageSettings({ name, plugin, resource, settings: present }, values) {
   const settings = { ...present };
   if (plain(typed(values, "url")) !== plain(resource.upstream?.url)) {
     settings.cache_of = values.has("keep_cache") ? (settings.cache_of ?? resource.upstream?.url) : undefined;
@@ -266,14 +269,15 @@ function packageSettings({ plugin, resource, settings: present }, values) {
   const withFormat = (line) => (/^[^=]*\/|^\(/.test(line) ? line : `${plugin}/${line}`);
   /** @param {string} field */
   const members = (field) => (typed(values, field) ? lines(values, field).map(withFormat) : undefined);
-  return {
-    ...settings,
-    reserved: lines(values, "reserved"),
-    minimum_age_seconds: Math.round(Number(values.get("age")) * DAY_SECONDS),
-    includes: members("includes"),
-    assigned: members("assigned"),
-    upload_to: members("upload_to")?.[0],
-  };
+  settings.reserved = lines(values, "reserved");
+  if (offers(name.verbs, "minimum_age"))
+    settings.minimum_age_seconds = Math.round(Number(values.get("age")) * DAY_SECONDS);
+  if (offers(name.verbs, "include")) {
+    settings.includes = members("includes");
+    settings.upload_to = members("upload_to")?.[0];
+    if (showsAssignments(present)) settings.assigned = members("assigned");
+  }
+  return settings;
 }
 
 /**
@@ -297,7 +301,8 @@ async function store({ name, kind }, wanted) {
 async function save(session, stored, values) {
   const { repository } = stored.name;
   const wanted = { ...stored.resource, settings: enteredSettings(stored, values) };
-  if (hasReaderField(session, stored)) wanted.readers = words(values, "readers").map(principalOf);
+  if (hasReaderField(session, stored))
+    wanted.readers = words(values, "readers", stored.resource.readers).map(principalOf);
   if (hasUpstreamFields(session, stored)) wanted.upstream = enteredUpstream(session, stored, values);
   const { warnings = [], ...resource } = await store(stored, wanted);
   Object.assign(stored, { resource, settings: settingsIn(resource), url: typed(values, "url") });

@@ -76,7 +76,7 @@ function buttons(user, knownGroups) {
         "Groups",
         "Save",
         () => groupsField(knownGroups, user.groups),
-        (values) => set({ groups: words(values, "groups") }),
+        (values) => set({ groups: words(values, "groups", user.groups) }),
       ),
     disabled
       ? action("Enable", `Let ${name} log in again?`, () => set({ disabled: false }))

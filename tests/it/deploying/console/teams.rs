@@ -111,6 +111,12 @@ fn a_group_a_token_and_a_clean_up(browser: &Browser<'_>) {
     browser.click("button", "Save and delete");
     browser.find("dd", "Keeps the last 1 version and what matches “User Guide*”.");
     assert_eq!(versions("ours"), "2.0.0");
+    save_clean_up_unchanged(
+        browser,
+        "artifacts/npm/shop",
+        "--only fetched",
+        "Deletes only fetched versions.",
+    );
 
     browser.click("nav/a", "Usage");
     assert!(browser.is_accessible("usage", "figure", "").contains("1.5\u{a0}GiB"));
@@ -118,6 +124,23 @@ fn a_group_a_token_and_a_clean_up(browser: &Browser<'_>) {
     browser.is_accessible("activity", "td", "user/ada");
     browser.submit(&[("Who", "robot/"), ("Action", "publish")], "Filter");
     browser.find("tbody[contains(., 'ours 2.0.0') and not(contains(., 'user/ada'))]", "");
+}
+
+/// Sets a rule with a command, and expects that the form leaves it as it is.
+fn save_clean_up_unchanged(browser: &Browser<'_>, repository: &str, flags: &str, sentence: &str) {
+    let keep = format!("gossamer repo keep {}", repository.trim_start_matches("artifacts/"));
+    let rule = || browser.site.sh(&keep);
+    browser.site.sh(&format!("{keep} 9 {flags} --yes"));
+    let before = rule();
+    browser.click("nav/a", "Usage");
+    browser.find("h1", "Usage");
+    browser.script(&format!("location.hash = '#/repositories/{repository}'"));
+    browser.find("dd", sentence);
+    for button in ["Clean-up", "Preview", "Save the rule"] {
+        browser.click("button", button);
+    }
+    browser.find("body[not(.//dialog[@open])]", sentence);
+    assert_eq!(rule(), before);
 }
 
 fn mirrors_a_cache_of_images_and_a_webhook(browser: &Browser<'_>) {
@@ -173,6 +196,7 @@ fn several_tags(browser: &Browser<'_>) {
     }
     browser.find("tbody[count(tr) = 1]", "3");
     assert_eq!(oras("repo tags 127.0.0.1:5000/shop/stable"), "1 2");
+    save_clean_up_unchanged(browser, "shop/stable", "--untagged-for 7d", "have had no tag for 7d.");
 }
 
 #[test]
