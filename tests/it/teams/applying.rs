@@ -74,7 +74,7 @@ async fn a_file_undoes_the_changes_of_others_only_when_asked_to() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() {
+async fn a_file_without_a_stamp_asks_before_it_undoes_a_change_and_prunes_no_default() {
     let mesh = TestMesh::start_private(PROGRAMS, "safe_defaults = true\n", "").await;
     let admin = Person::admin(&mesh);
     admin.run("team create shop --quota 1KiB");
@@ -84,7 +84,16 @@ async fn a_file_without_a_stamp_says_what_it_has_undone_and_prunes_no_default() 
     admin.run("team add shop robot/shop/ci --role reader");
     edit(&admin, "1024", "2048");
 
-    let applied = admin.output("apply -f registry.toml --prune");
+    admin.is_refused("apply -f registry.toml", "robot/shop/ci");
+    // Another file that has the member tells this one nothing.
+    std::fs::write(mesh.path("other.toml"), admin.run("export").replace("1024", "512")).unwrap();
+    admin.run("apply -f other.toml");
+    admin.is_refused("apply -f registry.toml", "robot/shop/ci");
+    admin.run("apply -f registry.toml --yes");
+    admin.run("team add shop robot/shop/ci --role reader");
+    edit(&admin, "2048", "4096");
+
+    let applied = admin.output("apply -f registry.toml --prune --yes");
     let said = String::from_utf8_lossy(&applied.stderr);
     assert!(applied.status.success(), "{applied:?}");
     assert!(

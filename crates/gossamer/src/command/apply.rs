@@ -72,14 +72,10 @@ pub(super) async fn apply(
     call.resources = resources;
     call.resources.stamp = stamp;
     call.prune = prune;
-    let has_stamp = call.resources.stamp.is_some();
-    if !dry_run && (has_stamp || !yes) {
+    if !dry_run {
         call.dry_run = true;
         let plan = send(api, &call).await?.typed;
-        // Nothing tells since when a file without a stamp is out of date, so it only reports what it has undone.
-        if has_stamp {
-            call.undo.clone_from(&plan.undone);
-        }
+        call.undo.clone_from(&plan.undone);
         if !yes {
             confirm(&plan, &call.undo)?;
         }
@@ -126,8 +122,8 @@ fn confirm(
     losses.iter().for_each(|loss| eprintln!("{}", print::visible(loss)));
     list_undone(WOULD_UNDO, undone);
     if !undone.is_empty() && !std::io::stdin().is_terminal() {
-        let failure = Failure::new(Class::Failed, "the file is out of date, and nothing was changed");
-        let advice = "Export again and repeat your edits, or add --yes to undo these changes.";
+        let failure = Failure::new(Class::Failed, "the file lacks these changes, and nothing was changed");
+        let advice = "Copy them into the file, or add --yes to undo them. `gossamer export` shows them.";
         return Err(failure.advise(advice).into());
     }
     super::repo::catalog::confirm("these", "Apply the file, and lose these?")

@@ -116,7 +116,7 @@ requests! {
         /// Also deletes the catalog's resources that are not named.
         prune: bool,
         dry_run: bool,
-        /// The lines of a dry run's `undone` to which the caller agrees. With a stamp, the call undoes nothing else.
+        /// The lines of a dry run's `undone` to which the caller agrees. The call undoes nothing else.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         undo: Vec<String>,
     }

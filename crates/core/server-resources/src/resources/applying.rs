@@ -1,4 +1,4 @@
-//! Applies a file of resources, and keeps it from undoing what was changed by other means since it was exported.
+//! Applies a file of resources, and keeps it from undoing what was changed by other means since it was exported or applied.
 
 use std::collections::BTreeSet;
 
@@ -22,9 +22,6 @@ const PAGE: usize = 200;
 
 /// With more changes than this since a file's export, all that it changes counts as undone.
 const ENTRIES_MAX: usize = 200_000;
-
-/// A file without a stamp lists what it has undone among this many of the newest entries of the history.
-const WINDOW_WITHOUT_STAMP: u64 = 100_000;
 
 /// What a refusal lists. A dry run has all.
 const LINES_MAX: usize = 20;
@@ -104,7 +101,7 @@ impl Resources {
         self.write(client, &wanted, Writing::Apply(&applying)).await
     }
 
-    /// Fails if a file with a stamp would undo anything to which the caller has not agreed.
+    /// Fails if a file would undo anything to which the caller has not agreed.
     pub(super) async fn check_undoing(
         &self,
         applying: &Applying<'_>,
@@ -114,7 +111,7 @@ impl Resources {
     ) -> Result<Checked, Error> {
         let recorded = applying.recorder.record_all().await;
         let changes_repository = plan.iter().any(|change| change.kind == Kind::Repository.word());
-        if applying.stamp.is_some() && changes_repository {
+        if changes_repository {
             recorded?;
         }
         let named = wanted.iter().map(|it| undone::item(it.kind().word(), it.name()));
@@ -123,10 +120,10 @@ impl Resources {
         let undone = since.undone_by(plan);
         let unagreed: Vec<_> =
             undone.iter().filter(|line| !applying.agreed.contains(*line)).cloned().collect();
-        if applying.stamp.is_some() && !applying.is_dry_run && !unagreed.is_empty() {
+        if !applying.is_dry_run && !unagreed.is_empty() {
             let first = unagreed.get(..LINES_MAX).unwrap_or(&unagreed).join("; ");
             return Err(Error::Conflict(format!(
-                "the file would undo changes that were made since it was exported or applied: {first}"
+                "the file would undo changes that were made by other means: {first}"
             )));
         }
         Ok(Checked { undone, applied: since.as_applied(plan, by, super::seconds(OffsetDateTime::now_utc())) })
@@ -146,11 +143,11 @@ impl Resources {
 
     /// The id of an entry after which the history has all that the file needs to know.
     async fn start_in_history(&self, stamp: Option<&Stamp>) -> Result<u64, Error> {
-        let before = stamp.map_or(u64::MAX, |stamp| stamp.position().saturating_add(1));
+        let Some(stamp) = stamp else { return Ok(0) };
+        let before = stamp.position().saturating_add(1);
         let Some(row) = self.registry.history_rows(HistoryOf::All, before, 1).await?.pop() else {
             return Ok(0);
         };
-        let Some(stamp) = stamp else { return Ok(row.id.saturating_sub(WINDOW_WITHOUT_STAMP)) };
         // An entry from after the export is at its position only in another registry, or after a restore.
         let entry = serde_json::from_str::<api::ActivityEntry>(&row.record);
         let is_same_history = entry.is_ok_and(|entry| !stamp.is_before(row.id, entry.time));

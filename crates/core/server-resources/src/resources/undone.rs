@@ -47,7 +47,7 @@ struct Change {
 
 /// The changes to a file's resources since it was exported or last applied. It is given the history, newest first.
 pub(super) struct ChangesSince<'a> {
-    /// Without one, the last time that any file was applied counts.
+    /// All files without one count as versions of one file.
     stamp: Option<&'a Stamp>,
     items: &'a BTreeSet<String>,
     /// With their positions.
@@ -73,7 +73,7 @@ impl<'a> ChangesSince<'a> {
         if row.item == APPLIED {
             let stamp = self.stamp.map(Stamp::to_string);
             let applied = serde_json::from_str::<Applied>(&row.record).ok();
-            let own = applied.filter(|applied| stamp.is_none() || applied.stamp == stamp);
+            let own = applied.filter(|applied| applied.stamp == stamp);
             self.applied.extend(own.map(|applied| (row.id, applied)));
             return true;
         }
@@ -129,8 +129,8 @@ impl<'a> ChangesSince<'a> {
             return Some(format!("changed by {user} at {time}"));
         }
         let was_applied = self.applied.iter().any(|(_, applied)| applied.items.contains(item));
-        let is_in_doubt = self.stamp.is_some() && !self.is_complete && !was_applied;
-        is_in_doubt.then(|| "the file is too old to tell who has changed it".to_owned())
+        let is_in_doubt = !self.is_complete && !was_applied;
+        is_in_doubt.then(|| "too much has happened since to tell who has changed it".to_owned())
     }
 
     /// The entry which says that the file knows these changes, and has made those of `plan`. None if there are neither.
@@ -140,9 +140,8 @@ impl<'a> ChangesSince<'a> {
         by: &str,
         time: u64,
     ) -> Option<HistoryEntry> {
-        let is_in_doubt = self.stamp.is_some() && !self.is_complete;
         let mut items: BTreeSet<_> =
-            if is_in_doubt { self.items.clone() } else { self.changes.keys().cloned().collect() };
+            if self.is_complete { self.changes.keys().cloned().collect() } else { self.items.clone() };
         items.extend(plan.iter().map(|change| item(&change.kind, &change.name)));
         if items.is_empty() {
             return None;
