@@ -43,6 +43,8 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
     let (mesh, upstream) = open_with_upstream().await;
     let own = mesh.push("shop/web", "1", &image("own")).await;
     upstream.push("library/web", "1", &image("stranger")).await;
+    assert_eq!(pulled(&mesh, "all/web:1").await, "403", "nobody has given the member this name");
+    run(&mesh, "repo set all --reserve web");
     upstream.push("library/web", "2", &image("stranger")).await;
     let base = upstream.push("library/base", "1", &image("base")).await;
 
@@ -58,16 +60,37 @@ async fn a_published_name_never_goes_to_an_upstream_and_none_hides_what_was_serv
     let patched = mesh.push("shop/base", "1", &image("patched")).await;
     assert_eq!(pulled(&mesh, "all/base:1").await, patched);
 
+    run(&mesh, "repo set all --remove --reserve web");
     run(&mesh, "repo delete shop/web --yes");
     assert_eq!(pulled(&mesh, "all/web:1").await, "404");
     refuses(&mesh, "repo set shop --include hub", "would hide shop/base");
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_name_stays_with_its_source_until_the_group_names_another() {
+    let (mesh, upstream) = open_with_upstream().await;
+    let own = mesh.push("bank/web", "1", &image("own")).await;
+    let stranger = upstream.push("library/web", "1", &image("stranger")).await;
+    let base = upstream.push("library/base", "1", &image("base")).await;
+    run(&mesh, "repo set all --include hub --include shop --include bank");
+    assert_eq!(pulled(&mesh, "all/web:1").await, own, "including a member gives it the names that it has");
+    assert_eq!(status(&mesh, Method::POST, "shop/web/blobs/uploads/").await, 409);
+
+    run(&mesh, "repo set all --remove --include bank");
+    assert_eq!(pulled(&mesh, "all/web:1").await, "403");
+    run(&mesh, "repo set all --assign hub=web");
+    assert_eq!(pulled(&mesh, "all/web:1").await, stranger);
+
+    assert_eq!(pulled(&mesh, "all/base:1").await, base);
+    run(&mesh, "repo delete hub/library/base --yes");
+    assert_eq!(status(&mesh, Method::POST, "shop/base/blobs/uploads/").await, 409);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_name_stays_private_in_every_group_and_under_both_spellings() {
     let (mesh, upstream) = open_with_upstream().await;
     run(&mesh, "repo set top --include all");
-    run(&mesh, "repo set all --reserve secret");
+    run(&mesh, "repo set all --reserve secret --reserve gone");
     for name in ["web", "db", "gone", "secret", "base"] {
         upstream.push(&format!("library/{name}"), "1", &image(name)).await;
     }
@@ -75,6 +98,7 @@ async fn a_name_stays_private_in_every_group_and_under_both_spellings() {
         mesh.push(name, "1", &image("own")).await;
     }
     run(&mesh, "repo delete shop/gone --yes");
+    run(&mesh, "repo set all --remove --reserve gone");
     for name in ["library/web", "db", "gone", "library/gone", "library/secret"] {
         for group in ["all", "top"] {
             assert_eq!(pulled(&mesh, &format!("{group}/{name}:1")).await, "404", "{group}/{name}");
@@ -122,6 +146,7 @@ async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
     }
     let pushed = mesh.push("all/web", "1", &image("own")).await;
     assert_eq!(pulled(&mesh, "shop/web:1").await, pushed);
+    assert_eq!(pulled(&mesh, "all/web:1").await, pushed);
     assert!(!mesh.api("/v2/_catalog").await.to_string().contains("all/web"));
 }
 
@@ -130,6 +155,7 @@ async fn each_member_keeps_its_rights_and_its_blocks() {
     let mesh = TestMesh::start_private(crate::PROGRAMS, "", "").await;
     let admin = Person::admin(&mesh);
     let upstream = add_upstream(|command| admin.run(command)).await;
+    admin.run("repo set all --reserve web");
     mesh.push("shop/web", "1", &image("own")).await;
     upstream.push("library/web", "1", &image("stranger")).await;
     let bad = upstream.push("library/app", "1.4", &image("bad")).await;

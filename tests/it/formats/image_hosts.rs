@@ -39,7 +39,8 @@ fn world(tokens: &str) -> Option<(World, Process)> {
     world.sh(&format!(
         "skopeo copy --preserve-digests --dest-tls-verify=false oci:image:latest docker://127.0.0.1:8000/library/alpine:3
         export GOSSAMER_TOKEN_FILE=admin.token
-        gossamer repo set hub --upstream http://127.0.0.1:8000 --option default_namespace=library\n{}",
+        gossamer repo set hub --upstream http://127.0.0.1:8000 --option default_namespace=library\n{}
+        gossamer repo set all --reserve copy",
         blocks("formats/image-groups", "sh").replace("docker.example.org", "mirror.example.org")
     ));
     Some((world, upstream))

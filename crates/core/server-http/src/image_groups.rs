@@ -1,7 +1,8 @@
 //! Finds the member of a group of images that answers for a name, and records it.
 //!
-//! A record is a tag in the group's notes. Both it and its manifest have only hashes of names, since everybody who may
-//! pull from the group can read them.
+//! A record is a tag in the group's notes. One says from which member a name was served, and another that a member has
+//! published a name that nobody gave it. Tags and manifests have only hashes of names, since everybody who may pull
+//! from the group can read them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,18 +11,22 @@ use gossamer_oci::{Digest, Reference, RepositoryName, Tag, media_type};
 use gossamer_registry::{Author, Condition, Error, Page, PutManifest, Registry};
 use gossamer_server_base::debug;
 use gossamer_server_cache::cache::{Caches, Miss};
-use gossamer_settings::images::{Candidate, Candidates, Choice, Layout, NOTES, below};
+use gossamer_settings::images::{Candidate, Candidates, Choice, Holding, Layout, NOTES, Source, below};
 use serde_json::json;
 use time::OffsetDateTime;
 
 const MEMBER_ANNOTATION: &str = "dev.gossamer.group.v1.member";
+
+/// The notes of a group, and a tag in them.
+type Place = (RepositoryName, Tag);
 
 /// What the members have of one name in a group.
 pub(crate) struct Holders<'a> {
     registry: &'a Registry,
     candidates: &'a Candidates,
     stored: Vec<&'a Candidate>,
-    recorded: Option<&'a Candidate>,
+    unconfirmed: Vec<&'a Candidate>,
+    source: Source<'a>,
 }
 
 impl<'a> Holders<'a> {
@@ -32,20 +37,34 @@ impl<'a> Holders<'a> {
                 stored.push(candidate);
             }
         }
-        let mut recorded = None;
-        if let Some((notes, tag)) = place_of_record(candidates) {
-            let record = match registry.manifest(&notes, &tag.into()).await {
-                Err(Error::ManifestUnknown(_)) => None,
-                found => Some(found?.digest),
-            };
-            let is_its = |it: &&Candidate| Some(Digest::sha256(record_of(it).as_bytes())) == record;
-            recorded = candidates.all.iter().find(is_its);
+        let source = match read_record(registry, place_of_source(candidates)).await? {
+            Some(record) => {
+                let is_its = |it: &&Candidate| Digest::sha256(record_of(it).as_bytes()) == record;
+                candidates.all.iter().find(is_its).map_or(Source::Gone, Source::Member)
+            }
+            None => Source::Unused,
+        };
+        let mut unconfirmed = Vec::new();
+        for member in stored.iter().copied().filter(|it| !it.is_cache && source != Source::Member(it)) {
+            if read_record(registry, place_of_unconfirmed(candidates, member)).await?.is_some() {
+                unconfirmed.push(member);
+            }
         }
-        Ok(Self { registry, candidates, stored, recorded })
+        Ok(Self { registry, candidates, stored, unconfirmed, source })
     }
 
     fn choice(&self) -> Choice<'a> {
-        self.candidates.choose(|candidate| self.stored.contains(&candidate), self.recorded)
+        self.candidates.choose(|candidate| self.holding(candidate), self.source)
+    }
+
+    fn holding(&self, candidate: &Candidate) -> Holding {
+        if self.unconfirmed.contains(&candidate) {
+            Holding::Unconfirmed
+        } else if self.stored.contains(&candidate) {
+            Holding::Stored
+        } else {
+            Holding::Nothing
+        }
     }
 
     /// The member that has published the name first, and still has it.
@@ -53,7 +72,7 @@ impl<'a> Holders<'a> {
         match self.choice() {
             Choice::Member(member) => Ok(Some(member).filter(|it| !it.is_cache && self.stored.contains(it))),
             Choice::Oldest(all) => self.oldest(all).await,
-            Choice::FirstUpstream(_) => Ok(None),
+            Choice::FirstUpstream(_) | Choice::Unconfirmed(_) | Choice::Gone => Ok(None),
         }
     }
 
@@ -61,15 +80,52 @@ impl<'a> Holders<'a> {
     pub(crate) fn is_private(&self) -> bool {
         match self.choice() {
             Choice::Member(member) => !member.is_cache,
-            Choice::Oldest(_) => true,
+            Choice::Oldest(_) | Choice::Unconfirmed(_) | Choice::Gone => true,
             Choice::FirstUpstream(_) => self.candidates.is_reserved,
         }
     }
 
-    /// The cache whose image a member would hide by publishing the name.
-    pub(crate) fn hidden_cache(&self) -> Option<&'a Candidate> {
-        let is_meant = !self.candidates.is_reserved && self.recorded.is_none_or(|it| it.is_cache);
-        self.stored.iter().copied().find(|it| it.is_cache && is_meant)
+    /// Why no member may answer until the group's owner has decided. It names no member, which the client may not know.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let Candidates { group, name, .. } = self.candidates;
+        match self.choice() {
+            Choice::Unconfirmed(_) => Some(format!(
+                "a member of the group has published {name}, and nobody has given it that name: serve it with \
+                 `gossamer repo set {group} --reserve {name}`, or delete it in the member"
+            )),
+            Choice::Gone => Some(format!(
+                "{group}/{name} came from a repository that the group no longer includes for it: include that again, or \
+                 name the new source with `gossamer repo set {group} --assign MEMBER={name}`"
+            )),
+            Choice::Member(_) | Choice::Oldest(_) | Choice::FirstUpstream(_) => None,
+        }
+    }
+
+    /// Whether the name belongs to a member other than this repository, which has published it.
+    pub(crate) fn is_taken_from(&self, repository: &RepositoryName) -> bool {
+        match self.choice() {
+            Choice::Member(member) | Choice::Unconfirmed(member) => {
+                !member.is_cache && member.repository != *repository
+            }
+            Choice::Oldest(_) => true,
+            Choice::FirstUpstream(_) | Choice::Gone => false,
+        }
+    }
+
+    /// Whether a cache has the name, or has served it to the group before a clean-up.
+    pub(crate) fn is_cached(&self) -> bool {
+        matches!(self.source, Source::Member(member) if member.is_cache)
+            || self.stored.iter().any(|it| it.is_cache)
+    }
+
+    /// Before a member gets its first content under the name. If this fails, so must the push.
+    pub(crate) async fn note_new(&self, repository: &RepositoryName) -> Result<(), Error> {
+        let member = self.candidates.all.iter().find(|it| it.repository == *repository);
+        let Some(member) = member else { return Ok(()) };
+        if self.source == Source::Member(member) || !self.candidates.needs_confirmation(self.source) {
+            return Ok(());
+        }
+        self.write_record(place_of_unconfirmed(self.candidates, member), member).await
     }
 
     /// `asked` is the manifest that the client wants. An upstream that fails is never passed over.
@@ -83,6 +139,7 @@ impl<'a> Holders<'a> {
             Choice::Member(member) => return Ok(Some(member)),
             Choice::Oldest(all) => return Ok(self.oldest(all).await?),
             Choice::FirstUpstream(all) => all,
+            Choice::Unconfirmed(_) | Choice::Gone => return Ok(None),
         };
         for (position, candidate) in upstreams.iter().enumerate() {
             let name = &candidate.repository;
@@ -121,7 +178,13 @@ impl<'a> Holders<'a> {
     }
 
     async fn try_to_record(&self, member: &Candidate) -> Result<(), Error> {
-        let place = place_of_record(self.candidates).filter(|_| self.recorded != Some(member));
+        if self.source == Source::Member(member) {
+            return Ok(());
+        }
+        self.write_record(place_of_source(self.candidates), member).await
+    }
+
+    async fn write_record(&self, place: Option<Place>, member: &Candidate) -> Result<(), Error> {
         let Some((repository, tag)) = place else { return Ok(()) };
         let group = &self.candidates.group;
         let origin = Origin::External { principal: format!("{CACHE_PRINCIPAL}{group}") };
@@ -154,6 +217,24 @@ pub(crate) async fn is_private_elsewhere(
         }
     }
     Ok(false)
+}
+
+/// Gives a name to the member that has got a push through the group, also in the groups between them.
+pub(crate) async fn record_upload(
+    registry: &Registry,
+    layout: &Layout,
+    candidates: &Candidates,
+    target: &RepositoryName,
+) -> Result<(), Error> {
+    let mut on_the_way = Some(candidates.clone());
+    while let Some(candidates) = on_the_way {
+        if let Some(member) = candidates.all.iter().find(|it| it.repository == *target) {
+            Holders::read(registry, &candidates).await?.try_to_record(member).await?;
+        }
+        let next = layout.group(&candidates.group).and_then(|settings| settings.upload_to.as_ref());
+        on_the_way = next.and_then(|member| layout.candidates(&format!("{member}/{}", candidates.name)));
+    }
+    Ok(())
 }
 
 /// Before a repository is deleted, since a stranger may have its name at an upstream.
@@ -193,9 +274,25 @@ async fn first_push(
     }
 }
 
-fn place_of_record(Candidates { group, name, .. }: &Candidates) -> Option<(RepositoryName, Tag)> {
-    let tag = format!("member.{}", Digest::sha256(name.as_bytes()).hex());
+fn place_of_source(Candidates { group, name, .. }: &Candidates) -> Option<Place> {
+    place(group, "member", name)
+}
+
+fn place_of_unconfirmed(candidates: &Candidates, member: &Candidate) -> Option<Place> {
+    place(&candidates.group, "unconfirmed", member.repository.as_str())
+}
+
+fn place(group: &str, kind: &str, name: &str) -> Option<Place> {
+    let tag = format!("{kind}.{}", Digest::sha256(name.as_bytes()).hex());
     Some((format!("{group}/{NOTES}").parse().ok()?, tag.parse().ok()?))
+}
+
+async fn read_record(registry: &Registry, place: Option<Place>) -> Result<Option<Digest>, Error> {
+    let Some((notes, tag)) = place else { return Ok(None) };
+    match registry.manifest(&notes, &tag.into()).await {
+        Err(Error::ManifestUnknown(_)) => Ok(None),
+        found => Ok(Some(found?.digest)),
+    }
 }
 
 fn record_of(member: &Candidate) -> String {

@@ -12,7 +12,7 @@ use gossamer_oci::{RepositoryName, Tag};
 use serde::Deserialize;
 use serde_json::Value;
 
-pub use self::choice::{Candidate, Candidates, Choice};
+pub use self::choice::{Candidate, Candidates, Choice, Holding, Source};
 pub use self::host::Host;
 pub use self::layout::{Layout, below};
 use crate::{HidingUploads, Selection};

@@ -6,7 +6,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_wildcard::Syntax;
 
 use super::{Candidate, Candidates, Host, ImageSettings, NOTES};
-use crate::Selection;
+use crate::{HidingUploads, Selection};
 
 /// Of a group, with those of nested ones.
 const MEMBERS_MAX: usize = 127;
@@ -118,6 +118,7 @@ impl Layout {
         let mut found =
             Candidates { group: group.to_owned(), name: name.to_owned(), ..Candidates::default() };
         found.is_reserved = matches(&settings.reserved, name);
+        found.allows_hiding = settings.hiding_uploads == Some(HidingUploads::Warn);
         let mut assigned = Vec::new();
         for member in settings.includes.iter().filter(|member| selects(member, name)) {
             let Some(rest) = budget.checked_sub(1) else {
@@ -132,9 +133,11 @@ impl Layout {
             if is_assigned_to(&member.repository) {
                 assigned.extend(of_member.all.iter().map(|it| it.repository.clone()));
             }
-            for candidate in of_member.all {
-                if found.all.iter().all(|known| known.repository != candidate.repository) {
-                    found.all.push(candidate);
+            for mut candidate in of_member.all {
+                candidate.is_named |= !member.names.is_empty();
+                match found.all.iter_mut().find(|known| known.repository == candidate.repository) {
+                    Some(known) => known.is_named |= candidate.is_named,
+                    None => found.all.push(candidate),
                 }
             }
         }
@@ -144,6 +147,10 @@ impl Layout {
             found.all.retain(|it| assigned.contains(&it.repository) || (is_for_cache && !it.is_cache));
             found.is_reserved |= !is_for_cache;
             found.is_assigned = true;
+        } else if found.all.iter().any(|it| it.is_named) {
+            // A name in a member's pattern is that member's, so it does not fall through to another upstream.
+            found.all.retain(|it| it.is_named || !it.is_cache);
+            found.is_reserved |= found.all.iter().all(|it| !it.is_cache);
         }
         Some(found)
     }
@@ -156,7 +163,13 @@ impl Layout {
             return nested;
         }
         let is_cache = self.is_in_cache(&full);
-        let candidate = Candidate { repository, prefix: member.to_owned(), is_cache, through: Vec::new() };
+        let candidate = Candidate {
+            repository,
+            prefix: member.to_owned(),
+            is_cache,
+            is_named: false,
+            through: Vec::new(),
+        };
         Candidates { all: vec![candidate], ..Candidates::default() }
     }
 

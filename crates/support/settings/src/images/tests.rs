@@ -22,13 +22,24 @@ fn layout(all: &Value) -> Layout {
     layout
 }
 
-/// `stored` and `recorded` are prefixes.
+/// `stored` and `recorded` are prefixes. One that is stored with `?` after it is unconfirmed.
 fn chosen(layout: &Layout, name: &str, stored: &[&str], recorded: &str) -> String {
     let found = layout.candidates(name).unwrap();
-    let recorded = found.all.iter().find(|it| it.prefix == recorded);
+    let source = match found.all.iter().find(|it| it.prefix == recorded) {
+        Some(member) => Source::Member(member),
+        None if recorded.is_empty() => Source::Unused,
+        None => Source::Gone,
+    };
+    let holding = |it: &Candidate| match stored.iter().find_map(|one| one.strip_prefix(&it.prefix)) {
+        Some("?") => Holding::Unconfirmed,
+        Some(_) => Holding::Stored,
+        None => Holding::Nothing,
+    };
     let prefixes =
         |all: Vec<&Candidate>| all.iter().map(|it| it.prefix.as_str()).collect::<Vec<_>>().join(" ");
-    match found.choose(|it| stored.contains(&it.prefix.as_str()), recorded) {
+    match found.choose(holding, source) {
+        Choice::Unconfirmed(member) => format!("unconfirmed {}", member.prefix),
+        Choice::Gone => "gone".to_owned(),
         Choice::Member(member) => member.prefix.clone(),
         Choice::Oldest(all) => format!("oldest of {}", prefixes(all)),
         Choice::FirstUpstream(all) => format!("ask {}", prefixes(all)),
@@ -48,12 +59,22 @@ fn a_name_comes_from_who_has_published_it_and_else_from_the_first_upstream() {
         ("web", &["hub", "shop"][..], "hub", "shop"),
         ("web", &["shop", "bank"], "bank", "bank"),
         ("web", &["shop", "bank"], "", "oldest of shop bank"),
-        ("web", &["shop"], "bank", "shop"),
+        ("web", &["shop"], "bank", "bank"),
+        ("web", &[], "hub", "hub"),
+        ("web", &["hub"], "removed", "gone"),
+        ("web", &["shop"], "removed", "shop"),
+        ("web", &["shop?"], "removed", "unconfirmed shop"),
+        ("web", &["shop?"], "", "unconfirmed shop"),
+        ("web", &["shop?"], "shop", "shop"),
+        ("web", &["shop?", "bank"], "", "bank"),
+        ("secret-app", &["shop?"], "", "shop"),
+        ("ledger", &["bank?"], "", "bank"),
+        ("given-up", &[], "removed", "ask hub"),
         ("web", &["hub"], "shop", "shop"),
         ("web", &[], "", "ask hub"),
-        ("tool", &["hub"], "", "ask vendor hub"),
-        ("tool", &["vendor", "hub"], "hub", "hub"),
-        ("tool", &[], "hub", "ask vendor hub"),
+        ("tool", &["hub"], "", "ask vendor"),
+        ("tool", &["vendor", "hub"], "hub", "gone"),
+        ("tool", &[], "vendor", "vendor"),
         ("acme/db", &["hub"], "hub", "ask vendor"),
         ("acme/db", &["shop"], "", "shop"),
         ("secret-app", &["hub"], "hub", "ask "),
@@ -86,10 +107,12 @@ fn no_settings_send_a_published_name_to_an_upstream() {
         let all =
             json!({ "inner": group(members.to_vec()), "all": group([&members[..], &["inner"]].concat()) });
         let layout = layout(&all);
-        let stored: Vec<_> = members.into_iter().filter(|_| random.random_bool(0.5)).collect();
+        let stored = ["shop", "bank?", "hub", "vendor"];
+        let stored: Vec<_> = stored.into_iter().filter(|_| random.random_bool(0.5)).collect();
         let answer = chosen(&layout, "all/web", &stored, members.choose(&mut random).unwrap());
-        let is_member = |own: &&str| layout.stored_below("all").iter().any(|it| it == own);
-        if stored.iter().filter(|it| ["shop", "bank"].contains(it)).any(is_member) {
+        let is_member =
+            |own: &&str| layout.stored_below("all").iter().any(|it| it == own.trim_end_matches('?'));
+        if stored.iter().filter(|it| ["shop", "bank?"].contains(it)).any(is_member) {
             assert!(!answer.contains("hub") && !answer.contains("vendor"), "{all} {stored:?}: {answer}");
         }
     }

@@ -71,6 +71,9 @@ async fn read(
     body: RequestBody,
 ) -> Result<Response, Failure> {
     let holders = Holders::read(call.registry(), candidates).await?;
+    if let Some(reason) = holders.refusal() {
+        return Err(Failure::Forbidden(reason));
+    }
     let asked = if let Route::Manifest(_, reference) = &route { Some(reference) } else { None };
     let is_manifest = asked.is_some();
     if let Some(layout) = image_names::layout(&call.parts.extensions)
@@ -141,7 +144,16 @@ async fn write(
             )));
         }
     }
-    Box::pin(answer_stored(call, route.at(target), body)).await
+    let adds_content = matches!(*call.method(), Method::POST | Method::PUT) && !call.is_dry_run();
+    let is_first_request = matches!(route, Route::Uploads(_) | Route::Manifest(..));
+    let response = Box::pin(answer_stored(call, route.at(target.clone()), body)).await?;
+    if adds_content
+        && is_first_request
+        && let Some(layout) = image_names::layout(&call.parts.extensions)
+    {
+        image_groups::record_upload(call.registry(), layout, candidates, &target).await?;
+    }
+    Ok(response)
 }
 
 /// The usual refusal would name the member.

@@ -1,15 +1,16 @@
-//! The guard of a new repository of images, which groups will serve in place of an upstream's.
+//! The guard of a new repository of images, which groups would serve in place of another source.
 
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::warn;
-use gossamer_settings::HidingUploads;
+use gossamer_settings::images::{Candidates, Layout};
 
 use crate::http::image_names;
 use crate::http::v2::Call;
 use crate::http::v2::error::Failure;
 use crate::image_groups::{self, Holders};
 
-/// Otherwise whoever may push to one member could replace everybody's base image.
+/// Refuses a name that has another source in a group. Any other is noted as new, so that groups with a cache serve it
+/// only once their owners have agreed.
 pub(super) async fn require_nothing_hidden(
     call: &Call<'_>,
     repository: &RepositoryName,
@@ -19,28 +20,60 @@ pub(super) async fn require_nothing_hidden(
     if in_groups.is_empty() || image_groups::exists(call.registry(), repository).await? {
         return Ok(());
     }
-    let others: Vec<_> = in_groups.iter().flat_map(|candidates| layout.other_spellings(candidates)).collect();
-    for candidates in in_groups.iter().chain(&others) {
+    let mut all_holders = Vec::new();
+    for candidates in &in_groups {
         let holders = Holders::read(call.registry(), candidates).await?;
-        if let Some(publisher) = holders.publisher().await? {
-            // A push can state an earlier date, which must not make it the first.
-            if !call.is_dry_run() {
-                holders.record(publisher).await;
-            }
-            continue;
+        if holders.is_taken_from(repository) {
+            let Candidates { group, name, .. } = candidates;
+            let reason = format!(
+                "{group}/{name} belongs to another member of that group, so {repository} would not be served there: \
+                 choose another name, or decide with `gossamer repo set {group} --assign MEMBER={name}`"
+            );
+            refuse_unless_allowed(candidates, reason)?;
         }
-        let Some(cache) = holders.hidden_cache() else { continue };
-        if image_groups::is_private_elsewhere(call.registry(), layout, &holders).await? {
-            continue;
+        require_no_cache_hidden(call, layout, (candidates, &holders), repository).await?;
+        for other in layout.other_spellings(candidates) {
+            let holders = Holders::read(call.registry(), &other).await?;
+            require_no_cache_hidden(call, layout, (&other, &holders), repository).await?;
         }
-        let (group, name) = (&candidates.group, &candidates.name);
-        if layout.group(group).and_then(|settings| settings.hiding_uploads) != Some(HidingUploads::Warn) {
-            return Err(Failure::Conflict(format!(
-                "{repository} would hide the upstream's image that a cache has for {group}/{name}: choose another name, or \
-                 confirm with `gossamer repo set {group} --reserve {name}`"
-            )));
-        }
-        warn!(%repository, group, hidden = %cache.repository, "A new repository hides an upstream's image");
+        all_holders.push(holders);
     }
+    if call.is_dry_run() {
+        return Ok(());
+    }
+    for holders in all_holders {
+        // A push can state an earlier date, which must not make it the first.
+        if let Some(publisher) = holders.publisher().await? {
+            holders.record(publisher).await;
+        }
+        holders.note_new(repository).await?;
+    }
+    Ok(())
+}
+
+async fn require_no_cache_hidden(
+    call: &Call<'_>,
+    layout: &Layout,
+    (candidates, holders): (&Candidates, &Holders<'_>),
+    repository: &RepositoryName,
+) -> Result<(), Failure> {
+    let is_hidden_already =
+        holders.is_private() || image_groups::is_private_elsewhere(call.registry(), layout, holders).await?;
+    if is_hidden_already || !holders.is_cached() {
+        return Ok(());
+    }
+    let Candidates { group, name, .. } = candidates;
+    let reason = format!(
+        "{repository} would hide the upstream's image that a cache has served as {group}/{name}: choose another name, \
+         or confirm with `gossamer repo set {group} --reserve {name}`"
+    );
+    refuse_unless_allowed(candidates, reason)
+}
+
+fn refuse_unless_allowed(candidates: &Candidates, reason: String) -> Result<(), Failure> {
+    if !candidates.allows_hiding {
+        return Err(Failure::Conflict(reason));
+    }
+    warn!(reason, "A new repository has a name that a group serves from another source");
     Ok(())
 }
