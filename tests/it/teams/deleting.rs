@@ -89,11 +89,26 @@ async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_i
     olga.run("push static --repo shop a");
     olga.is_refused("repo undo static/shop a", "is not overwritten");
 
+    let served = async || {
+        let answer = olga.request(Method::GET, "/artifacts/static/shop/file/a").send().await.unwrap();
+        answer.text().await.unwrap()
+    };
     olga.run("repo delete static/shop --yes");
     assert_eq!(olga.used(), 0);
     olga.run("repo undo static/shop *");
-    let served = olga.request(Method::GET, "/artifacts/static/shop/file/a").send().await.unwrap();
-    assert_eq!(served.text().await.unwrap(), "newer");
+    assert_eq!(served().await, "newer");
+
+    for content in ["second", "third"] {
+        std::fs::write(mesh.path("a"), content).unwrap();
+        developer.run("push static --repo shop a");
+    }
+    olga.is_refused("repo undo static/shop *", "stay deleted");
+    assert_eq!(served().await, "third", "a pattern leaves overwritten files alone");
+    let first = olga.json("repo undo static/shop")["deleted"][1]["digest"].clone();
+    olga.run(&format!("repo undo static/shop {}", first.as_str().unwrap()));
+    assert_eq!(served().await, "newer");
+    olga.run("repo undo static/shop a");
+    assert_eq!(served().await, "third", "the undo has lost nothing");
 
     for fill in 1..=4 {
         let digest = mesh.push("shop/web", &fill.to_string(), &image(fill)).await;

@@ -14,6 +14,7 @@ struct Return {
     position: usize,
     artifact: Artifact,
     is_kept: bool,
+    is_overwritten: bool,
 }
 
 impl Model {
@@ -131,11 +132,14 @@ impl Model {
         let returns = self.returns(repo, item);
         // An own file and a fetched one come back one after the other, so one may fail alone.
         skip_if(returns.len() > 1)?;
-        let Return { artifact, is_kept, .. } =
+        let Return { artifact, is_kept, is_overwritten, .. } =
             returns.first().ok_or(Verdict::Refuse("it was not deleted"))?;
         let repository = self.at(repo);
         skip_if(!is_kept && exceptions::may_undo_otherwise(repository, item, artifact))?;
         if let Some(present) = repository.find(item, artifact.is_fetched) {
+            if *is_overwritten && present.build != artifact.build {
+                return Ok(self.room(repo, &artifact.blobs(repo.0), present.blobs(repo.0).len())? && *is_kept);
+            }
             refuse_if(present.build != artifact.build, "something newer has the name")?;
             return Err(Verdict::Skip);
         }
@@ -178,7 +182,11 @@ impl Model {
     pub fn undoable(&self, repo: Repo) -> [Vec<Item>; 2] {
         let is_due = |item: &Item| {
             let is_missing = |it: &Return| self.at(repo).find(*item, it.artifact.is_fetched).is_none();
-            self.returns(repo, *item).iter().any(|it| it.is_kept && is_missing(it))
+            let is_replaced = |it: &Return| {
+                it.is_overwritten
+                    && self.at(repo).own(*item).is_some_and(|own| own.build != it.artifact.build)
+            };
+            self.returns(repo, *item).iter().any(|it| it.is_kept && (is_missing(it) || is_replaced(it)))
         };
         let was_deleted =
             |item: &Item| self.at(repo).deleted.iter().any(|deletion| deletion.artifact.has(*item));
@@ -200,8 +208,9 @@ impl Model {
     /// A tag comes back with its image as that is now, or as it was when it was last deleted.
     fn return_of(&self, repo: Repo, position: usize, deletion: &Deletion) -> Option<Return> {
         let Deletion { artifact, is_kept, .. } = deletion;
+        let is_overwritten = deletion.is_overwritten;
         if repo.0 != Kind::Image {
-            return Some(Return { position, artifact: artifact.clone(), is_kept: *is_kept });
+            return Some(Return { position, artifact: artifact.clone(), is_kept: *is_kept, is_overwritten });
         }
         let repository = self.at(repo);
         let last =
@@ -209,6 +218,6 @@ impl Model {
         let live = repository.image(artifact.build).map(|image| (image, true));
         let (image, has_image) = live.or(last.map(|last| (&last.artifact, last.is_kept)))?;
         let artifact = Artifact { names: artifact.names.clone(), ..image.clone() };
-        Some(Return { position, artifact, is_kept: *is_kept && has_image })
+        Some(Return { position, artifact, is_kept: *is_kept && has_image, is_overwritten })
     }
 }

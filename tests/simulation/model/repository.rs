@@ -50,6 +50,8 @@ pub(super) struct Deletion {
     /// With the names that have not come back.
     pub artifact: Artifact,
     pub is_only_tag: bool,
+    /// An upload or a copy has given the file other content.
+    pub is_overwritten: bool,
     pub was_latest: bool,
     pub time: Time,
     /// Whether the registry must still have it.
@@ -152,6 +154,16 @@ impl Repository {
         let is_replaced = |other: &mut Artifact| other.has(item) && other.is_fetched == artifact.is_fetched;
         let replaced: Vec<_> = self.live.extract_if(.., is_replaced).collect();
         self.remains.extend(replaced.iter().flat_map(|other| other.blobs(kind)));
+        for other in replaced.into_iter().filter(|other| other.build != artifact.build && !other.is_fetched) {
+            self.deleted.push(Deletion {
+                artifact: other,
+                is_only_tag: false,
+                is_overwritten: true,
+                was_latest: false,
+                time: now,
+                is_kept: true,
+            });
+        }
         if !artifact.is_fetched {
             self.taken.remove(&item);
             self.packages.insert(item.0);
@@ -190,6 +202,7 @@ impl Repository {
             self.deleted.push(Deletion {
                 artifact,
                 is_only_tag: false,
+                is_overwritten: false,
                 was_latest,
                 time: now,
                 is_kept: true,
@@ -216,6 +229,7 @@ impl Repository {
         self.deleted.push(Deletion {
             artifact,
             is_only_tag: true,
+            is_overwritten: false,
             was_latest: false,
             time: now,
             is_kept: true,

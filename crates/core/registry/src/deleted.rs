@@ -93,6 +93,7 @@ impl Registry {
         for (by, before) in [
             (DeletedBy::Upkeep, horizon.upkeep),
             (DeletedBy::User, horizon.deleted),
+            (DeletedBy::Overwrite, horizon.deleted),
             (DeletedBy::Rule, horizon.deleted.min(now - UNDO_MAX)),
         ] {
             while self.inner.catalog.apply(Change::Deleted(DeletedChange::Expire { by, before })).await?.count
@@ -169,7 +170,7 @@ impl Registry {
     /// Brings back all that is `required` or nothing, with its platforms and attachments, and what is `optional` and free.
     ///
     /// # Errors
-    /// [`Error::TagKept`] for a name that is in use, [`Error::ManifestUnknown`] if content is gone, and
+    /// [`Error::TagKept`] for a name that is in use and was not overwritten, [`Error::ManifestUnknown`] if content is gone, and
     /// [`Error::QuotaExceeded`].
     pub async fn undo(
         &self,

@@ -86,10 +86,10 @@ export function deletions(repository, { deleted: all, is_partial: isPartial }) {
 
 /** @param {string} repository @param {Deletion[]} all */
 function listed(repository, all) {
-  const free = all.filter((one) => !one.is_taken);
+  const free = all.filter((one) => !one.is_taken && !one.is_overwritten);
   /** @param {Deletion} one */
   const row = (one) => [
-    [h("span", { class: "lines" }, path(one.name)), one.is_fetched && faint(" from the upstream")],
+    [h("span", { class: "lines" }, path(one.name)), one.is_fetched && faint(" from the upstream"), one.is_overwritten && faint(" overwritten")],
     size(one.bytes),
     when(one.time),
     h("span", { class: "name" }, one.is_by_rule ? "the clean-up" : one.principal),
@@ -112,14 +112,15 @@ function listed(repository, all) {
 }
 
 /**
- * An undo overwrites nothing, but an image can come back without its tag.
+ * An image whose tag is in use comes back without it, and an overwritten file in the place of the newer one.
  * @param {string} repository
  * @param {Deletion} deletion
  */
 function restoreOne(repository, deletion) {
-  const name = deletion.is_taken ? deletion.digest : deletion.name;
+  const name = deletion.is_taken || deletion.is_overwritten ? deletion.digest : deletion.name;
   if (!name) return faint("Something newer has this name");
-  const label = deletion.is_taken ? "Restore without the tag" : "Restore";
+  const ofTaken = deletion.is_overwritten ? "Restore in place of the newer" : "Restore without the tag";
+  const label = deletion.is_taken ? ofTaken : "Restore";
   return dialogButton(label, async () => asking(repository, [{ ...deletion, name }]));
 }
 

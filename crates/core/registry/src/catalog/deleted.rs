@@ -89,10 +89,11 @@ pub(crate) enum Selection {
     Named { required: Vec<(Digest, Option<Tag>)>, optional: Vec<(Digest, Option<Tag>)> },
 }
 
-/// A deletion that can be given up. The order is that in which they are: upkeep first, and then by age.
+/// A deletion that can be given up. The order is that in which they are: upkeep, overwritten files, and then by age.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Oldest {
     pub(crate) is_undoable: bool,
+    pub(crate) is_deleted: bool,
     pub(crate) at: i64,
     pub(crate) pushed: i64,
     pub(crate) repository: RepositoryName,

@@ -53,7 +53,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Gives up what uploads have replaced in the repository and, if `is_whole`, all its deletions. Returns whether
+    /// Gives up what upkeep has replaced in the repository and, if `is_whole`, all its deletions. Returns whether
     /// there was anything.
     pub async fn forget_rest(&self, repository: &RepositoryName, is_whole: bool) -> Result<bool, Error> {
         let now = OffsetDateTime::now_utc();

@@ -164,7 +164,7 @@ async fn a_report_keeps_no_file_and_only_a_replaced_one_can_still_be_read() {
     );
     assert_eq!(
         Vec::from_iter(fixture.deleted(PART).await.into_iter().map(|it| it.file.unwrap())),
-        ["deleted"]
+        ["deleted", "replaced"]
     );
     fixture.collect_within(Some(0)).await;
     for content in ["deleted", "replaced", "about deleted", "about replaced"] {

@@ -58,7 +58,7 @@ fn write_of(put: &PutFile) -> Write {
     Write {
         tag: tag(put.name.as_str()),
         expected: None,
-        put: Some(Put { manifest, from: None, may_replace: true }),
+        put: Some(Put { manifest, from: None, may_replace: true, is_upkeep: false }),
     }
 }
 

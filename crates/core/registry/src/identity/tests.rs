@@ -65,7 +65,7 @@ impl Fixture {
 
     async fn copy_manifest(&self, from: &str, to: &str, digest: Digest) {
         let manifest: Arc<_> = self.registry.manifest(&name(from), &digest.into()).await.unwrap();
-        let put = Some(Put { manifest, from: Some(name(from)), may_replace: true });
+        let put = Some(Put { manifest, from: Some(name(from)), may_replace: true, is_upkeep: false });
         self.commit(to, vec![Write { tag: tag("copy"), expected: None, put }]).await.unwrap();
     }
 

@@ -40,6 +40,8 @@ pub struct Put {
     pub from: Option<RepositoryName>,
     /// Whether the author may move the tag from another manifest.
     pub may_replace: bool,
+    /// Whether a plugin writes this by itself, such as an index. What it replaces cannot be brought back.
+    pub is_upkeep: bool,
 }
 
 /// The revision that a package, or else the repository, must still have.

@@ -9,7 +9,9 @@ use time::OffsetDateTime;
 pub enum DeletedBy {
     User,
     Rule,
-    /// An upload has replaced it, or a plugin or a cache has dropped it for nobody. That cannot be undone.
+    /// A user has given the file other content. An undo puts it in the place of that.
+    Overwrite,
+    /// A plugin has replaced it, or a plugin or a cache has dropped it for nobody. That cannot be undone.
     Upkeep,
 }
 
@@ -64,13 +66,14 @@ impl Deleted {
 }
 
 impl DeletedBy {
-    pub(crate) const ALL: [Self; 3] = [Self::User, Self::Rule, Self::Upkeep];
+    pub(crate) const ALL: [Self; 4] = [Self::User, Self::Rule, Self::Overwrite, Self::Upkeep];
 
     /// As the catalog stores it.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::User => "user",
             Self::Rule => "rule",
+            Self::Overwrite => "overwrite",
             Self::Upkeep => "upkeep",
         }
     }

@@ -59,11 +59,13 @@ answers! {
     struct Deletion {
         /// `PACKAGE@VERSION`, a file's path, a tag, or the digest of an image without one.
         name: String,
-        /// The digest, if this is an image.
+        /// The digest of an image or an overwritten file, by which an undo can name it.
         digest: Option<String>,
         time: String,
         principal: String,
         is_by_rule: bool,
+        /// Whether `principal` has given the file other content. An undo puts it in the place of that.
+        is_overwritten: bool,
         is_fetched: bool,
         bytes: u64,
         /// Whether something newer has the name.

@@ -28,7 +28,7 @@ pub(crate) struct Named {
 pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
     rows.sort_by_key(|row| std::cmp::Reverse(row.at));
     let is_image = place.stored.plugin().is_none();
-    let mut all = BTreeMap::<String, Named>::new();
+    let mut all = BTreeMap::<_, Named>::new();
     let mut others = BTreeMap::<_, Vec<Deleted>>::new();
     for row in rows {
         let release = row
@@ -47,7 +47,7 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
             others.entry((row.digest.to_string(), row.at)).or_default().push(row.clone());
         } else if row.file.as_ref().is_some_and(|file| !place.shows_name(place.file_name(file))) {
             // An empty one has only kept a name taken.
-            let has_content = row.bytes > 0 || row.is_lost;
+            let has_content = (row.bytes > 0 || row.is_lost) && row.by != DeletedBy::Overwrite;
             others.entry((name, row.at)).or_default().extend(has_content.then_some(row));
             continue;
         }
@@ -60,7 +60,9 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
             companions: Vec::new(),
             earlier_companions: Vec::new(),
         };
-        all.entry(name.clone()).or_insert_with(new).rows.push(row);
+        // Each overwriting is listed by itself, since the user may want any of the earlier contents.
+        let overwritten_at = (row.by == DeletedBy::Overwrite).then_some(row.at);
+        all.entry((name.clone(), overwritten_at)).or_insert_with(new).rows.push(row);
     }
     for named in all.values_mut() {
         let mut seen = BTreeSet::new();
@@ -74,7 +76,27 @@ pub(crate) fn named(place: &Place, mut rows: Vec<Deleted>) -> Vec<Named> {
     all.into_values().collect()
 }
 
+/// Leaves what an undo of these names brings back, of those that they match, the latest first. A pattern never puts an
+/// overwritten file in the place of a newer one, and a name stands for what it has lost last.
+pub(crate) fn to_undo(mut matching: Vec<Named>, names: &[String]) -> Vec<Named> {
+    let is_given = |name: &str| names.iter().any(|given| given == name);
+    let mut seen = BTreeSet::new();
+    matching.retain(|named| {
+        let files = named.rows.iter().filter_map(|row| row.file.as_deref());
+        let has_digest = named.rows.iter().any(|row| is_given(&row.digest.to_string()));
+        let is_meant =
+            !named.is_overwritten() || has_digest || files.chain([named.name.as_str()]).any(is_given);
+        let is_image = named.stored.plugin().is_none();
+        is_meant && (is_image || seen.insert((named.stored.clone(), named.name.clone())))
+    });
+    matching
+}
+
 impl Named {
+    fn is_overwritten(&self) -> bool {
+        self.rows.iter().any(|row| row.by == DeletedBy::Overwrite)
+    }
+
     /// None unless the pattern means it. A digest means one image, also one that lost the name earlier.
     pub(crate) fn narrowed(&self, pattern: &str) -> Option<Self> {
         let has_digest = |row: &&Deleted| self.stored.plugin().is_none() && row.digest.to_string() == pattern;
@@ -110,7 +132,12 @@ impl Named {
             (is_package || Syntax::Package.matches(packages, package))
                 && versions.is_none_or(|it| Syntax::Package.matches(it, version))
         });
-        is_name(&self.name) || is_release || self.rows.iter().any(|row| row.file.as_deref() == Some(pattern))
+        let has_digest =
+            self.is_overwritten() && self.rows.iter().any(|row| row.digest.to_string() == pattern);
+        is_name(&self.name)
+            || is_release
+            || has_digest
+            || self.rows.iter().any(|row| row.file.as_deref() == Some(pattern))
     }
 
     /// The latest deletion of each tag.
@@ -139,10 +166,12 @@ impl Named {
         let first = self.rows.first()?;
         let deletion = Fields::<api::Deletion> {
             name: self.name.clone(),
-            digest: self.stored.plugin().is_none().then(|| first.digest.to_string()),
+            digest: (self.stored.plugin().is_none() || self.is_overwritten())
+                .then(|| first.digest.to_string()),
             time: timestamp(first.at)?,
             principal: first.principal.clone(),
             is_by_rule: first.by == DeletedBy::Rule,
+            is_overwritten: self.is_overwritten(),
             is_fetched: self.is_fetched,
             bytes: self.latest().iter().map(|row| row.bytes).sum(),
             is_taken: self.latest().iter().any(|row| row.is_taken),

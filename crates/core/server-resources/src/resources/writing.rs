@@ -60,7 +60,7 @@ impl Resources {
             planned.iter().for_each(|(_, described)| add_to_report(&mut whole, described.clone()));
             checked =
                 Some(self.check_undoing(applying, wanted, &whole.changes, &client.principal().name()).await?);
-            request.planned = applying.stamp.as_ref().map(|_| tried.changes.as_slice());
+            request.planned = Some(&tried.changes);
         }
         // The catalog comes first, because a format needs the leave to reach its upstream.
         let mut report = self.change(request, &edit).await?;

@@ -67,6 +67,7 @@ async fn list(api: &Api, given: &str, repository: &str, output: Output) -> anyho
 fn row(deletion: &Deletion) -> [String; 5] {
     let Deletion { name, digest, time, principal, is_by_rule, is_fetched, bytes, is_taken, .. } = deletion;
     let note = match digest {
+        Some(digest) if deletion.is_overwritten => format!("overwritten; this content is {digest}"),
         Some(digest) if *is_taken => format!("the tag is in use; the image is {digest}"),
         None if *is_taken => "the name is in use".to_owned(),
         Some(_) | None if *is_fetched => "fetched".to_owned(),

@@ -28,6 +28,7 @@ mod log;
 mod manifests;
 mod owners;
 mod record;
+mod replaced;
 mod repositories;
 mod undo;
 mod uploads;

@@ -52,7 +52,7 @@ impl DeletedCatalog for SqlCatalog {
         let sql = "SELECT h.repository, CAST(sum(b.size) AS BIGINT) AS bytes
             FROM (SELECT DISTINCT d.repository, f.target FROM deleted_manifests d
                 JOIN deleted_references f ON f.repository = d.repository AND f.manifest = d.digest
-                WHERE f.is_blob = 1 AND (d.deleted_by <> 'upkeep' OR d.at < ?1)) h
+                WHERE f.is_blob = 1 AND (d.deleted_by IN ('user', 'rule') OR d.at < ?1)) h
             JOIN blobs b ON b.digest = h.target
             WHERE NOT EXISTS (SELECT 1 FROM repositories r JOIN blob_links l ON l.repository = r.id
                 WHERE r.name = h.repository AND l.digest = h.target)
@@ -68,16 +68,17 @@ impl DeletedCatalog for SqlCatalog {
         let within = if name.is_some() { "d.repository = ?1" } else { "d.repository > ?1" };
         let sql = format!(
             "SELECT d.repository, d.digest, d.at, d.pushed, d.deleted_by FROM deleted_manifests d
-             WHERE {within} AND (d.deleted_by <> 'upkeep' OR d.at < ?2)
+             WHERE {within} AND (d.deleted_by IN ('user', 'rule') OR d.at < ?2)
                 AND NOT EXISTS (SELECT 1 FROM deleted_manifests s
                     WHERE s.repository = d.repository AND s.digest = d.subject AND s.at = d.at)
                 AND NOT EXISTS (SELECT 1 FROM deleted_references p
                     WHERE p.target = d.digest AND p.repository = d.repository AND p.is_blob = 0)
-            ORDER BY d.deleted_by <> 'upkeep', d.at, d.pushed LIMIT 256"
+            ORDER BY d.deleted_by <> 'upkeep', d.deleted_by <> 'overwrite', d.at, d.pushed LIMIT 256"
         );
         self.select(&sql, params![name.map_or("", RepositoryName::as_str), microseconds(replaced)], |row| {
             Ok(Oldest {
                 is_undoable: deleted_by(row)? != DeletedBy::Upkeep,
+                is_deleted: matches!(deleted_by(row)?, DeletedBy::User | DeletedBy::Rule),
                 at: row.get("at")?,
                 pushed: row.get("pushed")?,
                 repository: repository(row)?,
@@ -90,7 +91,7 @@ impl DeletedCatalog for SqlCatalog {
         let sql = format!(
             "SELECT count(*) AS count FROM blobs WHERE digest IN (
                 SELECT r.target FROM deleted_manifests m CROSS JOIN deleted_references r
-                WHERE m.deleted_by = ?1 AND r.repository = m.repository AND r.manifest = m.digest) AND {}",
+                WHERE m.deleted_by IN (?1, 'overwrite') AND r.repository = m.repository AND r.manifest = m.digest) AND {}",
             read::UNHELD
         );
         let [touched, upkeep, deleted] = horizon.microseconds();

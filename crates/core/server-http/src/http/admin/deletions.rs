@@ -15,7 +15,7 @@ use http::request::Parts;
 
 use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, query};
-use crate::content::deleted::{Named, named};
+use crate::content::deleted::{Named, named, to_undo};
 use crate::content::{Place, failed, shown_name, turn};
 use crate::http::problem::Problem;
 use crate::http::v2::{Failure, repositories};
@@ -61,7 +61,9 @@ pub(super) async fn undo(
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
     let found = find(&admin, &by, &repository, Purpose::Undo).await?;
     let (selected, unknown) = select(&by, found.all, &names).await?;
-    if let Some(name) = unknown.first() {
+    let selected = to_undo(selected, &names);
+    let missing = if selected.is_empty() { names.first() } else { unknown.first() };
+    if let Some(name) = missing {
         return Err(not_found(&repository, name));
     }
     let mut answer = api::UndoneDeletions::default();

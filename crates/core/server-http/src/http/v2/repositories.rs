@@ -70,12 +70,12 @@ pub(in crate::http) async fn forget(
     call.require_deletes("GET")?;
     deletes::names(&call, repository, &tags_of(&references)).await?;
     let [named, others] = references.map(|all| all.into_iter().map(|(digest, _)| digest).collect::<Vec<_>>());
-    let keepers = call.registry().forget(repository, &named).await?;
-    call.registry().forget(repository, &others).await?;
-    // The secret may be in a file that an upload has overwritten.
+    // What was replaced stays readable for a while, and an index may repeat the secret.
     if repository.plugin().is_some() {
         call.registry().forget_rest(repository, false).await?;
     }
+    let keepers = call.registry().forget(repository, &named).await?;
+    call.registry().forget(repository, &others).await?;
     Ok(keepers)
 }
 

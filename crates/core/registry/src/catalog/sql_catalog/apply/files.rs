@@ -9,11 +9,12 @@ use gossamer_oci::{Digest, Tag};
 use super::deletion::Deletion;
 use super::edit::Edit;
 use super::known::{Known, Questions};
+use super::replaced::Replacement;
 use super::{Effects, blobs, make_repository, owners, repository_id};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, NewFiles, Stamp, StoredBlob};
+use crate::catalog::{Applied, NewFiles, StoredBlob};
 use crate::model::{FileError, Move, Precondition, Write};
 use crate::retention::cascade::Occasion;
 use crate::{Error, StoredManifest};
@@ -60,7 +61,14 @@ pub(super) fn commit(
         };
         edit.link(empty, stored);
     }
+    let mut replacement = Replacement::new(connection, (&new.repository, id), &new.stamp);
     for (number, (write, planned)) in (1..).zip(writes()) {
+        if let (Some(put), Some(before)) = (&write.put, planned.before)
+            && planned.is_change()
+            && !put.is_upkeep
+        {
+            replacement.record(&write.tag, before, &put.manifest)?;
+        }
         carry_out(&mut edit, new, write, planned)?;
         if let Some(began) = began.filter(|_| number % WRITES_PER_BATCH == 0) {
             edit.flush(connection)?;
@@ -72,7 +80,7 @@ pub(super) fn commit(
     stand_ins.into_iter().for_each(|(deleted, stand_in)| edit.record_stand_in(deleted, stand_in));
     edit.identify(&new.identities);
     let sequence = edit.finish(connection)?.sequence;
-    let sequence = remove_untagged(connection, effects, (new, id), &moves)?.or(sequence);
+    let sequence = remove_untagged(connection, effects, (new, id), &moves, &replacement)?.or(sequence);
     Ok(Applied { sequence, moves, ..Applied::default() })
 }
 
@@ -98,17 +106,17 @@ fn remove_untagged(
     effects: &mut Effects,
     (new, id): (&NewFiles, i64),
     moves: &[Move],
+    replacement: &Replacement<'_>,
 ) -> sql::Result<Option<Sequence>> {
     let before = |is_deleted: bool| -> Vec<Digest> {
         let changes = moves.iter().filter(|moved| new.collects_replaced && moved.is_change());
         changes.filter(|moved| moved.after.is_none() == is_deleted).filter_map(|moved| moved.before).collect()
     };
     let replaced = if new.keeps_replaced { Vec::new() } else { before(false) };
-    let upkeep = Stamp::of_collector(new.stamp.at);
-    let of = |stamp| Deletion::new(connection, (&new.repository, id), stamp);
-    let first = of(&upkeep).remove(effects, &replaced, Occasion::Replaced)?;
-    let last = of(&new.stamp).remove(effects, &before(true), Occasion::Untagged)?;
-    Ok(last.sequence.or(first.sequence))
+    let first = replacement.remove(effects, &replaced)?;
+    let deletion = Deletion::new(connection, (&new.repository, id), &new.stamp);
+    let last = deletion.remove(effects, &before(true), Occasion::Untagged)?;
+    Ok(last.sequence.or(first))
 }
 
 /// Also creates the repository if there is a put. A refusal rolls that back.

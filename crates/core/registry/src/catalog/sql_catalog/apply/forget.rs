@@ -9,7 +9,7 @@ use super::{Effects, blobs, undo};
 use crate::catalog::column::{microseconds, parsed};
 use crate::catalog::fault::Fault;
 use crate::catalog::file_rows::text;
-use crate::catalog::sql::{self, Connection, Optional, Row, params};
+use crate::catalog::sql::{self, Batch, Connection, Optional, Row, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, DeletedChange};
 use crate::model::deleted::DeletedBy;
@@ -166,7 +166,6 @@ fn expire(connection: &Connection, by: DeletedBy, before: OffsetDateTime) -> sql
     Ok(Applied { count: count as u64, ..Applied::default() })
 }
 
-/// Each blob gets the record that it would have if upkeep had removed a manifest with its own digest.
 fn set_aside(
     connection: &Connection,
     effects: &mut Effects,
@@ -176,16 +175,9 @@ fn set_aside(
 ) -> Result<Applied, Fault> {
     let inventory = read::inventory_of_blobs(connection, repository, digests)?;
     for (digest, ..) in inventory.into_iter().flat_map(|inventory| inventory.blobs) {
-        let sql = "INSERT INTO deleted_manifests
-                (repository, digest, at, deleted_by, principal, is_implied, media_type, pushed)
-            VALUES (?1, ?2, ?3, 'upkeep', '', 0, '', ?3)
-            ON CONFLICT (repository, digest) DO UPDATE SET at = excluded.at";
-        let text = digest.to_string();
-        connection.prepare_cached(sql)?.execute(params![repository.as_str(), text, microseconds(at)])?;
-        let sql =
-            "INSERT INTO deleted_references (repository, manifest, target, is_blob) VALUES (?1, ?2, ?2, 1)
-            ON CONFLICT DO NOTHING";
-        connection.prepare_cached(sql)?.execute([repository.as_str(), &text])?;
+        let mut writes = Batch::default();
+        super::record::set_aside(&mut writes, repository.as_str(), &digest, at);
+        writes.run(connection)?;
         blobs::unlink(connection, effects, (repository, &digest), at)?;
     }
     Ok(Applied::default())

@@ -2,15 +2,14 @@
 
 use gossamer_oci::{Digest, Reference, Tag};
 
-use super::deletion::Deletion;
 use super::edit::Edit;
 use super::known::{Known, Questions};
+use super::replaced::Replacement;
 use super::{Effects, make_repository, owners};
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::{Applied, NewManifest, Stamp};
-use crate::retention::cascade::Occasion;
+use crate::catalog::{Applied, NewManifest};
 use crate::{Condition, Error, Replaced};
 
 pub(super) fn put(
@@ -35,6 +34,11 @@ pub(super) fn put(
     let replaced = replaced(new, &known);
     let mut edit = Edit::new(repository, stamp, effects, known);
     edit.check(manifest, kept, *sparse)?;
+    let mut replacement = Replacement::new(connection, (repository, id), stamp);
+    for (tag, before) in &replaced {
+        replacement.record(tag, *before, manifest)?;
+    }
+    let replaced: Vec<_> = replaced.into_iter().map(|(_, before)| before).collect();
     edit.put(manifest, tags)?;
     if let Some(dated) = dated {
         edit.date(manifest.digest, *dated);
@@ -43,23 +47,20 @@ pub(super) fn put(
     replaced.iter().for_each(|digest| edit.mark_replaced(*digest));
     let mut applied = edit.finish(connection)?;
     if !replaced.is_empty() && !new.keeps_replaced {
-        let upkeep = Stamp::of_collector(stamp.at);
-        let deletion = Deletion::new(connection, (repository, id), &upkeep);
-        applied.sequence =
-            deletion.remove(effects, &replaced, Occasion::Replaced)?.sequence.or(applied.sequence);
+        applied.sequence = replacement.remove(effects, &replaced)?.or(applied.sequence);
     }
     Ok(applied)
 }
 
 /// The manifests that lose a tag to the push, and go unless something else needs them.
-fn replaced(new: &NewManifest, known: &Known<'_>) -> Vec<Digest> {
+fn replaced<'a>(new: &'a NewManifest, known: &Known<'_>) -> Vec<(&'a Tag, Digest)> {
     let goes = |tag: &&Tag| match new.replaced {
         Replaced::Stays => false,
         Replaced::GoesIfFile => known.is_file(tag),
         Replaced::Goes => true,
     };
-    let before = new.tags.iter().filter(goes).filter_map(|tag| known.tags.get(tag));
-    before.copied().filter(|digest| *digest != new.manifest.digest).collect()
+    let before = new.tags.iter().filter(goes).filter_map(|tag| Some((tag, *known.tags.get(tag)?)));
+    before.filter(|(_, digest)| *digest != new.manifest.digest).collect()
 }
 
 /// Checks what the reference points at before the push against its condition.

@@ -2,6 +2,7 @@
 
 use gossamer_oci::attachments::named_after;
 use gossamer_oci::{Digest, Tag};
+use time::OffsetDateTime;
 
 use crate::catalog::column::microseconds;
 use crate::catalog::deleted::Deleter;
@@ -34,6 +35,22 @@ const REFERENCES: &str = "INSERT INTO deleted_references (repository, manifest, 
     SELECT CAST(?3 AS TEXT), r.manifest, r.target,
         (SELECT count(*) FROM blob_links l WHERE l.repository = ?1 AND l.digest = r.target)
     FROM manifest_references r WHERE r.repository = ?1 AND r.manifest = ?2";
+
+/// Gives the blob ?2 the record that it would have if upkeep had removed a manifest with its own digest.
+const BLOB_AS_MANIFEST: &str = "INSERT INTO deleted_manifests
+        (repository, digest, at, deleted_by, principal, is_implied, media_type, pushed)
+    VALUES (?1, ?2, ?3, 'upkeep', '', 0, '', ?3)
+    ON CONFLICT (repository, digest) DO UPDATE SET at = excluded.at";
+
+const READABLE_BLOB: &str = "INSERT INTO deleted_references (repository, manifest, target, is_blob)
+    VALUES (?1, ?2, ?3, 1) ON CONFLICT DO NOTHING";
+
+/// Keeps a blob readable by its digest until a collection, although the repository has lost it.
+pub(super) fn set_aside(writes: &mut Batch<'_>, repository: &str, blob: &Digest, at: OffsetDateTime) {
+    let blob = blob.to_string();
+    writes.execute(BLOB_AS_MANIFEST, params![repository, blob, microseconds(at)]);
+    writes.execute(READABLE_BLOB, [repository, &blob, &blob]);
+}
 
 /// Writes the records of one deletion in one repository.
 pub(super) struct Recorder<'a> {
@@ -78,18 +95,19 @@ impl Recorder<'_> {
         }
     }
 
-    /// The repository loses the blob with this manifest. Only after upkeep can clients still read it.
+    /// The repository loses the blob with this manifest. If that was replaced, clients may be about to read the blob.
     pub(super) fn blob(&self, writes: &mut Batch<'_>, blob: &Digest, manifest: &Digest) {
-        let blob = blob.to_string();
-        if self.is_undoable() {
-            let sql = "DELETE FROM deleted_references WHERE target = ?2 AND repository = ?1 AND (
-                SELECT d.deleted_by FROM deleted_manifests d
-                WHERE d.repository = ?1 AND d.digest = deleted_references.manifest) = 'upkeep'";
-            writes.execute(sql, [self.name, &blob]);
-        } else {
-            let sql = "INSERT INTO deleted_references (repository, manifest, target, is_blob) VALUES (?1, ?2, ?3, 1)
-                ON CONFLICT DO NOTHING";
-            writes.execute(sql, [self.name, &manifest.to_string(), &blob]);
+        match self.deleter.by {
+            DeletedBy::User | DeletedBy::Rule => {
+                let sql = "DELETE FROM deleted_references WHERE target = ?2 AND repository = ?1 AND (
+                    SELECT d.deleted_by FROM deleted_manifests d
+                    WHERE d.repository = ?1 AND d.digest = deleted_references.manifest) = 'upkeep'";
+                writes.execute(sql, [self.name, &blob.to_string()]);
+            }
+            DeletedBy::Overwrite => set_aside(writes, self.name, blob, self.deleter.at),
+            DeletedBy::Upkeep => {
+                writes.execute(READABLE_BLOB, [self.name, &manifest.to_string(), &blob.to_string()]);
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! Brings back deleted tags and manifests. It overwrites nothing.
+//! Brings back deleted tags and manifests. Only a file that was overwritten takes the place of a newer one.
 
 mod selection;
 
@@ -15,8 +15,9 @@ use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, Optional, params};
 use crate::catalog::sql_catalog::read;
 use crate::catalog::{Applied, NewManifest, Selection, Stamp, Undo, activity};
+use crate::model::deleted::DeletedBy;
 use crate::retention::cascade::Occasion;
-use crate::{Error, Item, Removal, StoredManifest};
+use crate::{Error, Item, Removal, Replaced, StoredManifest};
 
 /// The repository that is being restored.
 struct Target<'a> {
@@ -36,7 +37,7 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
     for (digest, wanted) in selection::read(connection, repository, selection)? {
         open.extend(target.without_taken_tags(digest, wanted)?.map(|wanted| (digest, wanted)));
     }
-    if open.iter().flat_map(|(_, wanted)| wanted.tags.values()).any(|tag| tag.is_by_rule) {
+    if open.iter().flat_map(|(_, wanted)| wanted.tags.values()).any(|tag| tag.by == DeletedBy::Rule) {
         target.pause_clean_up()?;
     }
     open.sort_by_key(|(_, wanted)| wanted.record.as_ref().map(|record| record.pushed));
@@ -82,11 +83,18 @@ impl<'a> Target<'a> {
         Ok(found.map(|(digest, _)| digest))
     }
 
+    /// The newer file then counts as overwritten, so that this can be undone too.
+    fn overwrites(&self, digest: Digest, wanted: &Wanted, tag: &Tag) -> bool {
+        let was_overwritten = wanted.tags.get(tag).is_some_and(|record| record.by == DeletedBy::Overwrite);
+        was_overwritten && self.required().contains(&(digest, Some(tag.clone())))
+    }
+
     /// None for a file or a signature that is left without a name.
     fn without_taken_tags(&mut self, digest: Digest, mut wanted: Wanted) -> Result<Option<Wanted>, Fault> {
         let had_tags = !wanted.tags.is_empty();
         for tag in wanted.tags.keys().cloned().collect::<Vec<_>>() {
-            if self.tagged(&tag)?.is_some_and(|present| present != digest) {
+            let is_taken = self.tagged(&tag)?.is_some_and(|present| present != digest);
+            if is_taken && !self.overwrites(digest, &wanted, &tag) {
                 if self.required().contains(&(digest, Some(tag.clone()))) {
                     return Err(Error::TagKept(tag).into());
                 }
@@ -132,14 +140,14 @@ impl<'a> Target<'a> {
         let new = NewManifest {
             repository: repository.clone(),
             manifest: Arc::new(StoredManifest { digest, content: content.into(), manifest }),
-            kept: tags.clone(),
+            kept: tags.iter().filter(|tag| !self.overwrites(digest, wanted, tag)).cloned().collect(),
             tags,
             condition: None,
             // A transaction cannot read content, so this is left to the deferred work.
             identities: Default::default(),
             sparse: *sparse,
             dated: None,
-            replaced: crate::Replaced::Stays,
+            replaced: Replaced::Goes,
             keeps_replaced: false,
             stamp: stamp.clone(),
         };

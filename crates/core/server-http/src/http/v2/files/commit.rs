@@ -154,7 +154,8 @@ async fn put(
         Change::Delete(_) => return Ok(None),
         _ => return Err(invalid("this core does not know the kind of change")),
     };
-    allowed(call, repository, tag, manifest, from).await.map(Some)
+    let put = allowed(call, repository, tag, manifest, from).await?;
+    Ok(Some(Put { is_upkeep: change.is_as_plugin(), ..put }))
 }
 
 /// Checks the manifest as a push to the tag.
@@ -177,7 +178,7 @@ async fn allowed(
     };
     pushes::require_content(call, &mut push, from.as_ref()).await?;
     require_file(&push)?;
-    Ok(Put { manifest, from, may_replace: push.kept.is_empty() })
+    Ok(Put { manifest, from, may_replace: push.kept.is_empty(), is_upkeep: false })
 }
 
 pub(super) fn require_file(push: &PutManifest) -> Result<(), Failure> {

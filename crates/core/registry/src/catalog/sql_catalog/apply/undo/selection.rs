@@ -31,7 +31,7 @@ pub(super) struct Record {
 pub(super) struct TagRecord {
     pub(super) moved: i64,
     pub(super) stand_in: Option<Tag>,
-    pub(super) is_by_rule: bool,
+    pub(super) by: DeletedBy,
 }
 
 struct Reader<'a> {
@@ -151,7 +151,7 @@ impl Reader<'_> {
             let record = TagRecord {
                 moved: row.get("moved")?,
                 stand_in: maybe_parsed(row, "stand_in")?,
-                is_by_rule: deleted_by(row)? == DeletedBy::Rule,
+                by: deleted_by(row)?,
             };
             let wanted =
                 self.wanted.entry(parsed(row, "digest")?).or_insert(Wanted::of(parsed(row, "media_type")?));
