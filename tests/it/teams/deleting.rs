@@ -118,6 +118,28 @@ async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_repository_comes_back_with_its_settings_but_without_its_readers() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    let upstream = "--upstream http://127.0.0.1:9/ --upstream-allow 127.0.0.1/32 --offline";
+    admin.run(&format!("repo set npm/shop {upstream} --reserve @shop/* --minimum-age 3d"));
+    admin.run("repo keep npm/shop 3 --yes");
+    mesh.push("shop/web", "1", &image(1)).await;
+    admin.run("repo keep shop/web 5 --yes");
+    let before = super::without_stamp(&admin.run("export"));
+
+    for name in ["npm/shop", "shop/web"] {
+        admin.run(&format!("repo set {name} --readers anonymous"));
+        admin.run(&format!("repo delete {name} --yes"));
+    }
+    assert!(!admin.run("export").contains("shop"));
+    for name in ["npm/shop", "shop/web"] {
+        assert!(admin.run(&format!("repo undo {name} *")).contains("Restored the settings"));
+    }
+    assert_eq!(super::without_stamp(&admin.run("export")), before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_is_dropped_for_good_leaves_the_store_and_its_copies_are_named() {
     let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
     let olga = owner(&mesh, "1MiB");

@@ -77,16 +77,17 @@ export function deletions(repository, { deleted: all, is_partial: isPartial }) {
   const filter = () => {
     const words = (controls.querySelector("input")?.value ?? "").trim().toLowerCase();
     const matching = all.filter(({ name }) => name.toLowerCase().includes(words));
-    box.replaceChildren(...nodes(listed(repository, matching)));
+    box.replaceChildren(...nodes(listed(repository, matching, !words)));
   };
   /** @type {HTMLFormElement} */
   const controls = form({}, filter, field("Filter by name", { type: "search", input: filter }, true));
   return [isPartial && card("warn", "These are only the latest deletions."), controls, box];
 }
 
-/** @param {string} repository @param {Deletion[]} all */
-function listed(repository, all) {
+/** @param {string} repository @param {Deletion[]} all @param {boolean} [isWhole] Whether no filter has left any out. */
+function listed(repository, all, isWhole = true) {
   const free = all.filter((one) => !one.is_taken && !one.is_overwritten);
+  const isAll = isWhole && all.every((one) => !one.is_taken || one.is_overwritten);
   /** @param {Deletion} one */
   const row = (one) => [
     [h("span", { class: "lines" }, path(one.name)), one.is_fetched && faint(" from the upstream"), one.is_overwritten && faint(" overwritten")],
@@ -100,7 +101,7 @@ function listed(repository, all) {
       h(
         "p",
         {},
-        dialogButton(`Restore all ${free.length.toLocaleString()}`, async () => asking(repository, free)),
+        dialogButton(`Restore all ${free.length.toLocaleString()}`, async () => asking(repository, free, isAll)),
       ),
     table(
       ["Name", "Size", "Deleted", "By", "Undo"],
@@ -124,19 +125,25 @@ function restoreOne(repository, deletion) {
   return dialogButton(label, async () => asking(repository, [{ ...deletion, name }]));
 }
 
-/** @param {string} repository @param {Deletion[]} chosen @returns {Step} */
-function asking(repository, chosen) {
+/**
+ * @param {string} repository
+ * @param {Deletion[]} chosen
+ * @param {boolean} [isWhole] Whether these are all. The settings of a deleted repository then come back too.
+ * @returns {Step}
+ */
+function asking(repository, chosen, isWhole) {
   const names = chosen.map(({ name }) => name);
+  const patterns = isWhole ? ["*"] : names.map(literal);
   // Another attempt continues behind these.
   let done = 0;
   let restored = 0;
   /** @type {Content[]} */
   const notes = [];
   const undo = async () => {
-    for (; done < names.length; done += NAMES_MAX) {
+    for (; done < patterns.length; done += NAMES_MAX) {
       const answer = await post("deletions/undo", {
         repository,
-        names: names.slice(done, done + NAMES_MAX).map(literal),
+        names: patterns.slice(done, done + NAMES_MAX),
       });
       restored += answer.restored.length;
       notes.push(answer.failures.map(failure), answer.warnings.map(warning));

@@ -98,7 +98,6 @@ export function repositoryDeletion(about) {
     h("p", {}, `Delete the ${kind} `, code(name), " with everything in it? Repositories below its name stay."),
     about.source === "group" && h("p", {}, "Its members and their packages stay."),
     field("Type its name to confirm", { name: "name", required: "", autocomplete: "off", autocapitalize: "none" }),
-    omitted("An undo brings back its content, but not its settings."),
   ];
   return dialogButton(`Delete ${kind}`, async () => asking(about, question(), carryOut), true);
 }

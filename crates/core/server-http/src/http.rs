@@ -126,9 +126,15 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
             resources: Arc::clone(resources),
             activity: Arc::clone(activity),
         };
+        let formats = admin::formats::Formats {
+            gateway: Arc::clone(&gateway),
+            guards: Arc::clone(admission.guards()),
+            caches: caches.clone(),
+        };
         api = api
             .route_layer(Extension(Arc::clone(resources)))
-            .merge(admin::resources::router(resources, &gateway, admission.guards(), caches, activity))
+            .route_layer(Extension(formats.clone()))
+            .merge(admin::resources::router(resources, &formats, activity))
             .merge(admin::guards::for_users(&gateway, admission.guards()))
             .merge(admin::events::webhooks::for_users(&admin, resources))
             .merge(admin::agents::router(&admin, resources))

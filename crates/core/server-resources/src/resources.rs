@@ -20,6 +20,7 @@ mod plugins;
 mod reading;
 mod release;
 mod repositories;
+mod restoring;
 mod rules;
 mod secrets;
 mod stamp;

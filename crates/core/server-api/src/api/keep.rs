@@ -74,6 +74,8 @@ answers! {
 
     struct UndoneDeletions {
         restored: Vec<Deletion>,
+        /// Whether the settings of a deleted repository are back. They come with the name `*`, and without their readers.
+        has_restored_settings: bool,
         /// For each that is not back, the reason.
         failures: Vec<String>,
         /// What has not come back with those that have.

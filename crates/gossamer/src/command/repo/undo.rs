@@ -31,6 +31,9 @@ pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output
         call::<UndoneDeletions>(api, api.request(Method::POST, &format!("{PATH}/undo")).json(&body)).await?;
     answer.print(output, |undone| {
         undone.restored.iter().for_each(|deletion| println!("Restored {}", print::visible(&deletion.name)));
+        if undone.has_restored_settings {
+            println!("Restored the settings, without their readers");
+        }
     })?;
     let UndoneDeletions { restored, failures, warnings, .. } = &answer.typed;
     warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));

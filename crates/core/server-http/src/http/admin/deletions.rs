@@ -1,5 +1,7 @@
 //! `/api/v1/deletions`: lists what was deleted, brings it back, or drops it for good. All need the right to delete it.
 
+mod settings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,6 +15,7 @@ use gossamer_server_api::{Fields, api};
 use http::StatusCode;
 use http::request::Parts;
 
+use self::settings::DeletedSettings;
 use super::Admin;
 use super::input::{BodyOf, QueryOf, bad, body, query};
 use crate::content::deleted::{Named, named, to_undo};
@@ -60,10 +63,14 @@ pub(super) async fn undo(
 ) -> Result<Json<api::UndoneDeletions>, Problem> {
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
     let found = find(&admin, &by, &repository, Purpose::Undo).await?;
+    let settings = DeletedSettings::find(&admin, &parts, &repository, &found.all).await?;
+    let restores_settings = names == ["*"] && !settings.is_empty();
     let (selected, unknown) = select(&by, found.all, &names).await?;
     let selected = to_undo(selected, &names);
     let missing = if selected.is_empty() { names.first() } else { unknown.first() };
-    if let Some(name) = missing {
+    if let Some(name) = missing
+        && !restores_settings
+    {
         return Err(not_found(&repository, name));
     }
     let mut answer = api::UndoneDeletions::default();
@@ -89,6 +96,15 @@ pub(super) async fn undo(
             }
             Err(failure) => answer.failures.push(format!("{}: {}", named.name, reason(failure, &by)?)),
         }
+    }
+    // After the content, so that no upstream is asked for a name that is about to come back.
+    if restores_settings {
+        settings.restore(&admin, &by, &parts, &mut answer).await?;
+    } else if !settings.is_empty() {
+        let name = shown_name(&repository);
+        answer.warnings.push(format!(
+            "its settings stay deleted: `gossamer repo undo {name} '*'` brings back everything"
+        ));
     }
     Ok(Json(answer))
 }
@@ -152,7 +168,7 @@ async fn find(admin: &Admin, by: &Principal, repository: &str, purpose: Purpose)
     let mut found = Found { all: Vec::new(), is_partial: false };
     for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
         let place = Place::of(gateway, stored.clone());
-        // Settings and deployed jobs need other rights than this one, and are set again by their commands.
+        // Settings and deployed jobs need other rights than this one.
         let is_content = place.is_content() && !stored.as_str().starts_with("artifacts/jobs/");
         if place.repository == repository
             && is_content

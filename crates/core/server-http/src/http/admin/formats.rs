@@ -33,10 +33,10 @@ pub(in crate::http) struct AsCaller {
 
 /// What checks the resources that the catalog cannot check alone.
 #[derive(Clone)]
-pub(super) struct Formats {
-    pub(super) gateway: Arc<Gateway>,
-    pub(super) guards: Arc<Guards>,
-    pub(super) caches: LiveCaches,
+pub(in crate::http) struct Formats {
+    pub(in crate::http) gateway: Arc<Gateway>,
+    pub(in crate::http) guards: Arc<Guards>,
+    pub(in crate::http) caches: LiveCaches,
 }
 
 struct ResourceClient {

@@ -11,8 +11,6 @@ use gossamer_node::Chain;
 use gossamer_server_access::access::{Access, Action, Missing, Principal, Refusal};
 use gossamer_server_api::api;
 use gossamer_server_base::error;
-use gossamer_server_gateway::admission::guards::Guards;
-use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Document, Error, Kind, Resources};
 use http::{Extensions, StatusCode};
 use serde_json::{Value, json};
@@ -21,7 +19,6 @@ use super::access_tokens;
 use super::formats::Formats;
 use super::input::{BodyOf, QueryOf, body, query};
 use crate::activity::Activity;
-use crate::http::caches::LiveCaches;
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
 use crate::http::problem::Problem;
@@ -48,14 +45,10 @@ struct PutQuery {
 
 pub(in crate::http) fn router(
     resources: &Arc<Resources>,
-    gateway: &Arc<Gateway>,
-    guards: &Arc<Guards>,
-    caches: &LiveCaches,
+    formats: &Formats,
     activity: &Arc<Activity>,
 ) -> Router {
-    let formats =
-        Formats { gateway: Arc::clone(gateway), guards: Arc::clone(guards), caches: caches.clone() };
-    let access = &gateway.access;
+    let access = &formats.gateway.access;
     let mut router = Router::new();
     for kind in Kind::ALL {
         let state = (Arc::clone(resources), formats.clone(), kind);

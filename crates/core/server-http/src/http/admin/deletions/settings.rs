@@ -1,0 +1,107 @@
+//! Brings back the settings of a deleted repository: those that its format stored, and those of the catalog.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_registry::deleted::{Deleted, DeletedBy};
+use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_api::api;
+use gossamer_server_resources::resources::Resources;
+use http::request::Parts;
+
+use super::reason;
+use crate::content::deleted::Named;
+use crate::content::{Place, failed, shown_name};
+use crate::http::admin::Admin;
+use crate::http::admin::formats::Formats;
+use crate::http::admin::input::bad;
+use crate::http::problem::Problem;
+use crate::http::v2::repositories;
+
+/// The settings that went with a repository, and have not been set again since.
+pub(super) struct DeletedSettings {
+    repository: String,
+    of_format: BTreeMap<(RepositoryName, Tag), Deleted>,
+    of_catalog: Option<api::RepositoryResource>,
+}
+
+impl DeletedSettings {
+    /// The caller has checked the right to delete the repository.
+    pub(super) async fn find(
+        admin: &Admin,
+        parts: &Parts,
+        repository: &str,
+        content: &[Named],
+    ) -> Result<Self, Problem> {
+        let gateway = &admin.gateway;
+        let mut of_format = BTreeMap::new();
+        let name = repository.parse().map_err(bad)?;
+        for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
+            let place = Place::of(gateway, stored.clone());
+            if place.repository != repository || stored.plugin().is_none() {
+                continue;
+            }
+            let (mut rows, _) =
+                gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
+            rows.retain(|row| row.by == DeletedBy::User && !row.is_taken && !row.is_lost);
+            rows.sort_by_key(|row| row.at);
+            for row in rows {
+                if let Some(tag) = row.tag.clone().filter(|tag| gateway.access.is_settings(&stored, tag)) {
+                    of_format.insert((stored.clone(), tag), row);
+                }
+            }
+        }
+        let rows = content.iter().flat_map(|named| &named.rows).chain(of_format.values());
+        let times: Vec<_> = rows.map(|row| row.at.unix_timestamp().unsigned_abs()).collect();
+        let mut of_catalog = None;
+        if let Some(resources) = parts.extensions.get::<Arc<Resources>>() {
+            let reset = resources.reset_with_deletion(repository, &times).await;
+            of_catalog = reset.map_err(|error| failed(&std::io::Error::other(error).into()))?;
+        }
+        // Readers do not come back.
+        of_catalog.take_if(|it| it.upstream.is_none() && it.keep.is_none() && it.settings.is_empty());
+        Ok(Self { repository: repository.to_owned(), of_format, of_catalog })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.of_format.is_empty() && self.of_catalog.is_none()
+    }
+
+    /// Adds what stays deleted to the failures.
+    pub(super) async fn restore(
+        self,
+        admin: &Admin,
+        by: &Principal,
+        parts: &Parts,
+        answer: &mut api::UndoneDeletions,
+    ) -> Result<(), Problem> {
+        let failures_before = answer.failures.len();
+        for ((stored, tag), row) in self.of_format {
+            if let Err(missing) =
+                admin.gateway.access.require_settings(by, Action::Create, &stored, &tag).await
+            {
+                answer.failures.push(format!("its settings: {missing}"));
+                return Ok(());
+            }
+            let references = [vec![(row.digest, Some(tag))], Vec::new()];
+            if let Err(failure) = repositories::undo(admin.v2(), parts, &stored, references).await {
+                answer.failures.push(format!("its settings: {}", reason(failure, by)?));
+            }
+        }
+        let calls = parts.extensions.get::<Arc<Resources>>().zip(parts.extensions.get::<Formats>());
+        if let (Some(earlier), Some((resources, formats))) = (self.of_catalog, calls) {
+            let client = formats.clone().client(by.clone());
+            let name = shown_name(&self.repository);
+            match resources.restore_settings(&client, earlier).await {
+                Ok(false) => {}
+                Ok(true) => answer.failures.push(format!(
+                    "the login of its upstream: secrets are not kept, so set it again with `gossamer repo set {name}`"
+                )),
+                Err(error) => answer.failures.push(format!("some of its settings: {error}")),
+            }
+        }
+        answer.has_restored_settings = answer.failures.len() == failures_before;
+        Ok(())
+    }
+}
