@@ -154,10 +154,12 @@ pub(crate) struct RepoSet {
     /// For static: fetch the files again that match this pattern, such as `*/latest.json`. May be repeated.
     #[arg(long, value_name = "PATTERN", group = "lists")]
     pub changing: Vec<String>,
-    /// Make this a group that also serves this repository of the same format, or only the names that match. May be repeated.
+    /// Make this a group that also serves this repository of the same format, or only the names that match, which no other
+    /// upstream then supplies. A member keeps its patterns until you give others, such as `*`. May be repeated.
     #[arg(long, value_name = "REPOSITORY[=PATTERN,...]", group = "lists")]
     pub include: Vec<String>,
-    /// Serve these names from this member if several have published them, or have an upstream. May be repeated.
+    /// Serve these names from this member if several have published them or have an upstream, or if their source has left
+    /// the group. May be repeated.
     #[arg(long, value_name = "MEMBER=PATTERN,...", group = "lists")]
     pub assign: Vec<String>,
     /// Pass the group's uploads to this member.

@@ -50,14 +50,20 @@ fn with_patterns(mut entries: Vec<Selection>, given: impl IntoIterator<Item = Se
 }
 
 /// The given members come in the given order. Those that are stored share the places that they had, and a new one comes
-/// just before the next of those, or else at the end.
+/// just before the next of those, or else at the end. A member that is given without patterns keeps those that it has.
 fn with_members(stored: &[Selection], given: &[Selection]) -> Vec<Selection> {
     let has =
         |entries: &[Selection], entry: &Selection| entries.iter().any(|it| it.repository == entry.repository);
+    let mut given = given.to_vec();
+    for entry in given.iter_mut().filter(|entry| entry.names.is_empty()) {
+        if let Some(known) = stored.iter().find(|known| known.repository == entry.repository) {
+            entry.names.clone_from(&known.names);
+        }
+    }
     let mut runs = given.split_inclusive(|entry| has(stored, entry));
     let mut entries = Vec::new();
     for entry in stored {
-        if has(given, entry) {
+        if has(&given, entry) {
             entries.extend_from_slice(runs.next().unwrap_or_default());
         } else {
             entries.push(entry.clone());
@@ -102,9 +108,13 @@ mod tests {
     #[test]
     fn members_that_a_command_leaves_out_stay() {
         let stored = || entries("a b=x,y c");
-        for (given, expected) in
-            [("d", "a b=x,y c d"), ("b=z", "a b=z c"), ("d a e", "d a b=x,y c e"), ("c a", "c b=x,y a")]
-        {
+        for (given, expected) in [
+            ("d", "a b=x,y c d"),
+            ("b=z", "a b=z c"),
+            ("d a e", "d a b=x,y c e"),
+            ("c a", "c b=x,y a"),
+            ("b a", "b=x,y a c"),
+        ] {
             assert_eq!(text(&with_members(&stored(), &entries(given))), expected);
         }
         for (given, expected) in
