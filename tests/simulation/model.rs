@@ -15,6 +15,7 @@ pub mod reading;
 mod repository;
 mod rights;
 mod settings;
+mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +33,7 @@ pub struct Model {
     upstream: Upstream,
     /// The member from which a group has served a package.
     served_from: BTreeMap<(Kind, Package), Place>,
+    sources: sources::Sources,
     /// The repositories that a group has ever included.
     former_members: BTreeSet<Repo>,
     exported: Option<Settings>,
@@ -79,6 +81,7 @@ impl Model {
             repositories: repos.map(|repo| (repo, Repository::new(repo.0))).collect(),
             upstream: Upstream::default(),
             served_from: BTreeMap::new(),
+            sources: sources::Sources::default(),
             former_members: BTreeSet::new(),
             exported: None,
             backup: None,
@@ -104,12 +107,14 @@ impl Model {
     pub fn apply(&mut self, step: Step) {
         self.now.step += 1;
         let members = self.settings.members.clone();
+        self.record_before(step);
         match step {
             Step::Change(_, repo, change) => self.change(repo, change),
             Step::Set(_, setting) => self.set(setting),
             Step::Operate(operation) => self.operate(operation),
             Step::Look(who, repo, way) => self.look(who, repo, way),
         }
+        self.record_after(step);
         self.forget_lapsed_suppliers();
         self.doubt_suppliers(&members);
         self.doubt_deletions();

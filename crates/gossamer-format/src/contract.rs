@@ -22,7 +22,7 @@ use time::OffsetDateTime;
 pub use about::{About, Mark, Readme};
 pub use description::{Command, Description, Route};
 pub use error::{Error, Need, Result};
-pub use file::{Content, Facts, File, Kind};
+pub use file::{Content, Facts, File, Kind, Namespace};
 pub use messages::{Changes, Document, Index, Request, Upload};
 pub use target::{Download, Lookup, Search, Source, Target, Tree};
 #[doc(hidden)]
@@ -153,6 +153,17 @@ pub trait Format: Send + Sync + 'static {
     /// Changes the host's answer to a request that has failed with 503. A sidecar knows when it is worth repeating.
     #[doc(hidden)]
     fn amend_unavailable(&self, _request: &Parts, _answer: &mut Response) {}
+
+    /// The namespace of a package, if one publisher usually owns all of it. The first upload reserves it.
+    fn namespace(&self, _package: &str) -> Option<Namespace> {
+        None
+    }
+
+    /// The [`Tree`]s that would list an uploaded file, each with a document by which clients enter it. An upload is
+    /// refused if clients have got that document from the upstream, whose tree it would replace.
+    fn trees_of(&self, _file: &File) -> Vec<Tree> {
+        Vec::new()
+    }
 
     /// One document for a [`Lookup`] or a [`Search`], or all of a [`Tree`].
     fn render(&self, index: &Index) -> Result<Vec<Document>>;

@@ -160,6 +160,7 @@ impl Model {
 
     /// Builds would break if a package hid the one that an upstream has served, here or through the group.
     pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
+        self.check_one_source(repo, item.0)?;
         let cache = repo.beside(Place::Shop);
         let is_beside =
             repo == cache || (self.is_bound_by_group(repo) && self.settings.members.contains(&cache));

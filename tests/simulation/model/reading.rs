@@ -48,6 +48,8 @@ enum Supplier {
     Cache(Repo),
     /// Several members of a group have published it, and nobody has asked the group yet.
     Undecided,
+    /// The group has got the name from a source that it no longer has.
+    Gone,
 }
 
 use Expected::Exactly;
@@ -177,6 +179,13 @@ impl Model {
             let member = self.member_with_images(repo);
             return member.map_or(Supplier::Undecided, |it| it.map_or(Supplier::Nobody, Supplier::Published));
         }
+        if repo.1 == Place::Group {
+            match self.is_source_gone(repo.0, item.0) {
+                Some(true) => return Supplier::Gone,
+                Some(false) => {}
+                None => return Supplier::Undecided,
+            }
+        }
         let is_member = |member: &Repo| repo.1 == Place::Group && self.settings.members.contains(member);
         let members: Vec<_> = repo.0.repos().into_iter().filter(|it| *it == repo || is_member(it)).collect();
         let has_published = |member: &&Repo| {
@@ -207,6 +216,7 @@ impl Model {
         let supplier = self.supplier(repo, item);
         match supplier {
             Supplier::Undecided => Vec::new(),
+            Supplier::Gone => vec![Exactly(Found::Refused)],
             Supplier::Published(member) if !self.may(who, Right::Pull, member) => {
                 vec![Exactly(Found::Refused)]
             }
@@ -221,7 +231,7 @@ impl Model {
 
     fn file(&self, asked: Repo, supplier: Supplier, item: Item) -> Vec<Expected> {
         let (source, build) = match supplier {
-            Supplier::Nobody | Supplier::Undecided => (asked, None),
+            Supplier::Nobody | Supplier::Undecided | Supplier::Gone => (asked, None),
             Supplier::Published(member) => (member, self.at(member).own(item).map(|file| file.build)),
             Supplier::Cache(cache) => {
                 let offered = self.upstream.offers.get(&(asked.0, item)).filter(|_| !self.upstream.is_down);
@@ -265,7 +275,7 @@ impl Model {
 
     fn index(&self, asked: Repo, supplier: Supplier, package: Package) -> Vec<Expected> {
         match supplier {
-            Supplier::Nobody | Supplier::Undecided => vec![Expected::names([], [])],
+            Supplier::Nobody | Supplier::Undecided | Supplier::Gone => vec![Expected::names([], [])],
             Supplier::Published(member) => vec![self.own_index(member, package)],
             Supplier::Cache(cache) => self.upstreams_index([asked, cache], package),
         }

@@ -53,6 +53,8 @@ impl Product {
                 Answer::to(put(&format!("{}{package}", formats::root(repo))).json(&body)).await
             }
             Kind::Maven => {
+                // With a date, which stands for now, an upload does not reserve the group that both packages share.
+                let put = |path: &str| put(path).header("gossamer-published", "2999-01-01T00:00:00Z");
                 let jar = Answer::to(put(&path).body(bytes)).await;
                 if !jar.is_success() {
                     return jar;

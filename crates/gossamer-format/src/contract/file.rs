@@ -82,6 +82,16 @@ pub enum Content {
 #[serde(transparent)]
 pub struct Facts(Option<Arc<RawValue>>);
 
+/// Packages that belong together by their names, such as a scope of npm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Namespace {
+    /// Matches its packages as a reserved name does, such as `@acme/*`.
+    pub pattern: String,
+    /// What the names of their files begin with.
+    pub directory: String,
+}
+
 impl File {
     pub fn new(name: impl Into<String>, package: impl Into<String>, version: impl Into<String>) -> Self {
         Self { name: name.into(), package: package.into(), version: version.into(), ..Self::default() }
@@ -95,6 +105,12 @@ impl File {
     /// One of its checksums, or nothing.
     pub fn checksum(&self, algorithm: &str) -> &str {
         self.checksums.get(algorithm).map_or("", String::as_str)
+    }
+}
+
+impl Namespace {
+    pub fn new(pattern: impl Into<String>, directory: impl Into<String>) -> Self {
+        Self { pattern: pattern.into(), directory: directory.into() }
     }
 }
 

@@ -207,6 +207,7 @@ async fn set(
         return show(&host, Settings { revision: stored.revision, ..settings }, call.defaults, Vec::new())
             .await;
     }
+    Box::pin(host.record_before_change(&repository, &settings)).await?;
     host.store_settings(&host.context.registry, &repository, &settings, expected).await?;
     host.settings_changed(&repository);
     info!(%repository, upstream = settings.upstream, "The settings of a repository were changed");

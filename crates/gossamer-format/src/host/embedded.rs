@@ -68,6 +68,9 @@ pub trait Storage: Send + Sync + 'static {
 
     fn fetched_files<'a>(&'a self, of: Cached<'a>) -> BoxFuture<'a, Result<Vec<File>>>;
 
+    /// The packages of which something may be stored from an upstream.
+    fn fetched_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>>;
+
     /// The part has the content already.
     fn put_fetched<'a>(&'a self, of: Cached<'a>, file: &'a File) -> BoxFuture<'a, Result<()>>;
 
@@ -166,6 +169,12 @@ impl Proxy {
     /// Completes and checks what new settings say about the members of a group.
     pub async fn with_members(&self, repository: &str, settings: Settings) -> Result<Settings> {
         self.0.with_members(&self.0.repository(repository)?, settings).await
+    }
+
+    /// Call this before `new` settings are stored, so that no name of a group goes to another source unasked.
+    pub async fn record_before_change(&self, repository: &str, new: &Settings) -> Result<()> {
+        let Ok(repository) = self.0.repository(repository) else { return Ok(()) };
+        self.0.record_before_change(&repository, new).await
     }
 
     /// What the author of a group's new settings should know.

@@ -8,11 +8,15 @@ mod files;
 mod findings;
 mod indexes;
 mod member;
+mod namespaces;
 mod owners;
+mod records;
 mod relay;
 mod settings;
+mod source;
 mod supplied;
 mod uploads;
+mod upstreams;
 
 use std::sync::Arc;
 
@@ -46,10 +50,10 @@ pub(super) struct Group {
 }
 
 impl Shared {
-    /// None if the repository includes no other.
+    /// None if the repository includes no other, and has no records from a time when it did.
     pub(super) async fn group(self: &Arc<Self>, repository: &Repository) -> Result<Option<Group>> {
         let settings = self.leased_settings(repository).await?;
-        if settings.includes.is_empty() {
+        if !self.keeps_records(repository, &settings).await? {
             return Ok(None);
         }
         Group::read(self, repository, settings).boxed().await.map(Some)
@@ -66,7 +70,7 @@ impl Group {
             circle: None,
             caller: Delegation::current(),
         };
-        let top = Member::top(group.step(repository.clone(), settings, &[]));
+        let top = Member::top(Step { keeps_records: true, ..group.step(repository.clone(), settings, &[]) });
         group.add(top).await?;
         Ok(group)
     }
@@ -104,12 +108,15 @@ impl Group {
     async fn read_step(&self, inclusion: &Selection) -> Result<Step> {
         let repository = self.host.member(&inclusion.repository)?;
         let settings = self.host.leased_settings(&repository).await?;
-        Ok(self.step(repository, settings, &inclusion.names))
+        let keeps_records = self.host.keeps_records(&repository, &settings).await?;
+        Ok(Step { keeps_records, ..self.step(repository, settings, &inclusion.names) })
     }
 
     fn step(&self, repository: Repository, settings: Arc<Settings>, names: &[String]) -> Step {
         let merged = settings.merged.iter().map(|pattern| self.host.spelled(pattern)).collect();
-        Step { repository, settings, names: names.to_vec(), merged }
+        // A member for all names has no more claim to them than one without patterns.
+        let names = if names.iter().any(|pattern| pattern == "*") { Vec::new() } else { names.to_vec() };
+        Step { repository, settings, names, merged, keeps_records: false }
     }
 
     /// The member's upstream, under the minimum ages of the groups that lead to it.

@@ -111,6 +111,8 @@ pub(super) struct Remote {
     groups: Vec<Arc<Settings>>,
     /// Whether it has come through any group.
     is_member: bool,
+    /// Whether that group has no other source for the name that is asked for.
+    is_source: bool,
     /// Whether it asks a service that can fail while all else works, such as the search.
     is_aside: bool,
 }
@@ -197,7 +199,14 @@ impl std::ops::Deref for Remote {
 
 impl Remote {
     fn new(host: &Arc<Shared>, link: Arc<Link>) -> Self {
-        Self { host: Arc::clone(host), link, groups: Vec::new(), is_member: false, is_aside: false }
+        Self {
+            host: Arc::clone(host),
+            link,
+            groups: Vec::new(),
+            is_member: false,
+            is_source: false,
+            is_aside: false,
+        }
     }
 
     /// The key of something that is remembered of this upstream.
@@ -207,7 +216,12 @@ impl Remote {
 
     /// Whether what is not stored does not exist. A group would otherwise fail for all that its other members have.
     fn has_only_stored(&self) -> bool {
-        self.settings.frozen || (self.settings.offline && self.is_member)
+        self.settings.frozen || (self.settings.offline && self.is_member && !self.is_source)
+    }
+
+    /// The same upstream for a name that is its own. While it is offline, what is not stored then fails.
+    pub(super) fn into_source(self) -> Self {
+        Self { is_source: true, ..self }
     }
 
     /// Has the next requests ask the upstream, however recent its answers are.

@@ -72,7 +72,16 @@ impl Shared {
         } else if !upload.files.is_empty() {
             let adding = async {
                 self.admit(repository, &upload, &through).await?;
-                Box::pin(self.publish(repository, &upload, &body, is_retry)).await
+                // An import states the date. It may bring patched packages of others, so it reserves nothing.
+                let namespace = match published {
+                    Some(_) => None,
+                    None => self.namespace_to_reserve(repository, &upload.package).await?,
+                };
+                Box::pin(self.publish(repository, &upload, &body, is_retry)).await?;
+                if let Some(namespace) = namespace {
+                    Box::pin(self.reserve(repository, &namespace)).await;
+                }
+                Ok(())
             };
             if let Err(refusal) = adding.await {
                 return Err(self.for_uploader(refusal, repository, &upload).await);
@@ -91,6 +100,7 @@ impl Shared {
             return Ok(());
         }
         self.require_retained(repository, upload).await?;
+        self.admit_trees(repository, &upload.files).await?;
         let versions = upload.files.iter().map(|file| file.version.clone()).collect();
         self.admit_name(repository, &upload.package, versions, through).await.map(drop)
     }

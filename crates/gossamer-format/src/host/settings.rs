@@ -165,6 +165,19 @@ impl Shared {
         settings: &Settings,
         expected: Option<Expected>,
     ) -> Result<()> {
+        self.commit_settings(registry, repository, settings, expected).await?;
+        tokio::time::sleep(LEASE).await;
+        Ok(())
+    }
+
+    /// This instance goes by them at once, and the others within the [`LEASE`].
+    pub(super) async fn commit_settings(
+        &self,
+        registry: &RegistryClient,
+        repository: &Repository,
+        settings: &Settings,
+        expected: Option<Expected>,
+    ) -> Result<()> {
         let file = File { facts: Facts::new(settings)?, kind: Kind::Mutable, ..File::new(NAME, "", "") };
         let mut put = row::put(&row::of_content(file, b""))?;
         put.expected = expected;
@@ -178,7 +191,7 @@ impl Shared {
             }
             result => {
                 result?;
-                tokio::time::sleep(LEASE).await;
+                self.cache.remove::<(Instant, Arc<Settings>)>(repository.as_str());
                 Ok(())
             }
         }

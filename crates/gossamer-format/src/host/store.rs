@@ -12,7 +12,7 @@ use super::Shared;
 use super::row::{self, Row};
 use crate::{Error, File, Result};
 
-/// Begins the records of a group that say which member had a name first.
+/// Begins the records of a group that say which member is the source of a name.
 pub(super) const OWNERS: &str = "owners/";
 
 /// How often a list of several pages is begun again because it has changed meanwhile.

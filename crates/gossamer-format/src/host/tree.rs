@@ -2,6 +2,7 @@
 //! in a repository of any size. They are then stored, so that all instances serve the same bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use axum::http::request::Parts;
@@ -14,9 +15,10 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::answer::{Blob, Rendered};
+use super::group::HidingUploads;
 use super::row::{self, Row};
-use super::store::{Repository, Rows, hashed, part};
-use super::{Shared, functions, signer};
+use super::store::{Repository, Rows, hashed, part, query};
+use super::{Shared, functions, notes, signer};
 use crate::{Document, Error, Facts, File, Format, Index, Kind, Result, Tree};
 
 const PART: &str = "index";
@@ -54,6 +56,41 @@ struct State {
 }
 
 impl Shared {
+    /// Refuses the first file of a tree that clients get from the upstream, since an own tree takes the place of that.
+    /// Every upload and every promotion passes here.
+    pub(super) async fn admit_trees(self: &Arc<Self>, repository: &Repository, files: &[File]) -> Result<()> {
+        let mut trees = BTreeMap::new();
+        for tree in files.iter().flat_map(|file| self.format.trees_of(file)) {
+            trees.insert(tree.document.name, tree.prefix);
+        }
+        if trees.is_empty() {
+            return Ok(());
+        }
+        let settings = self.leased_settings(repository).await?;
+        let rule = settings.hiding_uploads.or(self.hiding_uploads);
+        let Some(remote) = self.remote(repository, settings).await? else { return Ok(()) };
+        for (document, prefix) in trees {
+            if remote.fetched_file("", &document).await?.is_none() {
+                continue;
+            }
+            let mut own = query("", &prefix)?;
+            own.limit = Some(NonZeroUsize::MIN);
+            if !self.as_plugin.list_files(repository.content(), &own).await?.files.is_empty() {
+                continue;
+            }
+            let reason = format!(
+                "this would replace the upstream's {document}, which clients use, with all its packages"
+            );
+            if rule != Some(HidingUploads::Warn) {
+                let allow =
+                    format!("gossamer repo set {}/{} --hiding-uploads warn", self.name, repository.path());
+                return Err(Error::conflict(format!("{reason}: choose another suite, or run `{allow}`")));
+            }
+            notes::warn(&reason);
+        }
+        Ok(())
+    }
+
     /// None if the repository has no such tree.
     pub(super) async fn tree(
         &self,

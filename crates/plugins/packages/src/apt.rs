@@ -86,6 +86,16 @@ impl Format for Apt {
         true
     }
 
+    fn trees_of(&self, file: &File) -> Vec<Tree> {
+        let Some(Place { suite, .. }) = Place::of(file) else { return Vec::new() };
+        let mut trees = Vec::new();
+        for name in ["InRelease", "Release"] {
+            let document = Download::new(format!("dists/{suite}/{name}"), "", Source::Path { index: None });
+            trees.push(Tree::new(layout::pool(suite), suite, document));
+        }
+        trees
+    }
+
     fn describing_files(&self) -> &'static [&'static str] {
         &[".deb", ".udeb"]
     }

@@ -15,7 +15,7 @@ use std::fs;
 
 use gossamer_format::{
     About, Changes, Description, Document, Download, Error, Facts, Fetch, File, Format, Index, Listing,
-    Lookup, Order, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
+    Lookup, Namespace, Order, Request, Result, Route, Source, Target, Upload, Upstream, escape, xml,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -79,6 +79,11 @@ impl Format for Maven {
             None if matches!(algorithm, "sha256" | "sha512") => Ok(Changes::default()),
             None => Err(Error::invalid(format!("upload {name} before its checksum"))),
         }
+    }
+
+    fn namespace(&self, package: &str) -> Option<Namespace> {
+        let (group, _) = package.split_once(':')?;
+        Some(Namespace::new(group, format!("{}/", group.replace('.', "/"))))
     }
 
     fn describing_files(&self) -> &'static [&'static str] {

@@ -76,6 +76,11 @@ impl Format for Npm {
         false
     }
 
+    fn namespace(&self, package: &str) -> Option<Namespace> {
+        let (scope, _) = package.split_once('/')?;
+        Some(Namespace::new(format!("{scope}/*"), format!("{scope}/")))
+    }
+
     fn describing_files(&self) -> &'static [&'static str] {
         &[".tgz"]
     }

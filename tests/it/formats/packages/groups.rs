@@ -175,7 +175,7 @@ fn a_core_repeats_a_choice_only_until_something_changes_that_it_depended_on() {
     let ours = "ours/-/ours-3.0.0";
     let free = "free/-/free-2.0.0";
     set("npm/outer --include npm/all --readers anonymous");
-    set("npm/all --include npm/vendor");
+    set("npm/all --include 'npm/vendor=*'");
     [ours, free].into_iter().for_each(assert_repeated);
     world.sh(&publish("shop", "unrelated", "1.0.0"));
     assert_eq!([ours, free].map(get), [(200, true); 2]);
@@ -189,7 +189,7 @@ fn a_core_repeats_a_choice_only_until_something_changes_that_it_depended_on() {
         ("npm/public --minimum-age 1d", 403, "npm/public --minimum-age 0"),
         ("npm/all --minimum-age 1d", 403, "npm/all --minimum-age 0"),
         ("npm/shop --reserve free", 404, "npm/shop --remove --reserve free"),
-        ("npm/all --remove --include npm/public", 404, "npm/all --include npm/public"),
+        ("npm/all --remove --include npm/public", 403, "npm/all --include npm/public"),
     ] {
         set(change);
         assert_eq!(get(free).0, status, "{change}");

@@ -174,12 +174,12 @@ fn a_build_gets_three_members_through_one_url() {
     world.write("src/main/java/App.java", "class App { own.A a; bought.A b; free.A c; }");
     world.write("build.gradle", "apply plugin: 'java'
         repositories { maven { url = System.getenv('url'); credentials { username = 'token'; password = System.getenv('TOKEN') } } }
-        dependencies { implementation 'g:own:1', 'g:bought:1', 'g:free:+' }");
+        dependencies { implementation 'own:own:1', 'bought:bought:1', 'free:free:+' }");
     world.write("group.xml", MIRROR_OF_ALL);
-    let needs = ["own", "bought", "free"].map(|name| format!("<dependency><groupId>g</groupId><artifactId>{name}</artifactId><version>[1,)</version></dependency>"));
+    let needs = ["own", "bought", "free"].map(|name| format!("<dependency><groupId>{name}</groupId><artifactId>{name}</artifactId><version>[1,)</version></dependency>"));
     world.sh(&format!("pom g app 1 '<dependencies>{}</dependencies>' >pom.xml", needs.concat()));
     let publish = r#"REPO=$url; mkdir $name; echo "package $name; public class A {}" >$name/A.java; javac $name/A.java
-        zip -qr $name.jar $name; put g/$name/1/$name-1.jar <$name.jar; deploy g $name 1"#;
+        zip -qr $name.jar $name; put $name/$name/1/$name-1.jar <$name.jar; deploy $name $name 1"#;
     let build = "rm -rf build target .m2 .gradle/caches/modules-2; gradle --quiet compileJava; mvn --quiet --settings group.xml compile
         test -s build/classes/java/main/App.class; test -s target/classes/App.class";
     assert_builds(&world, "maven", "", publish, build);

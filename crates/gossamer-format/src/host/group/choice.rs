@@ -6,6 +6,8 @@ use gossamer_sdk::Digest;
 use gossamer_sdk::files::calls::{Package, Survey, Surveyed};
 
 use super::member::{self, Member, Publication};
+use super::records::{AllRecords, Records, Stored};
+use super::source::Recorded;
 use super::{Group, as_plugin, short};
 use crate::host::notes;
 use crate::host::store::Repository;
@@ -22,6 +24,10 @@ pub(super) struct Choice<'a> {
     pub(super) owners: Vec<&'a Member>,
     /// In the order in which they are asked.
     pub(super) upstreams: Vec<&'a Member>,
+    pub(super) recorded: Recorded<'a>,
+    /// What the group that is asked has recorded itself.
+    pub(super) record: Option<Stored>,
+    members: &'a [Member],
     readable: Vec<&'a Member>,
     /// What the members that were asked have said.
     outcomes: BTreeMap<&'a str, String>,
@@ -31,6 +37,7 @@ pub(super) struct Choice<'a> {
 pub(super) struct Names<'a> {
     pub(super) published: BTreeMap<String, Vec<&'a Member>>,
     surveyed: Vec<Surveyed>,
+    records: AllRecords,
 }
 
 impl Group {
@@ -52,7 +59,7 @@ impl Group {
     }
 
     /// The package, and the names that hide it.
-    fn containing<'a>(&self, package: &'a str) -> Result<Vec<&'a str>> {
+    pub(super) fn containing<'a>(&self, package: &'a str) -> Result<Vec<&'a str>> {
         let ends = package.match_indices('/').filter(|_| self.host.description.nests_names);
         let names = ends.filter_map(|(end, _)| package.get(..end)).chain([package]);
         let names: Vec<_> = names.filter(|name| !name.is_empty()).collect();
@@ -60,20 +67,27 @@ impl Group {
     }
 
     pub(super) async fn choose(&self, package: &str) -> Result<Choice<'_>> {
-        self.choose_by(package, &self.survey(package, false).await?).await
+        Ok(self.survey_and_choose(package, false).await?.1)
     }
 
-    pub(super) async fn choose_by(&self, package: &str, surveyed: &[Surveyed]) -> Result<Choice<'_>> {
+    /// `has_all` is as for [`survey`](Self::survey).
+    pub(super) async fn survey_and_choose(
+        &self,
+        package: &str,
+        has_all: bool,
+    ) -> Result<(Vec<Surveyed>, Choice<'_>)> {
+        let (surveyed, records) =
+            futures::try_join!(self.survey(package, has_all), self.records(package, None))?;
         let of_nothing = Digest::sha256(b"");
         let names = self.containing(package)?;
         let mut publications = Vec::new();
-        for (member, Surveyed { revisions, .. }) in self.members.iter().zip(surveyed) {
+        for (member, Surveyed { revisions, .. }) in self.members.iter().zip(&surveyed) {
             let present = names.iter().zip(revisions).filter(|(_, revision)| **revision != of_nothing);
             publications.extend(present.map(|(name, _)| Publication { member, name: (*name).to_owned() }));
         }
-        let choice = self.decide(package, publications, surveyed).await?;
+        let choice = self.decide(package, publications, records, &surveyed).await?;
         self.remember_owner(&choice).await;
-        Ok(choice)
+        Ok((surveyed, choice))
     }
 
     pub(super) async fn names(&self) -> Result<Names<'_>> {
@@ -83,7 +97,7 @@ impl Group {
                 published.entry(name).or_default().push(member);
             }
         }
-        Ok(Names { published, surveyed: self.survey("", false).await? })
+        Ok(Names { published, surveyed: self.survey("", false).await?, records: self.all_records().await? })
     }
 
     /// Like [`choose`](Self::choose), but mostly without a request.
@@ -93,21 +107,30 @@ impl Group {
             let members = names.published.get(name).into_iter().flatten();
             publications.extend(members.map(|member| Publication { member, name: name.to_owned() }));
         }
-        self.decide(package, publications, &names.surveyed).await
+        let records = self.records(package, Some(&names.records)).await?;
+        self.decide(package, publications, records, &names.surveyed).await
     }
 
     async fn decide<'a>(
         &'a self,
         package: &str,
         mut publications: Vec<Publication<'a>>,
+        records: Records<'a>,
         surveyed: &[Surveyed],
     ) -> Result<Choice<'a>> {
         publications.retain(|publication| publication.member.admits(package));
+        let recorded = Recorded::decide(&self.members, package, &publications, &records.all);
+        let owners = self.owners(package, &publications, &recorded, records.own.as_ref()).await?;
+        let mut upstreams = member::upstreams(&self.members, package, &publications, recorded.upstream());
+        upstreams.retain(|member| recorded.allows(member));
         Ok(Choice {
             package: package.to_owned(),
-            owners: self.owners(package, &publications).await?,
-            upstreams: member::upstreams(&self.members, package, &publications),
+            owners,
+            upstreams,
             publications,
+            recorded,
+            record: records.own,
+            members: &self.members,
             readable: self.readable(surveyed),
             outcomes: BTreeMap::new(),
         })
@@ -167,8 +190,39 @@ impl<'a> Choice<'a> {
 
     /// The owners whose files the caller gets. Refuses a caller who may read none.
     pub(super) fn suppliers(&self) -> Result<Vec<&'a Member>> {
+        self.require_source()?;
         let readable = self.readable_owners();
         if readable.is_empty() && !self.owners.is_empty() { Err(self.hidden()) } else { Ok(readable) }
+    }
+
+    /// Refuses a name whose source is gone. That is not 404, after which clients would look elsewhere.
+    pub(super) fn require_source(&self) -> Result<()> {
+        let has_supplier = !self.owners.is_empty() || !self.upstreams.is_empty();
+        if has_supplier || !matches!(self.recorded, Recorded::Gone { .. }) {
+            return Ok(());
+        }
+        let reason = format!(
+            "{} came from a source that this group no longer has, and another may be a stranger's; `{}` names a new one",
+            self.package,
+            self.assignment()
+        );
+        notes::set("gossamer-refusal", &reason);
+        Err(Error::new(403, reason))
+    }
+
+    /// The command that gives the name another source.
+    fn assignment(&self) -> String {
+        let group = self.members.last().map_or("GROUP", Member::name);
+        format!("gossamer repo set {group} --assign MEMBER={}", self.package)
+    }
+
+    /// Whether only the patterns of another member keep the name from this one's upstream.
+    fn is_claimed_from(&self, member: &Member) -> bool {
+        member.settings.upstream.is_some()
+            && self.publications.is_empty()
+            && member.admits(&self.package)
+            && !self.upstreams.contains(&member)
+            && member::is_claimed_from(self.members, member, &self.package, false)
     }
 
     pub(super) fn has_published(&self, member: &Member) -> bool {
@@ -220,6 +274,22 @@ impl<'a> Choice<'a> {
     }
 
     pub(super) fn missing(&self, what: &str) -> Error {
+        let reserving =
+            self.readable.iter().find(|it| it.admits(&self.package) && it.reserves(&self.package));
+        if let Some(member) = reserving.filter(|_| self.publications.is_empty()) {
+            let name = member.name();
+            let reason = format!(
+                "{what} is not published, and {name} reserves its name; `gossamer repo set {name} --remove --reserve PATTERN` frees it"
+            );
+            return Error::new(404, reason);
+        }
+        if self.members.iter().any(|member| self.is_claimed_from(member)) {
+            let reason = format!(
+                "{what} is missing in the member whose patterns it matches; `{}` takes it from another",
+                self.assignment()
+            );
+            return Error::new(404, reason);
+        }
         Error::new(404, format!("no member of this group supplies {what}; `gossamer explain` tells why"))
     }
 
@@ -231,6 +301,12 @@ impl<'a> Choice<'a> {
             None if member.reserves(&self.package) => "reserves the name",
             None if member.settings.upstream.is_none() => "has not published the name",
             None if self.upstreams.contains(&member) => "is not asked, since an earlier member has decided",
+            None if !self.recorded.allows(member) => {
+                "is not asked, since the name's source has left the group"
+            }
+            None if self.is_claimed_from(member) => {
+                "is not asked, since the name matches another member's patterns"
+            }
             None => "is not asked, since a member has published or reserved the name, or has it assigned",
         }
     }

@@ -17,8 +17,7 @@ impl Group {
         as_plugin(async {
             let package = self.package_of(download).await?;
             let download = &self.with_package(download, &package);
-            let surveyed = self.survey(&package, false).await?;
-            let mut choice = self.choose_by(&package, &surveyed).await?;
+            let (surveyed, mut choice) = self.survey_and_choose(&package, false).await?;
             let is_general = choice.package.is_empty() && !matches!(download.source, Source::Local);
             let found = if is_general {
                 self.find_anywhere(download, &mut choice).boxed().await
@@ -103,13 +102,18 @@ impl Group {
         if matches!(download.source, Source::Local) {
             return Err(choice.missing(&download.name));
         }
+        let index = match &download.source {
+            Source::Index(index) | Source::Path { index: Some(index) } => index.as_str(),
+            Source::Local | Source::Path { index: None } | Source::Listing => "",
+        };
+        self.settle_source(choice, index).boxed().await?;
         let upstreams = self.worth_asking(download, choice).await?;
         let mut first = None;
         for &member in &upstreams {
             if first.is_some_and(|first| !self.unites(first, member, &choice.package)) {
                 continue;
             }
-            let remote = self.remote(member).await?;
+            let remote = self.remote_for(member, choice).await?;
             if !choice.may_read(member) {
                 let has_it = remote.has_package_or_file(download, &choice.package).boxed().await;
                 if has_it.map_err(|error| choice.note_error(member, error))? {
@@ -118,6 +122,13 @@ impl Group {
                 continue;
             }
             if let Some(found) = self.ask(member, &remote, download, choice).await? {
+                let is_version = match &found {
+                    Found::Stored(_, row) => !row.file.version.is_empty(),
+                    Found::Arriving(_) => true,
+                };
+                if is_version {
+                    self.remember_upstream(choice, member).boxed().await?;
+                }
                 return Ok(found);
             }
             let may_hide = first.is_none()

@@ -43,9 +43,8 @@ impl Group {
         additions: Additions,
     ) -> Result<Arc<Rendered>> {
         as_plugin(async {
-            let surveyed =
-                self.survey(&lookup.package, lookup.package.is_empty() || lookup.also.is_some()).await?;
-            let mut choice = self.choose_by(&lookup.package, &surveyed).await?;
+            let has_all = lookup.package.is_empty() || lookup.also.is_some();
+            let (surveyed, mut choice) = self.survey_and_choose(&lookup.package, has_all).await?;
             let members = self.members.iter().zip(&surveyed);
             reusable::note_members(
                 members.map(|(it, answer)| (&it.repository, &*it.settings, answer.may_pull)),
@@ -72,6 +71,9 @@ impl Group {
             if lookup.package.is_empty() { self.readable(surveyed) } else { choice.suppliers()? };
         for owner in suppliers {
             choice.note(owner, "answers with what it has published");
+        }
+        if let Some(index) = &lookup.upstream {
+            self.settle_source(choice, index).boxed().await?;
         }
         let (suppliers, failure) = self.upstreams_with(lookup, choice).await?;
         if let Some(failure) = failure {
@@ -172,7 +174,7 @@ impl Group {
         may_hide: bool,
     ) -> Result<Supplier<'a>> {
         let package = lookup.package.as_str();
-        let remote = self.remote(member).await?;
+        let remote = self.remote_for(member, choice).await?;
         let own = if package.is_empty() || choice.has_published(member) {
             self.host.own_rows(&member.repository, package).await?
         } else {
@@ -257,7 +259,13 @@ impl Group {
         let names = if lookup.package.is_empty() { Some(self.names().await?) } else { None };
         for (package, shares) in packages {
             sum.files.extend(match &names {
-                Some(names) => self.unite(&self.choose_among(&package, names).await?, shares).await?,
+                Some(names) => {
+                    let mut choice = self.choose_among(&package, names).await?;
+                    if shares.iter().any(|(member, _)| Some(*member) != choice.recorded.upstream()) {
+                        self.keep_with_source(&mut choice, index).await?;
+                    }
+                    self.unite(&choice, shares).await?
+                }
                 None => self.unite(choice, shares).await?,
             });
         }

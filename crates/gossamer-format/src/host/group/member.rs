@@ -16,6 +16,8 @@ pub(super) struct Step {
     pub(super) names: Vec<String>,
     /// Those of its settings, as the format spells names.
     pub(super) merged: Vec<String>,
+    /// Whether it is or was a group, and so may have records of the sources of names.
+    pub(super) keeps_records: bool,
 }
 
 /// A repository with the groups that lead to it.
@@ -34,7 +36,7 @@ pub(super) struct Publication<'a> {
 }
 
 impl Step {
-    fn merges(&self, package: &str) -> bool {
+    pub(super) fn merges(&self, package: &str) -> bool {
         self.merged.iter().any(|pattern| rules::matches(pattern, package))
     }
 
@@ -103,8 +105,25 @@ impl Member {
         self.merges_with(other, package) || (is_alone && self.merges(package))
     }
 
+    /// Whether its patterns keep a name from the upstream of the `other`. Both admit the name.
+    ///
+    /// Patterns count from the group at which the ways to the two part. If `other` is the name's recorded source, only
+    /// those of that group itself count, or the team of a nested group could take any name.
+    fn claims_from(&self, other: &Self, package: &str, is_recorded: bool) -> bool {
+        let shared =
+            self.path().zip(other.path()).take_while(|(own, its)| own.repository == its.repository).count();
+        let depth = if is_recorded { 1 } else { usize::MAX };
+        let has_patterns = self.path().skip(shared).take(depth).any(|step| !step.names.is_empty());
+        let other_has_patterns = other.path().skip(shared).any(|step| !step.names.is_empty());
+        has_patterns
+            && !other_has_patterns
+            && self != other
+            && !self.opens_to(other, package)
+            && !self.path().take(shared).any(|group| other.is_assigned_by(group, package))
+    }
+
     /// Whether `group` assigns the name to this member, or to a group that leads to it.
-    fn is_assigned_by(&self, group: &Step, package: &str) -> bool {
+    pub(super) fn is_assigned_by(&self, group: &Step, package: &str) -> bool {
         group.assignees(package).any(|name| {
             let mut below = self.path().skip_while(|step| step.repository != group.repository).skip(1);
             self.name() == name || below.any(|step| short(&step.repository) == name)
@@ -138,11 +157,21 @@ pub(super) fn concerned<'a>(members: &'a [Member], package: &str) -> Vec<&'a Mem
     concerned
 }
 
-/// The members whose upstreams may hear of a name.
+/// Whether the patterns of another member keep a name from this one's upstream, by whichever way it is included.
+pub(super) fn is_claimed_from(members: &[Member], member: &Member, package: &str, is_recorded: bool) -> bool {
+    let admitting = || members.iter().filter(|way| way.admits(package));
+    let mut ways = admitting().filter(|way| *way == member);
+    !package.is_empty()
+        && members.iter().any(Member::is_limited)
+        && ways.all(|way| admitting().any(|other| other.claims_from(way, package, is_recorded)))
+}
+
+/// The members whose upstreams may hear of a name. `recorded` is the one that has supplied it.
 pub(super) fn upstreams<'a>(
     members: &'a [Member],
     package: &str,
     publications: &[Publication<'_>],
+    recorded: Option<&Member>,
 ) -> Vec<&'a Member> {
     let mut concerned = concerned(members, package);
     if concerned.iter().any(|member| member.reserves(package)) {
@@ -163,7 +192,9 @@ pub(super) fn upstreams<'a>(
         let is_open = |Publication { member, name }: &Publication<'_>| {
             member.opens_to(other, package) || member.opens_to(other, name)
         };
-        other.settings.upstream.is_some() && publications.iter().all(is_open)
+        other.settings.upstream.is_some()
+            && publications.iter().all(is_open)
+            && !is_claimed_from(members, other, package, recorded == Some(*other))
     });
     concerned
 }
@@ -198,7 +229,13 @@ mod tests {
             ..Settings::default()
         };
         let repository = Repository::of_plugin("npm", &format!("artifacts/npm/{name}")).unwrap();
-        Step { repository, settings: Arc::new(settings), names: list(4, "other"), merged: list(8, "p") }
+        Step {
+            repository,
+            settings: Arc::new(settings),
+            names: list(4, "other"),
+            merged: list(8, "p"),
+            keeps_records: false,
+        }
     }
 
     #[test]
@@ -222,7 +259,7 @@ mod tests {
                 bits & 1 != 0 && is_let_in && within().all(|(_, bits)| bits & 2 == 0)
             });
             assert!(
-                expected.map(|(member, _)| member).eq(upstreams(&members, "p", &publications)),
+                expected.map(|(member, _)| member).eq(upstreams(&members, "p", &publications, None)),
                 "{choices:?}"
             );
         }

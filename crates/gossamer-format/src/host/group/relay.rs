@@ -109,11 +109,17 @@ impl Group {
         for package in packages {
             let choice = self.choose_among(&package, &names).await?;
             // A result without it would pass for a clean one.
+            choice.require_source()?;
             if !choice.upstreams.is_empty() && !choice.upstreams.iter().any(|member| choice.may_read(member))
             {
                 return Err(choice.hidden());
             }
+            let source = choice.recorded.upstream().filter(|source| choice.upstreams.contains(source));
             for member in choice.upstreams {
+                // An offline member fails the audit of each name that may be its own.
+                if member.settings.is_offline() && source.is_some_and(|source| source != member) {
+                    continue;
+                }
                 if let Some(share) = shares.iter_mut().find(|share| share.member == member) {
                     share.names.insert(package.clone());
                 }
@@ -138,13 +144,18 @@ impl Group {
         let mut open: BTreeSet<_> =
             shares.iter().filter(|it| !it.member.is_limited()).flat_map(|it| &it.names).collect();
         let has_online = shares.iter().any(|share| !share.member.settings.is_offline());
-        for Share { member, names } in
-            shares.iter().filter(|it| !has_online || !it.member.settings.is_offline())
-        {
+        for Share { member, names } in shares {
+            let is_offline = member.settings.is_offline();
+            if is_offline && has_online && names.is_empty() {
+                continue;
+            }
             let url = member.settings.upstream.clone().unwrap_or_default();
             let upstream = Upstream { url, public: Some(names.clone()), ..all.clone() };
             let Err(Error::Needs(need)) = relayed.call(&self.host, upstream).await else { continue };
             let Need::Fetch(fetch) = *need else { continue };
+            if is_offline && !names.is_empty() {
+                return Err(cannot_ask(member));
+            }
             let remote = self.remote(member).await?;
             let Some(answer) = remote.relay(&Fetch { optional: true, ..fetch }, relayed).await? else {
                 continue;
@@ -157,6 +168,20 @@ impl Group {
         }
         Ok(sum.filter(|_| open.is_empty()))
     }
+}
+
+/// The answers of the other upstreams would pass for the whole.
+fn cannot_ask(member: &Member) -> Error {
+    let name = member.name();
+    let remedy = if member.settings.frozen {
+        "`gossamer advisories add` gives audits a source of their own".to_owned()
+    } else {
+        format!("`gossamer repo set {name} --online` ends that")
+    };
+    Error::new(
+        503,
+        format!("{name} is offline, so its upstream cannot be asked about these packages; {remedy}"),
+    )
 }
 
 fn united(first: Fetched, next: &Fetched) -> Result<Fetched> {

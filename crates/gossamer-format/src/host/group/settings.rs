@@ -131,7 +131,8 @@ fn restore_hidden(new: &mut Settings, stored: &mut Settings, hidden: &BTreeSet<S
 }
 
 fn check(settings: &mut Settings) -> Result<(), String> {
-    if settings.includes.is_empty() {
+    // After its last member has gone, a repository can still assign names to its own upstream.
+    if settings.includes.is_empty() && (settings.upstream.is_none() || settings.upload_to.is_some()) {
         return Err("the settings assigned and upload_to need a member: add --include".into());
     }
     if settings.includes.len().max(settings.assigned.len()) >= MEMBERS_MAX {

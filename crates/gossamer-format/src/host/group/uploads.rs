@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::member::Publication;
+use super::source::Recorded;
 use super::{Group, as_plugin, member, short};
 use crate::host::proxy::Remote;
 use crate::host::settings::{LEASE, Settings};
@@ -133,7 +134,7 @@ impl Shared {
                 .filter(|member| member.repository == *repository && member.admits(package));
             let publications: Vec<_> =
                 ways.map(|member| Publication { member, name: package.to_owned() }).collect();
-            let upstreams = member::upstreams(&group.members, package, &publications);
+            let upstreams = member::upstreams(&group.members, package, &publications, None);
             if upstreams.is_empty() || !self.binds(&group.repository, repository).await? {
                 continue;
             }
@@ -145,7 +146,7 @@ impl Shared {
     }
 
     /// Whether a group may keep a member from changing. That of a team which has lost its access may not.
-    async fn binds(&self, group: &Repository, member: &Repository) -> Result<bool> {
+    pub(super) async fn binds(&self, group: &Repository, member: &Repository) -> Result<bool> {
         if group == member {
             return Ok(true);
         }
@@ -195,12 +196,13 @@ impl Shared {
                 let otherwise =
                     if name == short(group) { "" } else { ", or end the access of the group's team" };
                 return Err(Error::conflict(format!(
-                    "{member} is in a group, whose upstreams would then answer for its names: first run \
+                    "{member} is in a group, whose users would then lose its names: first run \
                      `gossamer repo set {name} --remove --include {member}`{otherwise}"
                 )));
             }
         }
-        Ok(())
+        // The group of a team without access still includes it.
+        Box::pin(self.record_in_groups(repository)).await
     }
 
     async fn admit_new_name(
@@ -218,11 +220,11 @@ impl Shared {
             if as_plugin(group.keeps_from(repository, package)).await? {
                 let name = self.name_for_caller(&group.repository, repository).await?;
                 let reason = format!(
-                    "in {name}, {package} belongs to another member; `gossamer repo set {name} --assign {}={package}` changes that",
+                    "in {name}, {package} belongs to another member, or to a former one; `gossamer repo set {name} --assign {}={package}` changes that",
                     short(repository)
                 );
-                // No URL would serve it.
-                if group.repository == *repository {
+                // The publisher would install another's code under its own name.
+                if self.binds(&group.repository, repository).await? {
                     return Err(Error::conflict(reason));
                 }
                 warning = Some(reason);
@@ -332,7 +334,7 @@ impl Group {
         };
         let mut others = self.choose(package).await?.publications;
         others.retain(|publication| publication.member != publisher || publication.name != package);
-        for member in member::upstreams(&self.members, package, &others) {
+        for member in member::upstreams(&self.members, package, &others, None) {
             if !publisher.opens_to(member, package) && self.remote(member).await?.has_served(package).await? {
                 return Ok(true);
             }
@@ -347,24 +349,24 @@ impl Group {
     /// Whether the name would stay with another member.
     async fn keeps_from(&self, publisher: &Repository, package: &str) -> Result<bool> {
         let choice = self.choose(package).await?;
+        if matches!(choice.recorded, Recorded::Gone { .. }) {
+            return Ok(!self
+                .members
+                .iter()
+                .any(|it| it.repository == *publisher && choice.recorded.allows(it)));
+        }
         let Some(&owner) = choice.owners.first().filter(|owner| owner.repository != *publisher) else {
             return Ok(false);
         };
-        if choice.publications.iter().all(|publication| publication.member == owner) {
-            self.record(package, owner).await;
-        }
         let mut publishers = choice.owners;
         publishers.extend(self.members.iter().filter(|member| member.repository == *publisher));
         let assigned = member::assigned(&self.members, owner, &publishers, package);
-        if assigned.is_none() && self.repository != *publisher {
-            self.host.findings.contested(&self.repository, package, owner.name(), short(publisher));
-        }
         Ok(!assigned.iter().flatten().any(|member| member.repository == *publisher))
     }
 }
 
 /// None after an error that lasts. Such a group has no users to protect, and must not stop the uploads of others.
-fn unless_broken<T>(result: Result<T>) -> Result<Option<T>> {
+pub(super) fn unless_broken<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(error) if error.status() != 503 => Ok(None),
         result => result.map(Some),

@@ -74,6 +74,7 @@ impl Shared {
         for (name, package) in packages {
             let promoted = package.selected.iter().map(|file| file.version.clone()).collect();
             warnings.extend(self.admit_name(target, &name, promoted, "").await?);
+            self.admit_trees(target, &package.selected).await?;
             let present = self.rows(target.content(), &name, "").await?;
             let keep = keep.clone();
             let package = self

@@ -1,5 +1,7 @@
 //! Which packages the upstream may hear of and supply.
 
+use std::collections::BTreeSet;
+
 use futures::future::try_join_all;
 
 use super::Remote;
@@ -57,6 +59,30 @@ impl Remote {
         if self.is_public(package).await? { Ok(()) } else { Err(hidden(package)) }
     }
 
+    /// The packages of which a version is stored.
+    pub(in crate::host) async fn served_names(&self) -> Result<BTreeSet<String>> {
+        let Some(storage) = self.host.storage() else { return self.served_names_below("").await };
+        let mut names = BTreeSet::new();
+        for name in storage.fetched_names(self.repository.as_str()).await? {
+            if self.has_served(&name).await? {
+                names.insert(name);
+            }
+        }
+        Ok(names)
+    }
+
+    /// The same, by the files whose names have this beginning. It is for formats whose files the host stores.
+    pub(in crate::host) async fn served_names_below(&self, beginning: &str) -> Result<BTreeSet<String>> {
+        let mut names = BTreeSet::new();
+        self.each_fetched("", beginning, |row| {
+            if !row.file.package.is_empty() && !row.file.version.is_empty() {
+                names.insert(row.file.package);
+            }
+        })
+        .await?;
+        Ok(names)
+    }
+
     /// Whether what was checked of a request holds for the file that it has led to.
     pub(super) fn is_checked(&self, asked: &str, found: &str) -> bool {
         asked == found && !self.is_merged(found)
@@ -66,6 +92,9 @@ impl Remote {
 pub(super) fn hidden(package: &str) -> Error {
     Error::new(
         404,
-        format!("not found here, and the upstream is not asked, since {package} is local or reserved"),
+        format!(
+            "not found here, and the upstream is not asked, since {package} is local or reserved; \
+             `gossamer repo set --remove --reserve PATTERN` ends a reservation"
+        ),
     )
 }

@@ -1,6 +1,7 @@
 //! An apt upstream's indexes change together or not at all, and its packages agree with them.
 
 use gossamer_test_stores::Upstream;
+use gossamer_test_stores::packages::deb;
 use serde_json::json;
 
 use super::{Instance, checksum};
@@ -67,4 +68,25 @@ async fn an_edition_is_served_only_when_all_indexes_in_use_are_there() {
     }
     apt.get(&format!("team/{}", second[3].0)).await.is_refused(404, "");
     super::assert_never_asked(&upstream, &["unused"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_does_not_replace_a_suite_that_clients_get_from_the_upstream() {
+    let apt = Instance::start::<Apt>().await;
+    let upstream = Upstream::start();
+    apt.set("team", json!({ "upstream": upstream.url("") })).await;
+    let files = edition("first");
+    files.iter().for_each(|(path, content)| upstream.put(path, content));
+    assert_serves(&apt, &files).await;
+
+    apt.put("team/upload?suite=s", deb("demo", "1", "")).await.is_refused(409, "--hiding-uploads warn");
+    apt.put("staging/upload?suite=s", deb("demo", "1", "")).await.ok();
+    apt.promote("staging", "team", &[]).await.is_refused(409, "dists/s/Release");
+    apt.put("team/upload?suite=own", deb("demo", "1", "")).await.ok();
+    assert_serves(&apt, &files).await;
+
+    apt.set("team", json!({ "hiding_uploads": "warn" })).await;
+    apt.put("team/upload?suite=s", deb("demo", "2", "")).await.ok();
+    apt.set("team", json!({ "hiding_uploads": "refuse" })).await;
+    apt.put("team/upload?suite=s", deb("demo", "3", "")).await.ok();
 }

@@ -73,13 +73,23 @@ async fn a_package_comes_from_the_first_upstream_unless_it_is_merged_or_outside_
     assert_has(&["1.0.0", "2.0.0"]).await;
     publish(&npm, "shop/a", "3.0.0", "").await.ok();
     npm.set("all", json!({ "merged": [] })).await;
-    include(&npm, "all", &["vendor=@vendor/*", "shop=@shop/*", "public"]).await;
+    include(&npm, "all", &["public", "vendor=@vendor/*", "shop=@shop/*"]).await;
+    npm.get("all/a").await.is_refused(403, "--assign MEMBER=a");
+    npm.set("all", json!({ "assigned": ["npm/public=a"] })).await;
     assert_has(&["2.0.0"]).await;
 
-    offer(&upstream, "@vendor/x", &[("1.0.0", DAY)]);
-    npm.set("all", json!({ "assigned": ["npm/vendor=@vendor/*"] })).await;
-    npm.get("all/@vendor/x").await.is_refused(404, "");
-    assert_never_asked(&upstream, &["vendor"]);
+    // Patterns also assign, in any order and through a further group.
+    include(&npm, "outer", &["all"]).await;
+    for name in ["@vendor/x", "@vendor/y", "@shop/x"] {
+        offer(&upstream, name, &[("1.0.0", DAY)]);
+        npm.get(&format!("all/{name}")).await.is_refused(404, "--assign MEMBER=");
+        npm.get(&format!("outer/{name}")).await.is_refused(404, "--assign MEMBER=");
+    }
+    assert_never_asked(&upstream, &["vendor", "shop"]);
+    npm.set("all", json!({ "assigned": ["npm/public=@vendor/x"], "merged": ["@vendor/y"] })).await;
+    for name in ["@vendor/x", "@vendor/y"] {
+        assert_eq!(versions(&npm, &format!("all/{name}")).await, ["1.0.0"]);
+    }
     let body = npm_publish("b", "1.0.0", &npm_tarball("b", "1.0.0", "")).to_string();
     npm.send("PUT", "shop/b", &[("gossamer-group", "artifacts/npm/all")], body)
         .await
@@ -131,8 +141,13 @@ async fn a_name_stays_with_the_member_that_had_it_first_until_it_is_assigned() {
     let (npm, ..) = group().await;
     publish(&npm, "shop/a", "1.0.0", "").await.ok();
     let body = npm_publish("a", "2.0.0", &npm_tarball("a", "2.0.0", "")).to_string();
-    let backdated = npm.send("PUT", "other/a", &[("gossamer-published", "2001-01-01T00:00:00Z")], body).await;
-    assert!(backdated.header("npm-notice").contains("--assign npm/other=a"));
+    let backdate = || npm.send("PUT", "other/a", &[("gossamer-published", "2001-01-01T00:00:00Z")], &body);
+    backdate().await.is_refused(409, "gossamer repo set npm/all --assign npm/other=a");
+    publish(&npm, "staging/a", "2.0.0", "").await.ok();
+    npm.promote("staging", "other", &[]).await.is_refused(409, "--assign npm/other=a");
+    include(&npm, "all", &["shop"]).await;
+    backdate().await.ok();
+    include(&npm, "all", &["other", "shop"]).await;
     assert_eq!(npm.get("other/a").await.json()["time"]["2.0.0"], "2001-01-01T00:00:00.000Z");
     publish(&npm, "all/a", "3.0.0", "").await.is_refused(409, "belongs to another member");
     // A team cannot assign a name to itself.
@@ -149,21 +164,32 @@ async fn a_name_stays_with_the_member_that_had_it_first_until_it_is_assigned() {
     assert_eq!(versions(&npm, "all/a").await, ["1.0.0", "2.0.0"]);
 
     npm.set("all", json!({ "assigned": [] })).await;
+    publish(&npm, "other/a", "2.1.0", "shared already").await.ok();
     npm.delete("shop", json!({ "package": "a", "forget": true })).await.ok();
-    publish(&npm, "shop/a", "4.0.0", "").await.ok();
-    assert_eq!(versions(&npm, "all/a").await, ["2.0.0"], "who forgets a name gives it up");
+    publish(&npm, "shop/a", "4.0.0", "").await.is_refused(409, "--assign npm/shop=a");
+    assert_eq!(versions(&npm, "all/a").await, ["2.0.0", "2.1.0"], "who forgets a name gives it up");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_team_cannot_take_a_name_through_a_group_of_its_own() {
-    let (npm, ..) = group().await;
+    let (npm, _vendor, upstream) = group().await;
+    include(&npm, "all", &["public", "shop"]).await;
     publish(&npm, "shop/a", "1.0.0", "").await.ok();
     publish(&npm, "other/a", "2.0.0", "").await.ok();
+    assert_eq!(versions(&npm, "all/a").await, ["1.0.0"]);
+    include(&npm, "all", &["public", "other", "shop"]).await;
     let stranger = Upstream::start();
     offer(&stranger, "a", &[("9.0.0", DAY)]);
     npm.set("other", json!({ "includes": ["npm/shop"], "merged": ["a"], "upstream": stranger.url("") }))
         .await;
     assert_eq!(versions(&npm, "all/a").await, ["1.0.0"]);
+
+    offer(&upstream, "b", &[("1.0.0", DAY)]);
+    offer(&stranger, "b", &[("9.0.0", DAY)]);
+    assert_eq!(status(&npm, "b", "1.0.0").await, 200);
+    npm.set("theirs", json!({ "upstream": stranger.url("") })).await;
+    include(&npm, "other", &["theirs=b"]).await;
+    assert_eq!(versions(&npm, "all/b").await, ["1.0.0"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -213,6 +239,21 @@ async fn an_audit_has_the_advisories_of_all_upstreams_and_is_never_partial() {
     for asked in upstream.requests() {
         assert_eq!(serde_json::from_slice::<Value>(&asked.body).unwrap(), json!({ "p": ["1.0.0"] }));
     }
+
+    include(&npm, "all", &["shop", "vendor", "public"]).await;
+    vendor.put(path, "{}");
+    for member in ["public", "vendor"] {
+        npm.set(member, json!({ "offline": true })).await;
+        audit().await.is_refused(503, &format!("gossamer repo set npm/{member} --online"));
+        npm.set(member, json!({ "offline": false })).await;
+    }
+    // An offline member does not matter for the packages of another.
+    for name in ["v", "p"] {
+        offer(&upstream, name, &[("1.0.0", DAY)]);
+        assert_eq!(status(&npm, name, "1.0.0").await, 200);
+    }
+    npm.set("vendor", json!({ "offline": true })).await;
+    assert_eq!(audit().await.json(), json!({ "p": [{ "id": 2 }] }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -249,11 +290,11 @@ async fn a_go_module_keeps_the_paths_below_it_and_any_upstream_may_have_the_chec
         go.set(name, json!({ "upstream": upstream.url(""), "options": { "sumdb": "sum.example.org" } }))
             .await;
     }
-    include(&go, "all", &["vendor", "public", "other", "shop"]).await;
     for (repository, module) in [("shop", "example.org/own"), ("other", "example.org/own/part")] {
         go.put(&format!("{repository}/{module}/@v/v1.0.0.zip"), go_zip(module, "v1.0.0", "")).await.ok();
         super::grow_a_second_older();
     }
+    include(&go, "all", &["vendor", "public", "other", "shop"]).await;
     for file in ["list", "v1.0.0.info", "v1.0.0.zip"] {
         go.get(&format!("all/example.org/own/@v/{file}")).await.ok();
         go.get(&format!("all/example.org/own/part/@v/{file}")).await.is_refused(404, "");
@@ -261,6 +302,8 @@ async fn a_go_module_keeps_the_paths_below_it_and_any_upstream_may_have_the_chec
     upstreams[1].put("sumdb/sum.example.org/supported", "");
     go.get("all/sumdb/sum.example.org/supported").await.ok();
     go.get("all/sumdb/sum.example.org/lookup/example.org/own@v1.0.0").await.is_refused(404, "");
+    include(&go, "all", &["vendor", "public"]).await;
+    go.get("all/example.org/own/v2/@v/list").await.is_refused(403, "no longer has");
     upstreams.iter().for_each(|upstream| assert_never_asked(upstream, &["own"]));
 }
 
@@ -292,6 +335,124 @@ async fn a_member_neither_comes_nor_goes_unnoticed() {
     assert_eq!(versions(&npm, "all/a").await, ["2.0.0"]);
     include(&npm, "all", &["public"]).await;
     delete().await.ok();
+    npm.get("all/a").await.is_refused(403, "no longer has");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_whose_source_is_gone_comes_from_nobody_until_it_is_assigned() {
+    for (changed, settings, lost) in [
+        ("inner", json!({ "includes": ["npm/vendor"] }), "own"),
+        ("inner", json!({ "includes": ["npm/vendor", "npm/shop=other-*"] }), "own"),
+        ("inner", json!({ "includes": ["npm/shop"] }), "bought"),
+        ("vendor", json!({ "upstream": null }), "bought"),
+        ("all", json!({ "includes": ["npm/public"] }), "own"),
+        ("all", json!({ "includes": ["npm/public"] }), "bought"),
+    ] {
+        let (npm, vendor, upstream) = group().await;
+        include(&npm, "inner", &["vendor", "shop"]).await;
+        include(&npm, "all", &["inner", "public"]).await;
+        offer(&vendor, "bought", &[("1.0.0", DAY)]);
+        offer(&upstream, lost, &[("9.0.0", DAY)]);
+        publish(&npm, "shop/own", "1.0.0", "").await.ok();
+        // No client has asked a group for this one.
+        npm.get("vendor/bought/-/bought-1.0.0.tgz").await.ok();
+
+        npm.set(changed, settings).await;
+        let path = format!("all/{lost}");
+        npm.get(&path).await.is_refused(403, &format!("gossamer repo set npm/all --assign MEMBER={lost}"));
+        assert_eq!(status(&npm, lost, "9.0.0").await, 403);
+        publish(&npm, &path, "2.0.0", "").await.is_refused(409, "--assign");
+        assert_never_asked(&upstream, &[lost]);
+
+        npm.set("all", json!({ "assigned": [format!("npm/public={lost}")] })).await;
+        assert_eq!(status(&npm, lost, "9.0.0").await, 200);
+        npm.set("all", json!({ "assigned": [] })).await;
+        assert_eq!(versions(&npm, &path).await, ["9.0.0"], "the new source is recorded");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_groups_own_upstream_does_not_get_the_names_of_its_last_member() {
+    let (npm, _vendor, upstream) = group().await;
+    npm.set("all", json!({ "includes": ["npm/shop"], "upstream": upstream.url("") })).await;
+    publish(&npm, "shop/own", "1.0.0", "").await.ok();
+    for name in ["own", "free"] {
+        offer(&upstream, name, &[("9.0.0", DAY)]);
+    }
+    include(&npm, "all", &[]).await;
+    assert_eq!([status(&npm, "own", "9.0.0").await, status(&npm, "free", "9.0.0").await], [403, 200]);
+    npm.set("all", json!({ "assigned": ["npm/all=own"] })).await;
+    assert_eq!(status(&npm, "own", "9.0.0").await, 200);
+
+    // Another cache of the same upstream is the same source.
+    npm.set("all", json!({ "includes": ["npm/public"], "upstream": null, "assigned": [] })).await;
+    assert_eq!(status(&npm, "free", "9.0.0").await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_stays_with_its_upstream_when_an_earlier_one_gains_it_or_the_order_changes() {
+    let (npm, vendor, upstream) = group().await;
+    offer(&vendor, "first", &[("1.0.0", DAY)]);
+    offer(&upstream, "first", &[("9.0.0", DAY)]);
+    for name in ["later", "unrecorded"] {
+        offer(&upstream, name, &[("1.0.0", DAY)]);
+    }
+    assert_eq!(status(&npm, "later", "1.0.0").await, 200);
+    // The caches are now as a release without records has left them.
+    npm.get("vendor/unrecorded").await.is_refused(404, "");
+    for path in ["public/unrecorded/-/unrecorded-1.0.0.tgz", "vendor/first/-/first-1.0.0.tgz"] {
+        npm.get(path).await.ok();
+    }
+
+    for name in ["later", "unrecorded"] {
+        offer(&vendor, name, &[("9.0.0", DAY)]);
+        assert_eq!(versions(&npm, &format!("all/{name}")).await, ["1.0.0"]);
+        assert_eq!(status(&npm, name, "9.0.0").await, 404);
+    }
+    include(&npm, "all", &["public", "vendor"]).await;
+    assert_eq!(versions(&npm, "all/first").await, ["1.0.0"]);
+    npm.purge("vendor", "first").await;
+    assert_eq!(versions(&npm, "all/first").await, ["9.0.0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_offline_member_fails_for_its_own_names_and_later_ones_answer_for_the_rest() {
+    let (npm, vendor, upstream) = group().await;
+    offer(&vendor, "used", &[("1.0.0", DAY), ("2.0.0", DAY)]);
+    for name in ["used", "free", "v-new"] {
+        offer(&upstream, name, &[("2.0.0", DAY)]);
+    }
+    assert_eq!(status(&npm, "used", "1.0.0").await, 200);
+    npm.set("vendor", json!({ "offline": true })).await;
+    assert_eq!([status(&npm, "used", "1.0.0").await, status(&npm, "used", "2.0.0").await], [200, 503]);
+    assert_eq!(status(&npm, "free", "2.0.0").await, 200);
+
+    include(&npm, "all", &["vendor=v-*", "public"]).await;
+    npm.get("all/v-new").await.is_refused(503, "--online");
+    assert_never_asked(&upstream, &["used", "v-new"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_upload_reserves_its_scope_unless_that_is_shared_with_an_upstream() {
+    let (npm, _vendor, upstream) = group().await;
+    include(&npm, "all", &["shop", "vendor=@vendor/*", "public"]).await;
+    for name in ["@acme/forms", "@types/node", "@imported/b", "@promoted/b"] {
+        offer(&upstream, name, &[("1.0.0", DAY)]);
+    }
+    npm.get("all/@types/node/-/node-1.0.0.tgz").await.ok();
+
+    let first = publish(&npm, "shop/@acme/ui", "1.0.0", "").await;
+    assert!(first.header("npm-notice").contains("npm/shop --remove --reserve '@acme/*'"));
+    npm.get("all/@acme/forms").await.is_refused(404, "npm/shop reserves");
+    assert_never_asked(&upstream, &["acme"]);
+    for path in ["shop/@acme/forms", "shop/@types/ours", "shop/@vendor/ours", "staging/@promoted/a"] {
+        publish(&npm, path, "1.0.0", "").await.ok();
+    }
+    npm.promote("staging", "shop", &[]).await.ok();
+    let body = npm_publish("@imported/a", "1.0.0", &npm_tarball("@imported/a", "1.0.0", "")).to_string();
+    npm.send("PUT", "shop/@imported/a", &[("gossamer-published", "2001-01-01T00:00:00Z")], body).await.ok();
+    let settings = npm.call("GET", "settings", "shop", json!({})).await.json();
+    assert_eq!(settings["settings"]["reserved"], json!(["@acme/*"]));
 }
 
 #[tokio::test(start_paused = true)]

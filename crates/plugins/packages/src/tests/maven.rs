@@ -452,3 +452,16 @@ async fn an_offline_member_adds_only_what_it_has_stored() {
     maven.get("all/g/a/1/a-1-sources.jar").await.is_refused(404, "");
     maven.get("retired/g/a/1/a-1.pom").await.is_refused(503, "--online");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_first_deployment_reserves_its_group_and_no_other() {
+    let (maven, upstream) = with_upstream().await;
+    offer(&upstream, "b", "1", None);
+    maven.put("team/g/below/a/1/a-1.pom", pom("g.below", "a", "1", "")).await.ok();
+    maven.get("team/g/below/b/1/b-1.pom").await.is_refused(404, "reserved");
+    assert_never_asked(&upstream, &["below"]);
+
+    maven.get("team/g/b/1/b-1.pom").await.ok();
+    deploy(&maven, "a", "1").await.ok();
+    maven.get("team/g/b/1/b-1.pom").await.ok();
+}

@@ -88,6 +88,7 @@ impl Upstreams {
                 stored.map(|_| true).ok_or_else(contended)
             }
             Some(_) | None => {
+                self.proxy.record_before_change(repository.as_str(), &Settings::default()).await?;
                 let deleted = self.stored.for_user.delete_manifest(repository.content(), &digest).await?;
                 self.proxy.settings_changed(repository.as_str()).await;
                 info!(%repository, "The upstream index of a repository was removed");
@@ -121,6 +122,9 @@ impl Upstreams {
         if let Some(document) = document.as_ref().filter(|_| !is_offline) {
             self.proxy.check_address(repository.as_str(), document.url.as_str(), None).await?;
         }
+        let upstream = document.as_ref().map(|document| document.url.to_string());
+        let new = Settings { upstream, ..rules.clone().unwrap_or_default() };
+        self.proxy.record_before_change(repository.as_str(), &new).await?;
         let stored = write(&self.stored.for_user, repository, document, rules, expected).await?;
         self.proxy.settings_changed(repository.as_str()).await;
         Ok(stored)

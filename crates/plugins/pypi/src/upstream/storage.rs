@@ -132,6 +132,21 @@ impl Storage for Stored {
             .boxed()
     }
 
+    fn fetched_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>> {
+        async move {
+            let mut names = Vec::new();
+            for part in self.registry.repositories(&format!("{repository}/")).await? {
+                let project = part.as_str().rsplit('/').next().and_then(|last| last.split('.').next());
+                let project = project.unwrap_or_default();
+                if place(repository, project).is_ok_and(|place| *place.upstream() == part) {
+                    names.push(project.to_owned());
+                }
+            }
+            Ok(names)
+        }
+        .boxed()
+    }
+
     fn put_fetched<'a>(&'a self, of: Cached<'a>, file: &'a File) -> BoxFuture<'a, Result<()>> {
         async move {
             let digest = format!("sha256:{}", file.checksum("sha256")).parse().map_err(ApiError::internal)?;

@@ -266,9 +266,9 @@ impl<'a> Uploader<'a> {
         published: Option<OffsetDateTime>,
     ) -> anyhow::Result<Outcome> {
         ensure!(self.is_copying(), LOST);
-        if let Some(published) = published {
-            request = request.header(PUBLISHED, published.to_offset(time::UtcOffset::UTC).format(&Rfc3339)?);
-        }
+        // The header also tells the format that this is an import, which reserves no names.
+        let stated = published.unwrap_or_else(OffsetDateTime::now_utc);
+        request = request.header(PUBLISHED, stated.to_offset(time::UtcOffset::UTC).format(&Rfc3339)?);
         let answer = self.api.send(request).await?;
         ensure!(
             published.is_none() || answer.headers().contains_key(PUBLISHED),

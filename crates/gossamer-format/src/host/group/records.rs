@@ -1,0 +1,366 @@
+//! Reads and writes a group's records of the source of each name. [`source`](super::source) says what they mean.
+//!
+//! The first use of a name writes its record. Before a source leaves, the names that nobody has used yet get theirs.
+
+use std::collections::{BTreeMap, HashMap};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use futures::future::try_join_all;
+use gossamer_sdk::files::calls::{Commit, Expected, PutFile};
+use gossamer_sdk::{Digest, without_quota};
+use tokio::time::Instant;
+use tracing::warn;
+
+use super::choice::Choice;
+use super::member::{self, Member, Publication};
+use super::source::{Mark, Record};
+use super::uploads::unless_broken;
+use super::{Group, Selection, as_plugin};
+use crate::host::row::{self, Row};
+use crate::host::settings::{LEASE, Settings};
+use crate::host::store::{OWNERS, Repository, hashed, query};
+use crate::host::{Hosting, Shared};
+use crate::{Error, Facts, File, Result};
+
+/// How many further records 0.4.0 has written for one name, each after the owner before had left the group.
+const SUCCESSORS_MAX: usize = 16;
+/// Clients may record names while a change of the settings does.
+const ATTEMPTS_MAX: usize = 5;
+
+/// In the cache: the registry has refused to record the source of a name.
+struct Unrecorded;
+
+/// In the cache: whether a repository without members has records.
+struct HasRecords {
+    until: Instant,
+    is_so: bool,
+}
+
+/// A record as the registry has it.
+#[derive(Clone)]
+pub(super) struct Stored {
+    file: String,
+    manifest: Digest,
+    pub(super) mark: Mark,
+}
+
+/// The records that concern one name.
+#[derive(Default)]
+pub(super) struct Records<'a> {
+    pub(super) all: Vec<Record<'a>>,
+    /// That of the group that is asked, for the name itself.
+    pub(super) own: Option<Stored>,
+}
+
+/// All records of each group, by the names of their files.
+pub(super) type AllRecords = BTreeMap<Repository, HashMap<String, Stored>>;
+
+impl Stored {
+    /// A record that cannot be read must not pass for none.
+    fn read(row: &Row) -> Result<Self> {
+        let unreadable = |_| Error::internal("cannot read the record of a name's source; upgrade the plugin");
+        let mark = row.file.facts.parse().map_err(unreadable)?;
+        Ok(Self { file: row.file.name.clone(), manifest: row.manifest, mark })
+    }
+}
+
+// === reading ===
+
+impl Group {
+    /// With `listed`, this mostly needs no request.
+    pub(super) async fn records(&self, package: &str, listed: Option<&AllRecords>) -> Result<Records<'_>> {
+        let mut places = Vec::new();
+        for name in self.containing(package)?.into_iter().rev() {
+            places.extend(self.groups_for(package).into_iter().map(|group| (group, name)));
+        }
+        let reads: Vec<_> = places.iter().map(|(group, name)| self.record_of(group, name, listed)).collect();
+        let found = try_join_all(reads).await?;
+        let mut records = Records::default();
+        for ((group, name), stored) in places.into_iter().zip(found) {
+            let Some(stored) = stored else { continue };
+            records.all.push(Record { group, name: name.to_owned(), mark: stored.mark.clone() });
+            if group.repository == self.repository && name == package {
+                records.own = Some(stored);
+            }
+        }
+        Ok(records)
+    }
+
+    pub(super) async fn all_records(&self) -> Result<AllRecords> {
+        let mut all = AllRecords::new();
+        for group in self.groups_for("") {
+            let rows = self.host.rows(group.repository.metadata(), "", OWNERS).await?;
+            let mut records = HashMap::new();
+            for row in &rows.all {
+                records.insert(row.file.name.clone(), Stored::read(row)?);
+            }
+            all.insert(group.repository.clone(), records);
+        }
+        Ok(all)
+    }
+
+    /// The members that may have a record of the name, the outermost first.
+    fn groups_for(&self, package: &str) -> Vec<&Member> {
+        self.members.iter().rev().filter(|member| member.keeps_records && member.admits(package)).collect()
+    }
+
+    /// When an owner left, 0.4.0 let another take the name and wrote a further record. Builds rely on that one.
+    async fn record_of(
+        &self,
+        group: &Member,
+        name: &str,
+        listed: Option<&AllRecords>,
+    ) -> Result<Option<Stored>> {
+        let mut file = file_name(name);
+        let mut last = None;
+        for _ in 0..=SUCCESSORS_MAX {
+            let stored = match listed {
+                Some(listed) => listed.get(&group.repository).and_then(|records| records.get(&file)).cloned(),
+                None => {
+                    let row = self.host.row(group.repository.metadata(), &file).await?;
+                    row.as_ref().map(Stored::read).transpose()?
+                }
+            };
+            let Some(stored) = stored else { break };
+            match &stored.mark {
+                Mark::Publisher(owner) if stored.mark.find(&self.members, name).is_none() => {
+                    file = file_name(&format!("{file} {owner}"));
+                }
+                Mark::Publisher(_) | Mark::Upstream { .. } => return Ok(Some(stored)),
+            }
+            last = Some(stored);
+        }
+        Ok(last)
+    }
+}
+
+impl Shared {
+    /// A repository that has lost its last member goes by its records, or its own upstream would get their names.
+    pub(super) async fn keeps_records(&self, repository: &Repository, settings: &Settings) -> Result<bool> {
+        if !settings.includes.is_empty() {
+            return Ok(true);
+        }
+        let has_groups = !matches!(self.hosting, Hosting::Files) && !self.description.signs_indexes_together;
+        if !has_groups || settings.upstream.is_none() {
+            return Ok(false);
+        }
+        let now = Instant::now();
+        if let Some(known) = self.cache.get::<HasRecords>(repository.as_str()).filter(|it| now < it.until) {
+            return Ok(known.is_so);
+        }
+        let mut first = query("", OWNERS)?;
+        first.limit = Some(NonZeroUsize::MIN);
+        let is_so = !self.as_plugin.list_files(repository.metadata(), &first).await?.files.is_empty();
+        self.cache.put(repository.as_str(), 0, HasRecords { until: now + LEASE, is_so });
+        Ok(is_so)
+    }
+}
+
+// === the first use ===
+
+impl Group {
+    /// Anyone can ask for any name below a published one, so only that itself is recorded.
+    pub(super) async fn remember_owner(&self, choice: &Choice<'_>) {
+        if let [owner] = choice.owners.as_slice()
+            && choice.publications.iter().all(|it| it.member == *owner && it.name == choice.package)
+        {
+            self.record(&choice.package, choice.record.as_ref(), Mark::of_publisher(owner, &choice.package))
+                .await;
+        }
+    }
+
+    /// A client gets a version from the upstream of this member.
+    pub(super) async fn remember_upstream(&self, choice: &Choice<'_>, member: &Member) -> Result<()> {
+        let package = choice.package.as_str();
+        if package.is_empty() || !choice.publications.is_empty() {
+            return Ok(());
+        }
+        // Of merged upstreams, the first that was used stays the source.
+        if let Some(source) = choice.recorded.upstream()
+            && source != member
+            && choice.record.is_some()
+            && choice.upstreams.contains(&source)
+            && self.remote(source).await?.has_served(package).await?
+        {
+            return Ok(());
+        }
+        if let Some(mark) = Mark::of_upstream(member, package) {
+            self.record(package, choice.record.as_ref(), mark).await;
+        }
+        Ok(())
+    }
+
+    /// That a record exists is never cached: it goes when the group is deleted or restored.
+    pub(super) async fn record(&self, package: &str, stored: Option<&Stored>, mark: Mark) {
+        if stored.is_some_and(|stored| stored.mark == mark) {
+            return;
+        }
+        let key = format!("{} {:?} {package} {mark:?}", self.repository, self.settings.revision);
+        if self.host.cache.get::<Unrecorded>(&key).is_some() {
+            return;
+        }
+        let written = match put(package, stored, &mark) {
+            Ok(put) => self.commit_records(&[put]).await,
+            Err(error) => Err(error),
+        };
+        // A full disk must not stop downloads.
+        if let Err(error) = written {
+            self.host.cache.put(&key, 0, Unrecorded);
+            warn!(repository = %self.repository, package, %error, "Cannot record the source of a name");
+        }
+    }
+
+    /// False if another request has written one of them first.
+    async fn commit_records(&self, puts: &[PutFile]) -> Result<bool> {
+        for puts in puts.chunks(Commit::CHANGES_MAX) {
+            let mut commit = self.host.commit("index")?;
+            commit.changes.extend(puts.iter().cloned().map(Into::into));
+            match without_quota(self.host.as_plugin.commit_files(self.repository.metadata(), &commit)).await {
+                Err(error) if error.unmet().is_some() => return Ok(false),
+                result => drop(result?),
+            }
+        }
+        Ok(true)
+    }
+}
+
+// === before a source leaves ===
+
+impl Shared {
+    /// Records the names whose source the `new` settings take out of a group, or put behind another member.
+    pub(in crate::host) async fn record_before_change(
+        self: &Arc<Self>,
+        repository: &Repository,
+        new: &Settings,
+    ) -> Result<()> {
+        // New settings may be there to replace unreadable ones, or to mend a group.
+        let Some(stored) = unless_broken(self.settings(repository).await)? else { return Ok(()) };
+        if stored.upstream.is_some() && new.upstream.is_none() {
+            self.record_in_groups(repository).await?;
+        }
+        let mut changed = Vec::new();
+        for inclusion in &stored.includes {
+            if loses_its_place(inclusion, &stored.includes, &new.includes) {
+                changed.extend(self.member(&inclusion.repository).ok());
+            }
+        }
+        if changed.is_empty() {
+            return Ok(());
+        }
+        if let Some(group) = unless_broken(Group::read(self, repository, Arc::new(stored)).await)? {
+            unless_broken(as_plugin(group.record_sources_in(&changed)).await)?;
+        }
+        Ok(())
+    }
+
+    /// Has every group record the names that it gets from this repository.
+    pub(super) async fn record_in_groups(self: &Arc<Self>, repository: &Repository) -> Result<()> {
+        self.forget_groups();
+        for group in self.groups_with(repository, "").await? {
+            unless_broken(as_plugin(group.record_sources_in(std::slice::from_ref(repository))).await)?;
+        }
+        Ok(())
+    }
+}
+
+impl Group {
+    async fn record_sources_in(&self, leaving: &[Repository]) -> Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            if self.commit_records(&self.missing_records(leaving).await?).await? {
+                return Ok(());
+            }
+        }
+        Err(Error::new(503, "clients keep changing the group's records; try again"))
+    }
+
+    /// For the names whose source is one of these repositories, or is included through one.
+    async fn missing_records(&self, leaving: &[Repository]) -> Result<Vec<PutFile>> {
+        let leaves = |member: &Member| {
+            let mut ways = self.members.iter().filter(|way| *way == member);
+            ways.any(|way| leaving.iter().any(|repository| way.is_within(repository)))
+        };
+        let names = self.names().await?;
+        let mut puts = Vec::new();
+        for (name, publishers) in &names.published {
+            if !publishers.iter().any(|publisher| leaves(publisher)) {
+                continue;
+            }
+            let choice = self.choose_among(name, &names).await?;
+            let Some(&owner) = choice.owners.first().filter(|owner| leaves(owner)) else { continue };
+            let is_recorded = |it: &Publication<'_>| {
+                choice
+                    .record
+                    .as_ref()
+                    .is_some_and(|record| record.mark == Mark::of_publisher(it.member, name))
+            };
+            if choice.publications.iter().any(is_recorded) {
+                continue;
+            }
+            // A member that was included by mistake gives back what it has hidden, unless a client has got its package.
+            if self.has_recorded_upstream_served(&choice).await? {
+                continue;
+            }
+            puts.push(put(name, choice.record.as_ref(), &Mark::of_publisher(owner, name))?);
+        }
+        for member in member::concerned(&self.members, "") {
+            if member.settings.upstream.is_none() || !leaves(member) {
+                continue;
+            }
+            for name in self.remote(member).await?.served_names().await? {
+                let choice = self.choose_among(&name, &names).await?;
+                if choice.record.is_none()
+                    && self.is_first_to_have_served(&choice, member).await?
+                    && let Some(mark) = Mark::of_upstream(member, &name)
+                {
+                    puts.push(put(&name, None, &mark)?);
+                }
+            }
+        }
+        Ok(puts)
+    }
+
+    async fn has_recorded_upstream_served(&self, choice: &Choice<'_>) -> Result<bool> {
+        let Some(source) = choice.recorded.upstream() else { return Ok(false) };
+        let is_reserved = self.members.iter().any(|member| member.reserves(&choice.package));
+        Ok(!is_reserved && self.remote(source).await?.has_served(&choice.package).await?)
+    }
+
+    /// For a member that has served the name.
+    async fn is_first_to_have_served(&self, choice: &Choice<'_>, member: &Member) -> Result<bool> {
+        if !choice.publications.is_empty() || !choice.upstreams.contains(&member) {
+            return Ok(false);
+        }
+        if let Some(source) = choice.recorded.upstream() {
+            return Ok(source == member);
+        }
+        for &earlier in &choice.upstreams {
+            if earlier == member {
+                break;
+            }
+            if self.remote(earlier).await?.has_served(&choice.package).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Whether a member goes, gets other patterns, or comes after one that was not before it.
+fn loses_its_place(inclusion: &Selection, old: &[Selection], new: &[Selection]) -> bool {
+    let was_before = |other: &Selection| old.iter().take_while(|it| *it != inclusion).any(|it| it == other);
+    !new.contains(inclusion) || !new.iter().take_while(|it| *it != inclusion).all(was_before)
+}
+
+/// Takes the place of the record that was read, and of no other.
+fn put(package: &str, stored: Option<&Stored>, mark: &Mark) -> Result<PutFile> {
+    let name = stored.map_or_else(|| file_name(package), |stored| stored.file.clone());
+    let record = File { facts: Facts::new(mark)?, ..File::new(name, "", "") };
+    let mut put = row::put(&row::of_content(record, b""))?;
+    put.expected = Some(stored.map_or(Expected::Absent, |stored| Expected::Manifest(stored.manifest)));
+    Ok(put)
+}
+
+fn file_name(package: &str) -> String {
+    format!("{OWNERS}{}", hashed(package))
+}
