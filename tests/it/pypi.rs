@@ -243,25 +243,34 @@ async fn another_spelling_of_a_name_gets_no_other_content() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_promotion_leaves_out_what_the_clean_up_would_delete_at_once() {
+async fn a_promotion_leaves_out_a_yank_or_what_the_clean_up_would_delete_only_on_request() {
     let mesh = core().await.plugin("pypi").await;
     publish(&mesh, &Distribution::wheel("demo", "2.0", &[])).await;
     for version in ["1.0", "3.0", "4.0", "5.0"] {
         publish_to(&mesh, "/artifacts/pypi/other/", &Distribution::wheel("demo", version, &[])).await;
     }
     tool::run(mesh.command().args(["repo", "keep", "pypi/team", "2", "--yes"]));
-    let promote = async |name: &str| {
-        let call =
-            json!({ "repository": "artifacts/pypi/team", "from": "artifacts/pypi/other", "names": [name] });
+    let promote = async |name: &str, allow_incomplete: bool| {
+        let call = json!({
+            "repository": "artifacts/pypi/team", "from": "artifacts/pypi/other", "names": [name], "allow_incomplete": allow_incomplete,
+        });
         let promotion = mesh.request(Method::POST, "/artifacts/pypi/api/v1/repository/promote").json(&call);
         promotion.send().await.unwrap()
     };
-    let all: Value = promote("demo").await.json().await.unwrap();
+    assert_eq!(promote("demo", false).await.status(), StatusCode::CONFLICT);
+    let all: Value = promote("demo", true).await.json().await.unwrap();
     assert_eq!(all["copied"], 2, "{all}");
     assert!(all["warning"].as_str().unwrap().contains("demo@1.0 is not among the 2 highest"), "{all}");
-    let old = promote("demo@3.0").await;
+    let old = promote("demo@3.0", true).await;
     assert_eq!(old.status(), StatusCode::CONFLICT);
     assert!(old.text().await.unwrap().contains("demo@3.0 is not among the 2 highest"));
+
+    let file = format!("/artifacts/pypi/other/simple/demo/{}", Distribution::wheel("demo", "5.0", &[]).file);
+    let yank = mesh.request(Method::PATCH, &file).json(&json!({ "yanked": "broken" }));
+    yank.send().await.unwrap().error_for_status().unwrap();
+    let yanked = promote("demo@5.0", false).await;
+    assert_eq!(yanked.status(), StatusCode::CONFLICT);
+    assert!(yanked.text().await.unwrap().contains("is yanked only in the source"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,6 +5,7 @@ mod attachments;
 mod copy;
 mod hosted;
 mod newest;
+mod omissions;
 mod retention;
 mod schedule;
 
@@ -32,13 +33,10 @@ pub use self::retention::keep_rule;
 use self::schedule::Schedule;
 use crate::beskar::{Answer, ApiError, Parameters, required};
 use crate::layout::{AnyRepository, Layout, Repository};
-use crate::{Context, Effect, Event, RepositoryName, Tag, TagEntry};
+use crate::{Context, Effect, Event, Manifest, RepositoryName, Tag, TagEntry};
 
 /// The part that makes a repository a snapshot. Cores know it.
 const SNAPSHOT_PART: &str = "gossamer.snapshot";
-
-const WITHOUT_FETCHED: &str = "the snapshot has only what was published here, and nothing that was fetched from the \
-    upstream; `gossamer repo snapshot --fetched` includes that";
 
 /// What a tag is to a copy of its repository. Signatures and other attachments need no role: they go with their file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,11 +75,23 @@ pub trait Selection: Send + Sync {
     /// What the user should know about the result.
     fn warning(&self) -> Option<&str>;
 
+    /// What the user has asked for and the target would not get, each with its cause.
+    fn omissions(&self) -> &[String];
+
     /// The files that the target loses.
     fn deleted(&self) -> &[String];
 
     /// Called when all is copied.
     fn publish(&self) -> BoxFuture<'_, Result<(), ApiError>>;
+}
+
+/// What a format must know of a promotion to bring the metadata of its files.
+pub struct Promoted<'a> {
+    /// Whether the user has named nothing, and so means everything.
+    pub is_whole: bool,
+    pub has: &'a (dyn Fn(&TagEntry) -> bool + Sync),
+    pub force: bool,
+    pub dry_run: bool,
 }
 
 /// What is particular to one format.
@@ -145,6 +155,22 @@ pub trait Hosted: Send + Sync + 'static {
         _entries: Vec<TagEntry>,
     ) -> impl Future<Output = Result<(), ApiError>> + Send {
         async { Ok(()) }
+    }
+
+    /// How clients would notice that the target keeps a file under the manifest `present`, such as by a yank.
+    fn difference(_promoted: &Manifest, _present: &Manifest) -> Option<String> {
+        None
+    }
+
+    /// Adds what the source says about the promoted files apart from them, such as errata, to the target. Returns what
+    /// the target does not get, each with its cause. It is called for a dry run first, and again after the files.
+    fn promote_metadata(
+        &self,
+        _source: &Repository<Self::Layout>,
+        _target: &Repository<Self::Layout>,
+        _promoted: &Promoted<'_>,
+    ) -> impl Future<Output = Result<Vec<String>, ApiError>> + Send {
+        async { Ok(Vec::new()) }
     }
 
     /// Whether the indexes that were copied from `source` describe the content of `copy`. Only then does that become a
@@ -248,7 +274,9 @@ struct Fields {
     #[serde(default)]
     allow_deletions: bool,
     #[serde(default)]
-    fetched: bool,
+    allow_incomplete: bool,
+    /// Whether a snapshot gets what was fetched from an upstream. By default it does.
+    fetched: Option<bool>,
     keep_versions: Option<u32>,
     keep: Option<KeepRule>,
 }
@@ -364,19 +392,19 @@ fn last(part: &RepositoryName) -> &str {
 
 impl Fields {
     fn without_options(&self) -> Result<&Self, ApiError> {
-        let invalid = || {
-            ApiError::InvalidArgument(
-                "allow_deletions, names, force and dry_run do not apply to a snapshot".to_owned(),
-            )
-        };
-        (self.names.is_empty() && !self.force && !self.dry_run && !self.allow_deletions)
-            .then_some(self)
-            .ok_or_else(invalid)
+        let has_flag = self.force || self.dry_run || self.allow_deletions || self.allow_incomplete;
+        if has_flag || !self.names.is_empty() {
+            return Err(ApiError::InvalidArgument(
+                "allow_deletions, allow_incomplete, names, force and dry_run do not apply to a snapshot"
+                    .to_owned(),
+            ));
+        }
+        Ok(self)
     }
 }
 
 async fn promote(State(this): Shared, Parameters(fields, _): Parameters<Fields>) -> Result<Answer, ApiError> {
-    if fields.fetched {
+    if fields.fetched == Some(true) {
         return Err(ApiError::InvalidArgument("fetched applies only to a snapshot".to_owned()));
     }
     let (source, target) = this.source_and_target(&fields)?;
@@ -396,15 +424,11 @@ async fn snapshot(
 ) -> Result<Answer, ApiError> {
     let (source, target) = this.source_and_target(fields.without_options()?)?;
     let mut brought = Brought::default();
-    let has_upstream = this.format.has_upstream(&source).await?;
-    let copier = AnyLifecycle::new(&this.context, Arc::clone(&this.format), has_upstream && fields.fetched);
+    let copies_fetched = this.format.has_upstream(&source).await? && fields.fetched.unwrap_or(true);
+    let copier = AnyLifecycle::new(&this.context, Arc::clone(&this.format), copies_fetched);
     let copied = copier.snapshot(&source, &target, &mut brought).await?;
     let mut answer = vec![("copied", json!(copied))];
-    let warning = match (has_upstream, fields.fetched) {
-        (true, true) => this.format.warning_of_frozen(&target).await?,
-        (true, false) => Some(WITHOUT_FETCHED.to_owned()),
-        (false, _) => None,
-    };
+    let warning = if copies_fetched { this.format.warning_of_frozen(&target).await? } else { None };
     answer.extend(brought.fields(warning.as_deref()));
     Ok(Answer(answer.into_iter().collect()))
 }

@@ -46,7 +46,7 @@ async function copyFrom(repository, call, fields) {
 /** @param {Repository} repository */
 const withoutFetched = ({ source }) =>
   (source === "cache" || source === "group") &&
-  card("warn", "Only what was published here is copied, and nothing that comes from an upstream or a member.");
+  card("warn", "Only what was published here is promoted, and nothing that comes from an upstream or a member.");
 
 /** @param {string} verb @param {Copied} answer @param {Content} to */
 const result = (verb, { copied, present, warning: said }, to) => [
@@ -114,7 +114,6 @@ export function snapshot(repository) {
   return dialogButton("Take a snapshot", async () => ({
     content: [
       h("p", {}, "A snapshot is a copy of ", code(shownName(repository.repository)), " that nobody can change."),
-      withoutFetched(repository),
       nameField("Its name", `${repository.plugin}/${ownName(repository)}-${new Date().toISOString().slice(0, 10)}`),
     ],
     button: "Take it",

@@ -9,6 +9,7 @@ use gossamer_oci::attachments::{AttachedTags, RELATED_MAX, TooMany, Update, Walk
 use gossamer_oci::refusal::Code;
 use serde_json::{Value, json};
 
+use super::omissions::Omissions;
 use crate::beskar::ApiError;
 use crate::client::copy::{Attachment, Checked};
 use crate::{
@@ -41,17 +42,15 @@ pub(super) struct Attachments<'a> {
     /// For each file, in the order of their pushes.
     due: Vec<Vec<Attachment>>,
     /// The files that the target has under another manifest, which their attachments do not name.
-    stranded: usize,
+    stranded: Vec<String>,
 }
 
 /// What became of the attachments of all parts, and of the files that a promotion has left out.
 #[derive(Default)]
 pub(super) struct Brought {
     copied: usize,
-    stranded: usize,
     refused_reports: BTreeSet<Digest>,
-    /// The reason for each version.
-    pub(super) too_old: BTreeSet<String>,
+    pub(super) omissions: Omissions,
 }
 
 /// Whether the tag goes only where its subject goes. A file stays a file, whatever its tag is called.
@@ -77,7 +76,7 @@ impl<'a> Attachments<'a> {
             tags: AttachedTags::default(),
             seen: BTreeSet::new(),
             due: Vec::new(),
-            stranded: 0,
+            stranded: Vec::new(),
         }
     }
 
@@ -108,12 +107,23 @@ impl<'a> Attachments<'a> {
                 let is_coming = coming.iter().any(|entry| entry.digest == *file);
                 if is_coming || self.manifest(self.to, *file).await?.is_some() {
                     self.due.push(missing);
-                } else {
-                    self.stranded += 1;
+                } else if missing.iter().any(|attachment| !attachment.is_report) {
+                    // Reports are no loss, since jobs check the target's own manifest.
+                    let manifest = self.manifest(self.from, *file).await?;
+                    self.stranded.extend(manifest.map(|manifest| super::copy::title(&manifest).to_owned()));
                 }
             }
         }
         Ok(())
+    }
+
+    /// The attachments that cannot come along.
+    pub(super) fn omissions(&self) -> impl Iterator<Item = String> {
+        self.stranded.iter().map(|file| {
+            format!(
+                "the target has {file} under another manifest, which its signatures and attestations do not name: sign it there"
+            )
+        })
     }
 
     /// Fails if rights, admission or a quota would refuse one. A refused report does not stop the copy.
@@ -124,7 +134,6 @@ impl<'a> Attachments<'a> {
 
     /// With `dry_run`, it only counts.
     pub(super) async fn copy(&self, brought: &mut Brought, dry_run: bool) -> Result<(), ApiError> {
-        brought.stranded += self.stranded;
         brought.copied += self.due.iter().map(Vec::len).sum::<usize>();
         if dry_run {
             return Ok(());
@@ -280,25 +289,11 @@ fn too_many(error: TooMany) -> ApiError {
 // === impl Brought ===
 
 impl Brought {
-    /// Why files were left out, if any were.
-    pub(super) fn left_out(&self) -> Option<String> {
-        let first = self.too_old.first()?;
-        Some(match self.too_old.len() - 1 {
-            0 => first.clone(),
-            more => format!("{first}; and {more} more"),
-        })
-    }
-
     /// The fields `attachments` and `warning` of an answer, if there is something to say. `warning` is the format's own.
     pub(super) fn fields(&self, warning: Option<&str>) -> Vec<(&'static str, Value)> {
-        let Self { copied, stranded, refused_reports, .. } = self;
+        let Self { copied, refused_reports, omissions } = self;
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
-        warnings.extend(self.left_out().map(|reason| format!("some files are left out: {reason}")));
-        if *stranded > 0 {
-            warnings.push(format!(
-                "the target has {stranded} of the files under another manifest, which their signatures and attestations do not name: sign them there"
-            ));
-        }
+        warnings.extend(omissions.list().map(|list| format!("the promotion is incomplete: {list}")));
         if !refused_reports.is_empty() {
             warnings.push(format!(
                 "the admission policy has refused {} reports of jobs, so the jobs have to check those files again",

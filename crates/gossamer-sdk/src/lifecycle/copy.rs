@@ -8,7 +8,8 @@ use gossamer_events::SnapshotMark as Mark;
 use gossamer_oci::files::check::Usage;
 
 use super::attachments::{Attachments, Brought, is_attachment};
-use super::{AnyLifecycle, Fields, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
+use super::omissions::Omissions;
+use super::{AnyLifecycle, Fields, Promoted, Role, SNAPSHOT_PART, Selection, Treatment, last, parts_of};
 use crate::beskar::ApiError;
 use crate::client::copy::{Checked, Copier};
 use crate::layout::{AnyRepository, Layout, Repository, TITLE};
@@ -44,6 +45,14 @@ struct Step<'a> {
     role: Role,
     /// Those that the check has found missing in the target.
     tags: BTreeSet<Tag>,
+}
+
+/// Where a repository gets what was not published in it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Supply {
+    Nowhere,
+    Upstream,
+    Members,
 }
 
 /// The tags of a part, which are asked for in rising order.
@@ -110,19 +119,21 @@ impl AnyLifecycle {
         let mut attached = Vec::new();
         let mut checked = Checked::with_attachments();
         let mut brought = Brought::default();
+        let omissions = &mut brought.omissions;
+        omissions.add(selection.map(Selection::omissions).unwrap_or_default().iter().cloned());
         for (from, to) in &pairs {
             let mut attachments = Attachments::new(&self.context.registry, (from, to), fields.force);
             let mut pages = Pages::of(&self.context, from);
             let mut present = Tags::of(&self.context, to);
             let before = counts;
             let mut roles = [Role::Content, Role::Pointer].map(|role| (role, BTreeSet::new()));
-            let too_old = self.too_old(target, from, &fields.names, &mut brought).await?;
+            let too_old = self.too_old(target, from, &fields.names, omissions).await?;
             while let Some(page) = pages.next().await? {
                 let (mut page, treatments) = self.selected(from, page, selection, &fields.names)?;
                 unmatched.retain(|pattern| !page.iter().any(|(entry, _)| self.is_named(entry, pattern)));
                 page.retain(|(entry, _)| !too_old.contains(&entry.tag));
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
-                let due = self.due(page, &treatments, &mut present, fields.force).await?;
+                let due = self.due(page, &treatments, &mut present, fields.force, omissions).await?;
                 for (role, tags) in &mut roles {
                     let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
                     let its = its.map(|(entry, ..)| entry.tag.clone());
@@ -136,6 +147,7 @@ impl AnyLifecycle {
                 self.format.admit(target, from, due).await?;
             }
             attachments.check(&mut checked).await?;
+            omissions.add(attachments.omissions());
             attached.push(attachments);
             if counts.0 > before.0 {
                 steps.extend(roles.map(|(role, tags)| Step { from, to, role, tags }));
@@ -149,8 +161,16 @@ impl AnyLifecycle {
         }
         if counts == (0, 0) {
             let nothing = || ApiError::NotFound(format!("anything to promote in {source}"));
-            return Err(brought.left_out().map_or_else(nothing, ApiError::Aborted));
+            return Err(omissions.list().map_or_else(nothing, ApiError::Aborted));
         }
+        let is_whole = fields.names.is_empty();
+        if is_whole {
+            omissions.add(self.unowned(source, target, &pairs).await?);
+        }
+        let has = |entry: &TagEntry| self.is_wanted(entry, &fields.names);
+        let trial = Promoted { is_whole, has: &has, force: fields.force, dry_run: true };
+        omissions.add(self.format.promote_metadata(source, target, &trial).await?);
+        omissions.require_allowed(fields.allow_incomplete)?;
         for attachments in attached {
             attachments.copy(&mut brought, fields.dry_run).await?;
         }
@@ -158,9 +178,52 @@ impl AnyLifecycle {
             return Ok((counts, brought));
         }
         self.carry_out_all(steps, fields, selection).await?;
+        let missing =
+            self.format.promote_metadata(source, target, &Promoted { dry_run: false, ..trial }).await?;
+        brought.omissions.add(missing);
+        if !fields.allow_incomplete && brought.omissions.list().is_some() {
+            let changed = "metadata was changed during the promotion; repeat the command";
+            return Err(ApiError::Aborted(changed.to_owned()));
+        }
         // With nothing to copy, an earlier attempt may have ended before clients saw its files.
         let parts = if promoted.is_empty() { complete } else { promoted };
         self.format.settle(target, &parts).await.map(|()| (counts, brought))
+    }
+
+    /// The omission of what the source serves without owning it. A target with a supply of its own needs none of that.
+    async fn unowned(
+        &self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        pairs: &[(RepositoryName, RepositoryName)],
+    ) -> Result<Option<String>, ApiError> {
+        let supply = self.supply(source).await?;
+        if supply == Supply::Nowhere || self.supply(target).await? != Supply::Nowhere {
+            return Ok(None);
+        }
+        if supply == Supply::Members {
+            return Ok(Some(format!(
+                "what {source} gets from its members is not promoted: include them in the target"
+            )));
+        }
+        for (from, _) in pairs.iter().filter(|(from, _)| has_fetched_files(last(from))) {
+            if !self.context.registry.digests(from, None).await?.is_empty() {
+                return Ok(Some(format!(
+                    "what {source} has fetched from its upstream is not promoted: give the target an upstream, or take a snapshot"
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn supply(&self, repository: &AnyRepository) -> Result<Supply, ApiError> {
+        match self.format.has_upstream(repository).await {
+            Ok(true) => Ok(Supply::Upstream),
+            Ok(false) => Ok(Supply::Nowhere),
+            // Formats refuse that question for a group, because it has no snapshots.
+            Err(ApiError::InvalidArgument(_)) => Ok(Supply::Members),
+            Err(error) => Err(error),
+        }
     }
 
     async fn carry_out_all(
@@ -186,12 +249,12 @@ impl AnyLifecycle {
         target: &AnyRepository,
         from: &RepositoryName,
         patterns: &[String],
-        brought: &mut Brought,
+        omissions: &mut Omissions,
     ) -> Result<BTreeSet<Tag>, ApiError> {
         let is_promoted = |entry: &TagEntry| self.is_wanted(entry, patterns);
         let too_old = self.format.too_old(target, from, &is_promoted).await?;
         let (tags, reasons): (_, Vec<_>) = too_old.into_iter().unzip();
-        brought.too_old.extend(reasons);
+        omissions.add(reasons);
         Ok(tags)
     }
 
@@ -240,24 +303,29 @@ impl AnyLifecycle {
         let mut pages = Pages::of(&self.context, from);
         let mut present = Tags::of(&self.context, to);
         let mut copier = Copier::new(&self.context.registry, from, to);
+        let mut omissions = Omissions::default();
         while let Some(mut page) = pages.next().await? {
             page.retain(|(entry, _)| tags.remove(&entry.tag));
-            let due = self.due(page, &Treatments::new(), &mut present, fields.force).await?;
+            let due = self.due(page, &Treatments::new(), &mut present, fields.force, &mut omissions).await?;
             copier.add(due).await?;
         }
         if !tags.is_empty() {
             return Err(ApiError::Aborted(format!("files were deleted from {from} during the promotion")));
         }
+        if omissions.list().is_some() {
+            return Err(ApiError::Aborted(format!("files were added to {to} during the promotion")));
+        }
         Ok(copier.finish().await?)
     }
 
-    /// Those of the entries that the target lacks.
+    /// Those of the entries that the target lacks. One that it has in another state is among the omissions.
     async fn due(
         &self,
         page: Vec<(TagEntry, Bytes)>,
         treatments: &Treatments,
         present: &mut Tags<'_>,
         force: bool,
+        omissions: &mut Omissions,
     ) -> Result<Vec<(TagEntry, Bytes, Precondition)>, ApiError> {
         let mut due = Vec::new();
         for (entry, content) in page {
@@ -268,13 +336,13 @@ impl AnyLifecycle {
             let file = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
             if other == entry.digest
                 || (!force && treatments.get(&entry.tag) == Some(&Treatment::CopyIfAbsent))
-                || self
-                    .context
-                    .registry
-                    .manifest(present.part, &other.into())
-                    .await?
-                    .is_some_and(|(_, other)| file(&other) == file(&entry.manifest))
             {
+                continue;
+            }
+            if let Some((_, kept)) = self.context.registry.manifest(present.part, &other.into()).await?
+                && file(&kept) == file(&entry.manifest)
+            {
+                omissions.add(self.format.difference(&entry.manifest, &kept));
                 continue;
             }
             if !(force && self.format.replaces()) && self.role(present.part, &entry) != Role::Pointer {
@@ -510,12 +578,14 @@ impl AnyLifecycle {
         }
         match last(part) {
             "upstream.index" if self.copies_fetched => Role::Index,
-            name if self.copies_fetched && (name == "upstream" || name.ends_with(".upstream")) => {
-                Role::Content
-            }
+            name if self.copies_fetched && has_fetched_files(name) => Role::Content,
             name => self.format.role(name, entry),
         }
     }
+}
+
+fn has_fetched_files(part: &str) -> bool {
+    part == "upstream" || part.ends_with(".upstream")
 }
 
 pub(super) fn title(manifest: &Manifest) -> &str {

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use futures::future::BoxFuture;
 
-use super::{Hosted, Item, KeepRule, Newest, Role, Selection};
+use super::{Hosted, Item, KeepRule, Newest, Promoted, Role, Selection};
 use crate::beskar::ApiError;
 use crate::layout::{AnyRepository, InvalidRepository, Repository};
-use crate::{RegistryClient, RepositoryName, Tag, TagEntry};
+use crate::{Manifest, RegistryClient, RepositoryName, Tag, TagEntry};
 
 /// A [`Hosted`] format of any type. It is only given repositories that it has parsed.
 pub(super) trait AnyHosted: Send + Sync {
@@ -17,6 +17,7 @@ pub(super) trait AnyHosted: Send + Sync {
     fn parse(&self, repository: &str) -> Result<AnyRepository, InvalidRepository>;
     fn role(&self, part: &str, entry: &TagEntry) -> Role;
     fn is_of(&self, file: &str, package: &str, version: &str) -> bool;
+    fn difference(&self, promoted: &Manifest, present: &Manifest) -> Option<String>;
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>>;
     fn has_upstream(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<bool, ApiError>>;
     fn freeze_upstream(
@@ -47,6 +48,13 @@ pub(super) trait AnyHosted: Send + Sync {
         from: &'a RepositoryName,
         entries: Vec<TagEntry>,
     ) -> BoxFuture<'a, Result<(), ApiError>>;
+
+    fn promote_metadata<'a>(
+        &'a self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        promoted: &'a Promoted<'a>,
+    ) -> BoxFuture<'a, Result<Vec<String>, ApiError>>;
 
     fn settle<'a>(
         &'a self,
@@ -108,6 +116,10 @@ impl<H: Hosted> AnyHosted for H {
         <H as Hosted>::is_of(file, package, version)
     }
 
+    fn difference(&self, promoted: &Manifest, present: &Manifest) -> Option<String> {
+        <H as Hosted>::difference(promoted, present)
+    }
+
     fn ensure_hosted(&self, repository: &AnyRepository) -> BoxFuture<'_, Result<(), ApiError>> {
         let repository = repository.typed();
         Box::pin(async move { Hosted::ensure_hosted(self, &repository).await })
@@ -163,6 +175,17 @@ impl<H: Hosted> AnyHosted for H {
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         let target = target.typed();
         Box::pin(async move { Hosted::admit(self, &target, from, entries).await })
+    }
+
+    fn promote_metadata<'a>(
+        &'a self,
+        source: &AnyRepository,
+        target: &AnyRepository,
+        promoted: &'a Promoted<'a>,
+    ) -> BoxFuture<'a, Result<Vec<String>, ApiError>> {
+        let source = source.typed();
+        let target = target.typed();
+        Box::pin(async move { Hosted::promote_metadata(self, &source, &target, promoted).await })
     }
 
     fn settle<'a>(

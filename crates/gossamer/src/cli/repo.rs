@@ -54,8 +54,11 @@ pub(crate) enum Repo {
         from: String,
         /// The new repository: `yum/stable-2026-q1`.
         to: String,
-        /// Also freeze what the repository has fetched from its upstream.
+        /// Leave out what the repository has fetched from its upstream.
         #[arg(long)]
+        without_fetched: bool,
+        /// This is the default.
+        #[arg(long, hide = true, conflicts_with = "without_fetched")]
         fetched: bool,
     },
     /// Delete a snapshot with everything in it.
@@ -83,6 +86,9 @@ pub(crate) struct RepoPromote {
     /// Delete the refs of an OSTree target that the source lacks.
     #[arg(long, conflicts_with = "names")]
     pub allow_deletions: bool,
+    /// Promote the rest if the target cannot get something, such as a version that its clean-up would delete.
+    #[arg(long)]
+    pub allow_incomplete: bool,
     /// Check and count, but change nothing.
     #[arg(long)]
     pub dry_run: bool,

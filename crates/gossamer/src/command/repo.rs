@@ -34,7 +34,9 @@ pub(super) async fn run(command: Repo, api: &Api, output: Output) -> anyhow::Res
         Repo::Delete { repository, yes, forever } => delete(api, repository, *yes, *forever).await?,
         Repo::Undo { repository, names } => return undo::run(api, repository, names, output).await,
         Repo::Promote(options) => copies::promote(api, options).await?,
-        Repo::Snapshot { from, to, fetched } => copies::snapshot(api, from, to, *fetched).await?,
+        Repo::Snapshot { from, to, without_fetched, fetched: _ } => {
+            copies::snapshot(api, from, to, *without_fetched).await?
+        }
         Repo::DeleteSnapshot { repository } => copies::delete_snapshot(api, repository).await?,
         Repo::Keep(options) => keep::run(api, options).await?,
     };

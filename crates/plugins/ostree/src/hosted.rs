@@ -40,6 +40,7 @@ struct Promotion {
     /// The tags of the update's refs and files.
     published: BTreeSet<Tag>,
     warning: Option<String>,
+    omissions: Vec<String>,
 }
 
 impl Hosted for Copies {
@@ -82,9 +83,9 @@ impl Hosted for Copies {
         if !summaries.is_current(&source).await? {
             return Err(ApiError::Busy(format!("{} is changing", source.repository)));
         }
-        let mut warnings = Vec::new();
+        let mut omissions = Vec::new();
         if patterns.is_empty() {
-            warnings.extend(keep_complete(&source, &mut refs, summaries.refs()).await?);
+            omissions.extend(keep_complete(&source, &mut refs, summaries.refs()).await?);
         }
         if refs.is_empty() && patterns.is_empty() {
             return Err(ApiError::NotFound(format!("anything to promote in {}", source.repository)));
@@ -98,7 +99,7 @@ impl Hosted for Copies {
         let origin = Origin::Promotion { is_by_name: !patterns.is_empty() };
         let summaries = if refs.is_empty() { Summaries::default() } else { summaries };
         let synced = unverified(&source, &refs).await?;
-        let update = Update { origin, refs, synced, dropped, warnings, summaries, files };
+        let update = Update { origin, refs, synced, dropped, warnings: Vec::new(), summaries, files };
         let warning = self.publisher.check(&target, &update).await?;
         let publisher = Arc::clone(&self.publisher);
         Ok(Some(Box::new(Promotion {
@@ -109,6 +110,7 @@ impl Hosted for Copies {
             objects,
             published,
             warning,
+            omissions,
         })))
     }
 
@@ -154,6 +156,10 @@ impl Selection for Promotion {
 
     fn warning(&self) -> Option<&str> {
         self.warning.as_deref()
+    }
+
+    fn omissions(&self) -> &[String] {
+        &self.omissions
     }
 
     fn deleted(&self) -> &[String] {

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::lifecycle::{Entry, Hosted, Item, KeepRule, Newest, Origin, Role, keep_rule, parts};
-use gossamer_sdk::{Context, RepositoryName, Tag, TagEntry, matches_pattern};
+use gossamer_sdk::{Context, Manifest, RepositoryName, Tag, TagEntry, matches_pattern};
 use pep440_rs::Version;
 use tracing::info;
 
@@ -61,6 +61,20 @@ impl Hosted for Projects {
             Err(_) => matches_pattern(version, &file.version.to_string()),
         };
         has_package && has_version
+    }
+
+    fn difference(promoted: &Manifest, present: &Manifest) -> Option<String> {
+        let promoted = File::read(promoted).ok()?;
+        let present = File::read(present).ok()?;
+        match (promoted.yanked, present.yanked) {
+            (Some(_), None) => {
+                Some(format!("{} is yanked only in the source: yank it in the target", promoted.name))
+            }
+            (None, Some(_)) => {
+                Some(format!("{} is yanked only in the target: undo that there", promoted.name))
+            }
+            (Some(_), Some(_)) | (None, None) => None,
+        }
     }
 
     async fn too_old(

@@ -98,7 +98,8 @@ fn rights_and_quotas_hold(world: &World) {
 fn a_repository_is_promoted_and_restored(world: &World) {
     world.refuses("gossamer repo promote npm/shop npm/stable app@3.0.0", "not found");
     world.sh("gossamer repo promote npm/shop npm/stable 'app@[12].*'; gossamer package delete npm/stable app@2.0.0");
-    let said = world.sh("gossamer repo promote npm/shop npm/stable 2>&1");
+    world.refuses("gossamer repo promote npm/shop npm/stable", "app@2.0.0 was deleted");
+    let said = world.sh("gossamer repo promote npm/shop npm/stable --allow-incomplete 2>&1");
     assert!(said.contains("app@2.0.0 was deleted"), "{said}");
 
     world.sh("gossamer backup saved --config core.toml; gossamer repo delete artifacts/npm/stable --yes");

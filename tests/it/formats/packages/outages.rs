@@ -25,10 +25,8 @@ pub(super) fn assert_outlasted(world: &World, format: &str, path: &str, options:
     }
 
     set(&format!("--upstream https://mirror.example.org/moved/{path} --keep-cache --offline"));
-    let said = world.sh(&format!("gossamer repo snapshot {format}/cache {format}/own-only 2>&1"));
-    assert!(said.contains("--fetched"), "{said}");
     world.sh(&format!(
-        "gossamer repo snapshot {format}/cache {format}/frozen --fetched; gossamer package purge {format}/cache"
+        "gossamer repo snapshot {format}/cache {format}/frozen; gossamer package purge {format}/cache"
     ));
     world.refuses(&format!("gossamer package purge {format}/frozen"), "snapshot");
     build("frozen");

@@ -13,7 +13,7 @@ use super::{retention, stored};
 use crate::host::row::Row;
 use crate::host::store::{Repository, Rows, query};
 use crate::host::{Shared, changes, functions};
-use crate::{Error, File, Format, Kind, Result, rules};
+use crate::{File, Format, Kind, Result, rules};
 
 const WARNINGS_MAX: usize = 10;
 
@@ -25,6 +25,7 @@ pub(super) struct Versions {
     /// Then what is no file goes along.
     is_whole: bool,
     warning: Option<String>,
+    omissions: Vec<String>,
 }
 
 /// One package of the source.
@@ -36,6 +37,8 @@ struct Package {
     /// Those that are not selected.
     pointers: Vec<File>,
     warnings: BTreeSet<String>,
+    /// What was selected, and stays otherwise in the target.
+    omissions: BTreeSet<String>,
 }
 
 impl Shared {
@@ -88,15 +91,13 @@ impl Shared {
                 .await?;
             versions.tags.extend(package.selected.iter().map(|file| Naming::Sha256.tag(&file.name)));
             warnings.extend(package.warnings);
+            versions.omissions.extend(package.omissions);
         }
         if let Some(more @ 1..) = warnings.len().checked_sub(WARNINGS_MAX) {
             warnings.truncate(WARNINGS_MAX);
             warnings.push(format!("and {more} more"));
         }
         versions.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
-        if let Some(warning) = versions.warning.as_ref().filter(|_| versions.tags.is_empty()) {
-            return Err(Error::conflict(warning));
-        }
         Ok(versions)
     }
 }
@@ -106,7 +107,7 @@ impl Package {
     fn retained(mut self, format: &dyn Format, target: &Rows, keep: &retention::Keeping) -> Result<Self> {
         let names = keep.surplus(format, target, &self.selected)?;
         let old = self.selected.extract_if(.., |file| names.contains(&file.name));
-        self.warnings.extend(old.map(|file| keep.too_old(&file)));
+        self.omissions.extend(old.map(|file| keep.too_old(&file)));
         Ok(self)
     }
 
@@ -136,7 +137,14 @@ impl Package {
         let is_behind = |file: &mut File| {
             present.get(&file.name).is_some_and(|other| ranks.get(*other) > ranks.get(&file.version))
         };
-        self.pointers.extend(self.selected.extract_if(.., is_behind));
+        for pointer in self.selected.extract_if(.., is_behind) {
+            // Whoever names a version asks for that, and not for its tags.
+            if self.named.contains(&pointer.version) || is_hidden(&pointer) {
+                self.pointers.push(pointer);
+            } else if let Some(other) = present.get(&pointer.name) {
+                self.omissions.insert(stays_at(&pointer, other));
+            }
+        }
         Ok(self)
     }
 
@@ -158,7 +166,7 @@ impl Package {
                 && (!live.contains(&file.version) || same(file).is_some_and(|row| row.is_deleted))
         };
         for File { package, version, .. } in self.selected.extract_if(.., is_left_out) {
-            self.warnings
+            self.omissions
                 .insert(format!("{package}@{version} was deleted in the target: name it to promote it"));
         }
         let mut new = Vec::new();
@@ -167,24 +175,31 @@ impl Package {
             match same(file) {
                 Some(row) if !row.is_deleted && row.file.facts.as_str() != facts.as_str() => {
                     let advice = "yank, deprecate or reinspect it there";
-                    self.warnings
+                    self.omissions
                         .insert(format!("{package}@{version} keeps its other state in the target: {advice}"));
                 }
                 Some(_) => {}
                 None => new.extend(changes::is_new(file, target)?.then(|| file.clone())),
             }
         }
-        // Users know nothing of pointers with hidden names.
-        for pointer in self.pointers.iter().filter(|pointer| !pointer.name.contains("/.")) {
+        for pointer in self.pointers.iter().filter(|pointer| !is_hidden(pointer)) {
             let other = find(pointer).map(|row| &row.file.version).filter(|other| **other != pointer.version);
-            self.warnings
-                .extend(other.map(|other| format!("{} stays at {other} in the target", pointer.name)));
+            self.warnings.extend(other.map(|other| stays_at(pointer, other)));
         }
         if new.is_empty() || target.is_empty() {
             return Ok(self);
         }
         format.check(&new, &Vec::from_iter(target.iter().map(|row| row.file.clone()))).map(|()| self)
     }
+}
+
+/// Users know nothing of pointers with hidden names.
+fn is_hidden(pointer: &File) -> bool {
+    pointer.name.contains("/.")
+}
+
+fn stays_at(pointer: &File, version: &str) -> String {
+    format!("{} stays at {version} in the target", pointer.name)
 }
 
 impl Selection for Versions {
@@ -199,6 +214,10 @@ impl Selection for Versions {
 
     fn warning(&self) -> Option<&str> {
         self.warning.as_deref()
+    }
+
+    fn omissions(&self) -> &[String] {
+        &self.omissions
     }
 
     fn deleted(&self) -> &[String] {

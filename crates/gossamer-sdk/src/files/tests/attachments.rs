@@ -147,13 +147,19 @@ async fn a_refused_signature_stops_a_promotion_and_a_refused_report_is_a_warning
 }
 
 #[tokio::test]
-async fn a_signature_that_does_not_name_the_targets_manifest_is_a_warning() {
-    let world = World::for_attachments(NEW, &["a"]).await;
+async fn a_signature_that_does_not_name_the_targets_manifest_stays_behind_only_on_request() {
+    let world = World::for_attachments(NEW, &["a", "b"]).await;
     let twin = image("a").annotated("uploaded", "again");
     world.registry.keep_untold(COPY, Sample::tag("a").unwrap().as_str(), twin.manifest());
     let signature = world.refer(file("a"), BUNDLE);
-    let (_, answer) = world.promote(json!({})).await;
-    assert!(answer["warning"].as_str().unwrap().contains("sign them there"), "{answer}");
+    for dry_run in [true, false] {
+        let (status, answer) = world.promote(json!({ "dry_run": dry_run })).await;
+        assert!(status == 409 && answer.to_string().contains("--allow-incomplete"), "{answer}");
+    }
+    assert!(!world.has_copied(file("b")).await);
+    let (_, answer) = world.promote(json!({ "allow_incomplete": true })).await;
+    assert!(answer["warning"].as_str().unwrap().contains("sign it there"), "{answer}");
+    assert!(world.has_copied(file("b")).await);
     assert!(!world.has_copied(signature).await);
 }
 

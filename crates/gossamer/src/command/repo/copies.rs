@@ -18,12 +18,13 @@ use crate::names::{self, Resolved};
 type Done = (Value, String);
 
 pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<Done> {
-    let RepoPromote { from, to, names, force, allow_deletions, dry_run } = options;
+    let RepoPromote { from, to, names, force, allow_deletions, allow_incomplete, dry_run } = options;
     let (from, to) = pair(api, from, to, Verb::Promote).await?;
     let fields = json!({ "from": from.name(), "repository": to.name(), "names": names, "force": force, "dry_run": dry_run });
     let (answer, unit) = match to.plugin() {
         Some(plugin) => {
             let fields = with_flag(fields, "allow_deletions", *allow_deletions);
+            let fields = with_flag(fields, "allow_incomplete", *allow_incomplete);
             let answer = Managed::new(api, plugin, to.name()).call(Method::POST, "/promote", fields).await;
             (answer.map_err(|error| only_own(&to, error))?, "files")
         }
@@ -44,12 +45,14 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
     Ok((answer, lines.join("\n")))
 }
 
-pub(super) async fn snapshot(api: &Api, from: &str, to: &str, fetched: bool) -> anyhow::Result<Done> {
+pub(super) async fn snapshot(api: &Api, from: &str, to: &str, without_fetched: bool) -> anyhow::Result<Done> {
     let (from, to) = pair(api, from, to, Verb::Snapshot).await?;
-    let fields = json!({ "from": from.name(), "repository": to.name() });
+    let mut fields = json!({ "from": from.name(), "repository": to.name() });
     let answer = match to.plugin() {
         Some(plugin) => {
-            let fields = with_flag(fields, "fetched", fetched);
+            if without_fetched && let Some(fields) = fields.as_object_mut() {
+                fields.insert("fetched".to_owned(), false.into());
+            }
             Managed::new(api, plugin, to.name()).call(Method::POST, "/snapshot", fields).await?
         }
         None => post(api, "/api/v1/images/snapshots", &fields).await?,

@@ -147,7 +147,9 @@ async fn retention_keeps_a_whole_release_and_the_last_build_of_each_classifier()
     maven.promote("team", "live", &[]).await.ok();
     maven.delete("live", json!({ "package": "g:a", "version": "2" })).await.ok();
     maven.put("team/g/a/2/a-2-sources.jar", jar()).await.ok();
-    assert!(maven.promote("team", "live", &[]).await.text().contains("g:a@2 was deleted"));
+    maven.promote("team", "live", &[]).await.is_refused(409, "g:a@2 was deleted");
+    let fields = json!({ "from": "artifacts/maven/team", "allow_incomplete": true });
+    maven.call("POST", "promote", "live", fields).await.ok();
     assert_eq!(listed(&maven, "live/g/a", "version").await, "2.1 3-rc1");
 }
 

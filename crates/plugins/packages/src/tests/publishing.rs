@@ -107,16 +107,18 @@ async fn retention_spares_a_tagged_version_and_follows_each_upload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_promotion_changes_no_version_of_the_target_and_says_so() {
+async fn a_promotion_changes_no_version_of_the_target_and_is_incomplete_only_on_request() {
     let npm = with_versions().await;
     npm.promote("test", "stable", &["app@1.[89].*", "app@1.10.0"]).await.ok();
     npm.put("stable/app", r#"{"versions": {"1.10.0": {"deprecated": "no"}}}"#).await.ok();
     publish(&npm, "test/app", "1.11.0", "").await.ok();
     npm.keep("test", 2).await;
 
-    let warning = npm.promote("stable", "test", &[]).await.json()["warning"].to_string();
+    let fields = json!({ "from": "artifacts/npm/stable", "allow_incomplete": true });
+    let warning = npm.call("POST", "promote", "test", fields).await.json()["warning"].to_string();
     for part in ["app@1.8.0 was deleted", "app@1.10.0 keeps its other state", "latest stays at 1.11.0"] {
         assert!(warning.contains(part), "{warning}");
+        npm.promote("stable", "test", &[]).await.is_refused(409, part);
     }
     npm.promote("stable", "test", &["app@1.8.0"]).await.is_refused(409, "not among the 2 highest");
     npm.keep("test", 9).await;

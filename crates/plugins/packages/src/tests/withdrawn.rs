@@ -91,11 +91,15 @@ async fn a_snapshot_of_gems_lists_it_and_bundler_reads_the_gem_anew() {
     assert_eq!(gems.get("team/info/a").await.text(), "---\n2 |\n");
     assert!(gems.get("team/versions").await.text().ends_with("a -1 bb\nb 1 cc\n"));
 
-    let fields = json!({ "from": "artifacts/gems/team", "fetched": true });
+    let fields = json!({ "from": "artifacts/gems/team" });
     let answer = as_time_passes(gems.call("POST", "snapshot", "frozen", fields)).await.json();
     assert!(answer["warning"].as_str().unwrap().contains("a@1"), "{answer}");
     assert_eq!(gems.get("frozen/info/a").await.text(), "---\n1 |\n");
     let unknown = format!("a -1 {}\nb 1 cc\n", "0".repeat(32));
     assert!(gems.get("frozen/versions").await.text().ends_with(&unknown));
     assert_eq!(gems.get("team/info/a").await.text(), "---\n2 |\n");
+
+    let fields = json!({ "from": "artifacts/gems/team", "fetched": false });
+    as_time_passes(gems.call("POST", "snapshot", "own", fields)).await.ok();
+    gems.get("own/gems/a-1.gem").await.is_refused(404, "");
 }
