@@ -7,7 +7,9 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::budget::{RESERVATION_BYTES_MAX, UPLOADS};
-use gossamer_sdk::{BodyReader, ClientError, Conditions, Image, Manifest, Precondition, Tag};
+use gossamer_sdk::{
+    BodyReader, ClientError, Conditions, Context, Digest, Image, Manifest, Precondition, Tag,
+};
 use serde_json::json;
 
 use crate::answer::stored;
@@ -34,6 +36,14 @@ pub(crate) struct ExtraUpload<'a> {
     pub(crate) body: Body,
 }
 
+/// A file of metadata that is stored and checked, and has no tag yet.
+pub(crate) struct Received {
+    pub(crate) tag: Tag,
+    pub(crate) image: Image,
+    id: Digest,
+    size: u64,
+}
+
 impl Yum {
     /// Replaces the repository's metadata of the type that is given, or that the content shows.
     pub(crate) async fn put_extra(
@@ -42,33 +52,11 @@ impl Yum {
         upload: ExtraUpload<'_>,
         headers: &HeaderMap,
     ) -> Result<Response, ApiError> {
-        let ExtraUpload { name, kind, body } = upload;
         self.may_change(repository).await?;
         let (registry, part) = (&self.context.registry, repository.metadata());
-        let (id, size) = registry.push_blob(part, body).await?;
-        // A small file can need the whole window of its decompressor, and have long names at every depth.
-        let memory = UPLOADS.reserve(RESERVATION_BYTES_MAX).await;
-        let content = registry.blob(part, &id).await?.ok_or(ClientError::Nonsense("a blob is gone"))?;
-        let refuse = |reason: &str| ApiError::InvalidArgument(format!("{name:?} is refused: {reason}"));
-        let recognise = move |content| {
-            let _memory = memory;
-            recognise(content)
-        };
-        let (found, ending) =
-            BodyReader::run(content, recognise).await?.map_err(|error| refuse(&error.to_string()))?;
-        let unknown = || {
-            refuse(
-                "it is neither a package nor comps, updateinfo or modules; name another type with --type (in the API: ?type=)",
-            )
-        };
-        let tag = tag(kind.as_deref().or(found.map(|(kind, _)| kind)).ok_or_else(unknown)?)?;
-        // Clients tell the compression from the name.
-        let title = format!("{tag}{}{ending}", found.map_or("", |(_, extension)| extension));
-        let image =
-            Image::of_file((EXTRA_CONFIG_TYPE, &format!("{EXTRA_TYPE_PREFIX}{tag}")), &title, (id, size));
+        let Received { tag, image, id, size } = receive(&self.context, repository, upload).await?;
         let precondition = self.extra_precondition(repository, &tag, headers).await?;
-        let tagged =
-            registry.commit_image(part, &tag, &image.map_err(ApiError::internal)?, precondition).await?;
+        let tagged = registry.commit_image(part, &tag, &image, precondition).await?;
         let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
         let is_listed = self.until_listed(repository, Part::Repodata, &tag, tagged).await?;
         Ok(stored(is_listed, id, json!({ "type": tag, "id": id.hex(), "size": size })))
@@ -98,6 +86,36 @@ impl Yum {
         let content = |manifest: &Manifest| manifest.layers().first().map(|layer| layer.digest);
         Conditions::of(headers).present(&self.context.registry, (repository.metadata(), tag), content).await
     }
+}
+
+pub(crate) async fn receive(
+    context: &Context,
+    repository: &Repository,
+    upload: ExtraUpload<'_>,
+) -> Result<Received, ApiError> {
+    let ExtraUpload { name, kind, body } = upload;
+    let (registry, part) = (&context.registry, repository.metadata());
+    let (id, size) = registry.push_blob(part, body).await?;
+    // A small file can need the whole window of its decompressor, and have long names at every depth.
+    let memory = UPLOADS.reserve(RESERVATION_BYTES_MAX).await;
+    let content = registry.blob(part, &id).await?.ok_or(ClientError::Nonsense("a blob is gone"))?;
+    let refuse = |reason: &str| ApiError::InvalidArgument(format!("{name:?} is refused: {reason}"));
+    let recognise = move |content| {
+        let _memory = memory;
+        recognise(content)
+    };
+    let (found, ending) =
+        BodyReader::run(content, recognise).await?.map_err(|error| refuse(&error.to_string()))?;
+    let unknown = || {
+        refuse(
+            "it is neither a package nor comps, updateinfo or modules; name another type with --type (in the API: ?type=)",
+        )
+    };
+    let tag = tag(kind.as_deref().or(found.map(|(kind, _)| kind)).ok_or_else(unknown)?)?;
+    // Clients tell the compression from the name.
+    let title = format!("{tag}{}{ending}", found.map_or("", |(_, extension)| extension));
+    let image = Image::of_file((EXTRA_CONFIG_TYPE, &format!("{EXTRA_TYPE_PREFIX}{tag}")), &title, (id, size));
+    Ok(Received { tag, image: image.map_err(ApiError::internal)?, id, size })
 }
 
 fn tag(kind: &str) -> Result<Tag, ApiError> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::layout::Layout as _;
-use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Role, is_snapshot};
+use gossamer_sdk::lifecycle::{Entry, Hosted, Item, Newest, Promoted, Role, is_snapshot};
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::has_one_state;
 use gossamer_sdk::{Context, Reference, RepositoryName, TagEntry, matches_pattern};
@@ -17,6 +17,7 @@ use crate::event::{self, Gone, REPOMD_TAG, SYNC_TAG};
 use crate::intake;
 use crate::mirror::Mirrors;
 use crate::package::Package;
+use crate::promotion::Promotion;
 use crate::properties::{self, PROPERTIES_TAG};
 use crate::publish::CONTENTS;
 use crate::publisher::Publisher;
@@ -85,6 +86,15 @@ impl Hosted for Packages {
             }
         });
         stream::iter(checks).buffer_unordered(VERIFIED_AT_ONCE).try_collect().await
+    }
+
+    async fn promote_metadata(
+        &self,
+        source: &Repository,
+        target: &Repository,
+        promoted: &Promoted<'_>,
+    ) -> Result<Vec<String>, ApiError> {
+        Promotion { context: &self.context, source, target, promoted }.bring_metadata().await
     }
 
     async fn is_indexed(&self, source: &Repository, copy: &Repository) -> Result<bool, ApiError> {

@@ -112,7 +112,7 @@ fn predefined(name: &[u8]) -> Option<char> {
 }
 
 /// The value of an attribute; none if it is missing.
-pub(super) fn attribute(element: &BytesStart<'_>, name: &str) -> Result<Option<String>, Unreadable> {
+pub(crate) fn attribute(element: &BytesStart<'_>, name: &str) -> Result<Option<String>, Unreadable> {
     let found = element.try_get_attribute(name).map_err(quick_xml::Error::from)?;
     let value = found.map(|attribute| attribute.normalized_value(XmlVersion::Implicit1_0));
     Ok(value.transpose()?.map(Into::into))

@@ -292,6 +292,35 @@ async fn a_promoted_package_is_not_read_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_brings_errata_and_groups_and_replaces_no_groups() {
+    let plugin = Plugin::start().await;
+    let push = async |repository: &str, name: &str, content: &'static str| {
+        let (status, answer) =
+            plugin.ask(Method::PUT, &format!("/{repository}/repo/repodata/{name}"), content).await;
+        assert!(status.is_success(), "{answer}");
+    };
+    plugin.put("a").await;
+    push(EPEL, "updateinfo.xml", "<updates><update><id>NEW</id></update></updates>").await;
+    push(STABLE, "updateinfo.xml", "<updates><update><id>OLD</id></update></updates>").await;
+    push(EPEL, "comps.xml", "<comps/>").await;
+    assert_eq!(plugin.promote().await.0, StatusCode::OK);
+
+    let (_, shown) = plugin.shown(STABLE).await.unwrap();
+    let layer =
+        |kind| shown.layers().iter().find(|layer| layer.media_type.as_str().ends_with(kind)).unwrap().digest;
+    assert_eq!(layer(".group"), Digest::sha256(b"<comps/>"));
+    let stable: Repository = STABLE.parse().unwrap();
+    let errata = plugin.registry.client().blob(stable.metadata(), &layer(".updateinfo")).await.unwrap();
+    let errata = to_bytes(errata.unwrap(), usize::MAX).await.unwrap();
+    let errata = std::io::read_to_string(crate::compressed::open(&*errata).unwrap().0).unwrap();
+    assert!(errata.contains("OLD") && errata.contains("NEW"), "{errata}");
+
+    push(EPEL, "comps.xml", "<comps><group/></comps>").await;
+    let (status, answer) = plugin.promote().await;
+    assert!(status == StatusCode::CONFLICT && answer.to_string().contains("--force"), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_promotion_fails_with_the_cause_until_its_metadata_is_accepted() {
     static IS_FULL: AtomicBool = AtomicBool::new(true);
     let refuses = |call: &str| {
