@@ -152,6 +152,14 @@ async fn a_promotion_of_images_is_checked_as_a_whole_and_brings_what_is_attached
     assert_eq!(promote("v* --force"), json!({ "copied": 1, "present": 1, "attachments": 1 }));
     assert!(has(&mesh, "shop/prod", &second).await);
     assert_eq!(promote("v*"), json!({ "copied": 0, "present": 2, "attachments": 0 }));
+
+    let pinned = mesh.push("shop/web", "v3", &image("pinned")).await;
+    mesh.push("shop/web", "v3", &image("3")).await;
+    promote("*");
+    assert!(!has(&mesh, "shop/prod", &pinned).await);
+    promote("");
+    run(&mesh, "repo snapshot shop/web shop/then");
+    assert!(has(&mesh, "shop/prod", &pinned).await && has(&mesh, "shop/then", &pinned).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

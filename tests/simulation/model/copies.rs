@@ -23,6 +23,11 @@ impl Model {
         skip_if(
             present.is_some_and(|present| exceptions::may_share_manifest(target.0, [present, artifact])),
         )?;
+        let lacks_attachments = present.is_some_and(|present| {
+            !artifact.attachments.is_empty()
+                && !exceptions::is_same_manifest(target.0, [present.upload, artifact.upload])
+        });
+        refuse_if(lacks_attachments, "the attachments do not name the target's upload")?;
         let replaced = present.filter(|present| present.build != artifact.build);
         if replaced.is_some() {
             refuse_if(!is_forced || target.0.has_groups(), "the target has other content")?;
@@ -92,22 +97,30 @@ impl Model {
             skip_if(place == source.1)?;
             return Err(Verdict::Refuse("it is the snapshot of another repository"));
         }
-        let blobs: BTreeSet<_> =
-            named(self.at(source)).flat_map(|artifact| artifact.blobs(source.0)).collect();
-        skip_if(blobs.is_empty() || self.has_signature_apart(source))?;
+        let blobs: BTreeSet<_> = self.served(source).flat_map(|artifact| artifact.blobs(source.0)).collect();
+        skip_if(blobs.is_empty())?;
         let is_refused = |artifact: &Artifact| self.is_blocked(target, artifact.item());
-        skip_if(named(self.at(source)).any(is_refused) || self.has_image_blocks(target))?;
+        skip_if(self.served(source).any(is_refused) || self.has_image_blocks(target))?;
         skip_if(!self.room(target, &blobs, 0)? || self.may_lack_room_for_index(target, blobs.len()))?;
         Ok(true)
     }
 
     pub(super) fn snapshot(&mut self, source: Repo, target: Repo) {
         let original = self.at(source).clone();
+        let served = self.served(source).cloned().collect();
+        let is_frozen_cache = self.has_upstream(source);
         let repository = self.at_mut(target);
-        repository.live = named(&original).cloned().collect();
+        repository.live = served;
+        repository.is_frozen_cache = is_frozen_cache;
         repository.latest = original.latest;
         repository.taken = original.taken;
         repository.snapshot_of = Some(source.1);
+    }
+
+    /// A snapshot has all that its source serves, also fetched files and images without a tag.
+    fn served(&self, source: Repo) -> impl Iterator<Item = &Artifact> {
+        let serves_fetched = self.has_upstream(source);
+        self.at(source).live.iter().filter(move |artifact| serves_fetched || !artifact.is_fetched)
     }
 
     pub(super) fn judge_restore(&self, who: Who, repo: Repo, overwrites: bool) -> Judgement {
@@ -201,9 +214,4 @@ fn restore_image(repository: &mut Repository, mut image: Artifact, was_untagged:
         image.pushed = now;
     }
     repository.put(image, now);
-}
-
-/// A copy leaves out what was fetched, and images without a tag.
-fn named(repository: &Repository) -> impl Iterator<Item = &Artifact> {
-    repository.live.iter().filter(|artifact| !artifact.is_fetched && !artifact.names.is_empty())
 }

@@ -118,6 +118,7 @@ impl Model {
         repository.packages.clear();
         repository.leftovers.clear();
         repository.snapshot_of = None;
+        repository.is_frozen_cache = false;
     }
 
     /// Where a quota applies, whoever deletes also gets back the room of refused uploads.

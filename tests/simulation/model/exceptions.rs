@@ -144,14 +144,6 @@ impl Model {
         !stores_by_itself && !self.has_upstream(repo) && self.rule_of(repo).is_none()
     }
 
-    /// `formats/promotion.md`: a snapshot has all tags, also cosign's for an image that it leaves out.
-    pub(super) fn has_signature_apart(&self, source: Repo) -> bool {
-        self.at(source)
-            .live
-            .iter()
-            .any(|image| image.names.is_empty() && image.attachments.contains(&Form::Tag))
-    }
-
     /// `reference/formats.md`, "Upstreams": above its quota, a cache does not pass on what a guard has yet to judge.
     /// Only the indexes of Python state a SHA-256.
     pub(super) fn may_be_judged(&self, cache: Repo) -> bool {

@@ -124,6 +124,9 @@ impl Model {
                 vec![Exactly(Found::Refused), Expected::names([], [])]
             }
             _ if !self.may(who, right, repo) => vec![Exactly(Found::Refused)],
+            Way::File(Item(package, _)) | Way::Index(package) if self.may_be_frozen(repo, package) => {
+                self.frozen(repo, way)
+            }
             Way::File(item) => self.through(who, repo, item, |supplier| self.file(repo, supplier, item)),
             Way::Index(package) if repo.0 == Kind::Static => vec![self.own_index(repo, package)],
             Way::Index(package) => self.through(who, repo, Item(package, Version::V1), |supplier| {
@@ -145,6 +148,45 @@ impl Model {
                 let [must, may] = self.undoable(repo);
                 vec![Expected::names(must, may)]
             }
+        }
+    }
+
+    /// Whether the snapshot of a cache may answer for the package, by itself or in the group.
+    fn may_be_frozen(&self, repo: Repo, package: Package) -> bool {
+        let snapshot = repo.beside(Place::Snapshot);
+        let is_asked =
+            repo == snapshot || (repo.1 == Place::Group && self.settings.members.contains(&snapshot));
+        let is_published = repo.0 != Kind::Static
+            && matches!(self.supplier(repo, Item(package, Version::V1)), Supplier::Published(_));
+        is_asked && self.at(snapshot).is_frozen_cache && !is_published
+    }
+
+    /// A snapshot serves the files that its source had fetched, and no others of the upstream.
+    fn frozen(&self, repo: Repo, way: Way) -> Vec<Expected> {
+        let snapshot = self.at(repo);
+        match way {
+            // The model has only one upstream in a group.
+            _ if repo.1 == Place::Group => Vec::new(),
+            Way::File(item) => {
+                let file = snapshot.own(item).or(snapshot.find(item, true));
+                match (file, self.is_blocked(repo, item)) {
+                    (Some(file), false) => vec![Exactly(Found::Content(file.build))],
+                    (Some(_), true) => vec![Exactly(Found::Refused)],
+                    (None, false) => vec![Exactly(Found::Missing)],
+                    (None, true) => vec![Exactly(Found::Missing), Exactly(Found::Refused)],
+                }
+            }
+            Way::Index(package) if repo.0 == Kind::Static => vec![self.own_index(repo, package)],
+            // What it lists depends on the index that the source had last stored, which the model does not know.
+            Way::Index(package) => {
+                let fetched = package.items().filter(|item| snapshot.find(*item, true).is_some());
+                let is_refused = package.items().any(|item| self.is_blocked(repo, item));
+                [Expected::names([], fetched)]
+                    .into_iter()
+                    .chain(is_refused.then_some(Exactly(Found::Refused)))
+                    .collect()
+            }
+            _ => Vec::new(),
         }
     }
 

@@ -23,6 +23,8 @@ pub struct Repository {
     /// npm's tag `latest`.
     pub(super) latest: BTreeMap<Package, Version>,
     pub(super) snapshot_of: Option<Place>,
+    /// Whether it is a snapshot whose source had an upstream.
+    pub(super) is_frozen_cache: bool,
     /// Blobs of refused uploads, which may still count.
     pub(super) leftovers: BTreeSet<Blob>,
     /// Blobs that are not live, but may still be readable by their digests.
@@ -101,6 +103,7 @@ impl Repository {
             undone: None,
             latest: BTreeMap::new(),
             snapshot_of: None,
+            is_frozen_cache: false,
             leftovers: BTreeSet::new(),
             remains: BTreeSet::new(),
         }

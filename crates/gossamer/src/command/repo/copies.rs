@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use gossamer_oci::escape;
+use gossamer_oci::refusal::Code;
 use gossamer_policy::Verb;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -12,6 +13,7 @@ use crate::command::answer::{items, text};
 use crate::command::content::only_own;
 use crate::command::managed::Managed;
 use crate::command::ostree::{show_warning, with_flag};
+use crate::exit::Failure;
 use crate::names::{self, Resolved};
 
 /// The result as JSON, and in words.
@@ -30,7 +32,8 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
         }
         None => {
             ensure!(!allow_deletions, to.refusal("has no refs", "leave out --allow-deletions"));
-            (post(api, "/api/v1/images/promote", &fields).await?, "tags")
+            let answer = post(api, "/api/v1/images/promote", &fields).await;
+            (answer.map_err(|error| if names.is_empty() { advise_tags(error) } else { error })?, "tags")
         }
     };
     show_warning(&answer);
@@ -43,6 +46,19 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
     }
     lines.extend(items(&answer, "deleted").filter_map(Value::as_str).map(|name| format!("It loses {name}")));
     Ok((answer, lines.join("\n")))
+}
+
+/// What stops a promotion of everything may be an old image that the user does not think of.
+fn advise_tags(mut error: anyhow::Error) -> anyhow::Error {
+    let may_be_untagged = matches!(
+        Failure::code_of(&error),
+        Some(Code::Guard | Code::AwaitingVerdict | Code::Policy | Code::Conflict)
+    );
+    if may_be_untagged && let Some(failure) = error.downcast_mut::<Failure>() {
+        let advice = "Without names, images that have no tag are promoted too. For only the tags, name '*'.";
+        failure.advice.get_or_insert_with(|| advice.to_owned());
+    }
+    error
 }
 
 pub(super) async fn snapshot(api: &Api, from: &str, to: &str, without_fetched: bool) -> anyhow::Result<Done> {

@@ -47,7 +47,7 @@ struct Step {
     tags: BTreeMap<Tag, Option<Digest>>,
 }
 
-/// Goes through the tags of the source.
+/// Goes through the tags of the source, and without patterns also through its other images.
 pub(super) async fn select(
     call: &Call<'_>,
     from: &RepositoryName,
@@ -59,12 +59,34 @@ pub(super) async fn select(
         let tags = call.registry().tag_digests(from, &page).await?;
         page.after = tags.last().map(|(last, _)| last.to_string());
         if page.after.is_none() {
-            selection.require_matched(from)?;
-            return Ok(selection);
+            break;
         }
         for (tag, digest) in tags {
             selection.add(tag, digest)?;
             tokio::task::consume_budget().await;
+        }
+    }
+    if patterns.is_empty() {
+        select_untagged(call, from, &mut selection).await?;
+    }
+    selection.require_matched(from)?;
+    Ok(selection)
+}
+
+async fn select_untagged(
+    call: &Call<'_>,
+    from: &RepositoryName,
+    selection: &mut Selection,
+) -> Result<(), Failure> {
+    let mut after = String::new();
+    loop {
+        let rows = call.registry().digest_rows(from.clone(), after).await?;
+        let Some(last) = rows.last() else { return Ok(()) };
+        after = last.digest.to_string();
+        for row in rows.iter().filter(|row| !row.is_reachable) {
+            if let Some(stored) = find(call, from, Reference::Digest(row.digest)).await? {
+                selection.add_untagged(&stored, row.pushed)?;
+            }
         }
     }
 }
@@ -116,6 +138,7 @@ impl<'a> Plan<'a> {
             let latest = pushed.entry(top).or_insert(time);
             *latest = time.max(*latest);
         }
+        pushed.extend(selection.untagged.iter().map(|(top, time)| (top, Some(*time))));
         let mut tops = Vec::from_iter(pushed);
         tops.sort_by_key(|(_, time)| *time);
         for (top, _) in tops {

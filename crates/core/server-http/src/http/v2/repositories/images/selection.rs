@@ -1,11 +1,12 @@
-//! Decides which tags a copy of images is about, and what becomes of those that the target has. Pure.
+//! Decides which tags and images a copy of images is about, and what becomes of those that the target has. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::attachments::{AttachedTags, TooMany, Update, is_attached};
-use gossamer_oci::{Digest, RepositoryName, Tag};
+use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag};
 use gossamer_registry::StoredManifest;
 use gossamer_wildcard::Syntax;
+use time::OffsetDateTime;
 
 use crate::http::v2::error::Failure;
 
@@ -15,12 +16,18 @@ pub(super) const COPIES_MAX: usize = 100_000;
 /// Each pattern is compared with each tag, in steps that grow with its length.
 const PATTERNS_BYTES_MAX: usize = 32 << 10;
 
+/// The layers of the manifests under cosign's tags.
+const COSIGN_TYPES: [&str; 2] =
+    ["application/vnd.dev.cosign.simplesigning.v1+json", "application/vnd.dsse.envelope.v1+json"];
+
 /// The tags of the source, as far as a copy needs them.
 pub(super) struct Selection {
     patterns: Vec<String>,
     unmatched: BTreeSet<String>,
     /// Those that the patterns name; all if there are no patterns.
     pub(super) tags: BTreeMap<Tag, Digest>,
+    /// The images to which no tag leads, with the times of their pushes. Deployments may have pinned them.
+    pub(super) untagged: BTreeMap<Digest, OffsetDateTime>,
     pub(super) attached: AttachedTags,
 }
 
@@ -36,6 +43,7 @@ impl Selection {
             patterns: patterns.to_vec(),
             unmatched: patterns.iter().cloned().collect(),
             tags: BTreeMap::new(),
+            untagged: BTreeMap::new(),
             attached: AttachedTags::default(),
         })
     }
@@ -58,16 +66,37 @@ impl Selection {
         if self.tags.len() > COPIES_MAX { Err(too_large()) } else { Ok(()) }
     }
 
+    /// Takes one manifest of the source to which nothing leads.
+    pub(super) fn add_untagged(
+        &mut self,
+        stored: &StoredManifest,
+        pushed: OffsetDateTime,
+    ) -> Result<(), Failure> {
+        if !is_superseded_signature(&stored.manifest) {
+            self.untagged.insert(stored.digest, pushed);
+        }
+        if self.untagged.len() > COPIES_MAX { Err(too_large()) } else { Ok(()) }
+    }
+
     /// Once all tags are added, fails if a pattern or the whole copy is about nothing.
     pub(super) fn require_matched(&self, from: &RepositoryName) -> Result<(), Failure> {
         if let Some(pattern) = self.unmatched.first() {
             return Err(Failure::Unknown(format!("no tag of {from} matches {pattern:?}")));
         }
-        if self.tags.is_empty() {
+        if self.tags.is_empty() && self.untagged.is_empty() {
             return Err(Failure::Unknown(format!("{from} has no tags: see `gossamer ls`")));
         }
         Ok(())
     }
+}
+
+/// cosign leaves such a manifest behind whenever it adds a signature. Nobody pulls it, and a target that demands
+/// signatures would refuse it as an unsigned image.
+fn is_superseded_signature(manifest: &Manifest) -> bool {
+    let is_of_cosign = |layer: &Descriptor| COSIGN_TYPES.contains(&layer.media_type.as_str());
+    manifest.subject().is_none()
+        && !manifest.layers().is_empty()
+        && manifest.layers().iter().all(is_of_cosign)
 }
 
 /// What becomes of a tag of the source, under which the target has the manifest `present`.
