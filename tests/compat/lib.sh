@@ -4,8 +4,8 @@
 set -euo pipefail
 shopt -s inherit_errexit
 
-# The releases by their commits, the oldest first. The first two call themselves 0.1.0, and the others are 0.2.0 and 0.3.0.
-releases=(c51f357 0f43d0e 1c2fe342 5813b53d)
+# The releases by their commits, the oldest first. The first two call themselves 0.1.0, and the others are 0.2.0 to 0.4.0.
+releases=(c51f357 0f43d0e 1c2fe342 5813b53d ac0fd97b)
 # The one that `released_program` builds: by default the first.
 commit=${GOSSAMER_RELEASE:-${releases[0]}}
 repository=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -49,12 +49,6 @@ released_program() {
         install -D "$releases_target/debug/gossamer" "$program"
     fi
     realpath -e "$program"
-}
-
-# Prints the path of this tree's program, which is built unless GOSSAMER_CURRENT names it.
-current_program() {
-    [ -n "${GOSSAMER_CURRENT:-}" ] || cargo build --locked --manifest-path "$repository/Cargo.toml" >&2
-    realpath -e "${GOSSAMER_CURRENT:-$target/debug/gossamer}"
 }
 
 # version_of PROGRAM
