@@ -4,6 +4,7 @@ mod additions;
 mod packages;
 mod recording;
 mod resources;
+mod served;
 
 use std::fs;
 use std::io::Read as _;

@@ -13,14 +13,14 @@ use tempfile::TempDir;
 
 use crate::PROGRAMS;
 
-const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat");
+pub(super) const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/compat");
 const OF_JOBS: &str = r#"{"path":"/artifacts/jobs/"#;
 const OF_PLUGINS: &str = r#"{"path":"/artifacts/"#;
 
 /// What was recorded of one release.
 #[derive(Clone, Copy)]
 pub(super) struct Release {
-    directory: &'static str,
+    pub(super) directory: &'static str,
     /// Those that only answer requests, and so change nothing by themselves.
     pub(super) plugins: &'static [&'static str],
 }
@@ -39,7 +39,8 @@ pub(super) const R5813B53D: Release = Release {
         "helm",
     ],
 };
-pub(super) const RELEASES: [Release; 4] = [C51F357, R0F43D0E, R1C2FE342, R5813B53D];
+pub(super) const RAC0FD97B: Release = Release { directory: "0.4.0", ..R5813B53D };
+pub(super) const RELEASES: [Release; 5] = [C51F357, R0F43D0E, R1C2FE342, R5813B53D, RAC0FD97B];
 
 pub(super) struct Recording {
     pub(super) release: Release,

@@ -1,4 +1,4 @@
-//! The recording of 0.3.0, with what that release was the first to store: users, teams and the other resources of the
+//! The recordings since 0.3.0, with what that release was the first to store: users, teams and the other resources of the
 //! catalog, sealed secrets, groups, guards with their verdicts, and the formats nuget, gems and helm.
 
 use std::fs;
@@ -8,12 +8,21 @@ use reqwest::Client;
 use serde_json::json;
 
 use super::packages::{self, get};
-use super::recording::{R5813B53D, Recording};
+use super::recording::{R5813B53D, RAC0FD97B, Recording, Release};
 use super::{KEEP_UPLOADS, on_postgres, opens_whole};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mesh_of_0_3_0_on_sqlite_and_files_opens_whole() {
-    let mesh = Recording::unpack(R5813B53D, "sqlite");
+    opens_on_sqlite(R5813B53D).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mesh_of_0_4_0_on_sqlite_and_files_opens_whole() {
+    opens_on_sqlite(RAC0FD97B).await;
+}
+
+async fn opens_on_sqlite(release: Release) {
+    let mesh = Recording::unpack(release, "sqlite");
     let _processes = opens_whole(&mesh, &format!("registry.{KEEP_UPLOADS}\n")).await;
     goes_on(&mesh).await;
     packages::goes_on(&mesh).await;
@@ -21,17 +30,35 @@ async fn a_mesh_of_0_3_0_on_sqlite_and_files_opens_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mesh_of_0_3_0_on_postgresql_and_a_bucket_opens_whole() {
+    opens_on_postgres(R5813B53D).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mesh_of_0_4_0_on_postgresql_and_a_bucket_opens_whole() {
+    opens_on_postgres(RAC0FD97B).await;
+}
+
+async fn opens_on_postgres(release: Release) {
     let Some(postgres) = Postgres::shared() else { return };
-    let (mesh, _, _s3, stores) = on_postgres(R5813B53D, postgres);
+    let (mesh, _, _s3, stores) = on_postgres(release, postgres);
     let _processes = opens_whole(&mesh, &stores).await;
     goes_on(&mesh).await;
 }
 
-/// Only the core is asked. The plugins answer from the same data, as the tests above show.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_backups_that_0_3_0_made_are_verified_and_restored_whole() {
+    backups_are_restored(R5813B53D).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_backups_that_0_4_0_made_are_verified_and_restored_whole() {
+    backups_are_restored(RAC0FD97B).await;
+}
+
+/// Only the core is asked. The plugins answer from the same data, as the tests above show.
+async fn backups_are_restored(release: Release) {
     for name in ["sqlite", "postgres"] {
-        let mesh = Recording::unpack(R5813B53D, name);
+        let mesh = Recording::unpack(release, name);
         fs::remove_dir_all(mesh.path("core-1")).unwrap();
         mesh.run("verify backup");
         mesh.run("restore backup --config core-1.toml");
@@ -41,10 +68,15 @@ async fn the_backups_that_0_3_0_made_are_verified_and_restored_whole() {
     }
 }
 
-/// No plugin runs, so only the recorded verdicts can let a guarded version pass.
 #[tokio::test]
-async fn the_rights_and_verdicts_of_0_3_0_still_hold() {
-    let mesh = Recording::unpack(R5813B53D, "sqlite");
+async fn recorded_rights_and_verdicts_still_hold() {
+    rights_and_verdicts_hold(R5813B53D).await;
+    rights_and_verdicts_hold(RAC0FD97B).await;
+}
+
+/// No plugin runs, so only the recorded verdicts can let a guarded version pass.
+async fn rights_and_verdicts_hold(release: Release) {
+    let mesh = Recording::unpack(release, "sqlite");
     mesh.write("core-1.toml", &mesh.read("core-1.toml").replace("\"open\"", "\"private\""));
     let _core = mesh.start_core("");
     let robot = mesh.read("access-tokens/of-team");
