@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::Stream;
+use futures::future::BoxFuture;
 use gossamer_oci::{Algorithm, Digest, Hasher, RepositoryName};
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
@@ -19,12 +20,14 @@ use crate::registry::sessions::SingleRequestUpload;
 use crate::{Cause, Error, Registry, blocking};
 
 mod bulk;
+pub(crate) mod check;
 pub(crate) mod files;
 pub(crate) mod objects;
 mod receive;
 pub(crate) mod sink;
 mod stream;
 
+use check::Check;
 use files::Files;
 use objects::Objects;
 use sink::{Progress, Sink};
@@ -39,7 +42,7 @@ pub struct Blob {
     digest: Digest,
     size: u64,
     source: Source,
-    /// Is told if the content is missing.
+    /// Is told if the content is missing or damaged. Without it, the reader has to hash the content.
     registry: Weak<Inner>,
 }
 
@@ -77,24 +80,52 @@ impl Blob {
 
     /// Opens the content and starts reading `range`, which is clamped to the size. `0..blob.size()` reads everything.
     ///
+    /// A blob that is read whole is hashed, unless it was within a day. If it is damaged, an error takes the place of
+    /// its last piece.
+    ///
     /// # Errors
     /// [`Error::Damaged`] if the store does not have what the catalog expects. The blob then counts as unknown until
     /// it is pushed again or its content is back.
     pub async fn read(&self, range: Range<u64>) -> Result<BlobStream, Error> {
         let end = range.end.min(self.size);
         let part = range.start.min(end)..end;
+        let check = if part == (0..self.size) { self.check() } else { None };
+        let is_hashed = check.is_some();
         let opened = match &self.source {
             Source::File(files) => {
-                BlobStream::open(&files.blob(&self.digest), self.digest, self.size, part).await
+                BlobStream::open(&files.blob(&self.digest), self.digest, self.size, part, check).await
             }
             Source::Object(objects, location) => {
-                BlobStream::open_object(objects, location, self.digest, part).await
+                BlobStream::open_object(objects, location, self.digest, part, check).await
             }
         };
-        if matches!(opened, Err(Error::Damaged(_))) {
-            self.mark_missing().await;
+        match opened {
+            Ok(stream) if is_hashed => Ok(stream.on_damage(self.mark_damaged())),
+            Err(Error::Damaged(_)) => {
+                self.mark_missing().await;
+                if is_hashed {
+                    self.mark_damaged().await;
+                }
+                opened
+            }
+            opened => opened,
         }
-        opened
+    }
+
+    fn check(&self) -> Option<Box<Check>> {
+        Check::unless_recent(&self.registry.upgrade()?.checked, self.digest, self.size)
+    }
+
+    /// Has the blob hashed again before it goes to quarantine, because a push may have replaced it meanwhile.
+    fn mark_damaged(&self) -> BoxFuture<'static, ()> {
+        let (registry, digest) = (self.registry.clone(), self.digest);
+        Box::pin(async move {
+            let Some(inner) = registry.upgrade() else { return };
+            // Boxed, because every read that is hashed holds this future, and hardly any runs it.
+            if let Err(error) = Box::pin(Registry { inner }.check_blob(digest)).await {
+                warn!(%digest, %error, "Cannot record that a blob is damaged");
+            }
+        })
     }
 
     /// Checks that the bucket has the blob, if clients are redirected there: the registry does not see their reads fail.

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
+use crate::blobs::check::Checked;
 use crate::blobs::files::{Files, sync_folder};
 use crate::blobs::objects::Objects;
 use crate::catalog::sql_catalog::SqlCatalog;
@@ -76,6 +77,7 @@ pub(crate) struct Inner {
     /// The sequence from which manifests may lack the record of what they are.
     pub(crate) unidentified: AtomicU64,
     pub(crate) downloads: DownloadCounter,
+    pub(crate) checked: Arc<Checked>,
     /// Tells that a blob was found to be lost.
     pub(crate) loss: Notify,
     pub(crate) store: Store,
@@ -223,6 +225,7 @@ impl Inner {
             hashers: Hashers::default(),
             deferred: Notify::new(),
             unidentified: AtomicU64::new(0),
+            checked: Arc::new(Checked::new()),
             loss: Notify::new(),
             downloads: DownloadCounter::default(),
             store,

@@ -101,7 +101,7 @@ pub(crate) struct Repair {
     /// File with the bucket's options, one `key = value` a line. Default: only the environment, such as `AWS_*`.
     #[arg(long, value_name = "FILE", requires = "from")]
     pub options_file: Option<PathBuf>,
-    /// First hash all blobs of the core with this configuration file. Default: only check that they exist.
+    /// Hash the blobs and the manifests here, with this configuration file of the core. Default: the core hashes the blobs.
     #[arg(long)]
     pub config: Option<PathBuf>,
     /// Only name what is lost.

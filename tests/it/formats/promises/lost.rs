@@ -41,7 +41,7 @@ async fn repair_names_it_and_copies_it_from_a_backup(repository: Repository<'_>)
     run("backup saved --config core.toml", 0);
     let content = repository.content(2, "lost");
     std::fs::write(blob(mesh, &content), vec![0; content.len()]).unwrap();
-    let said = run("repair --config core.toml", 6);
+    let said = run("repair", 6);
     assert!(
         said.contains(&format!("  {}/lost ", repository.format.name)) && said.contains("1.2.0"),
         "{said}"

@@ -9,14 +9,16 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt};
 use gossamer_oci::Digest;
 use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags};
 use rustix::io::{Errno, ReadWriteFlags};
 use tokio::task::{JoinHandle, spawn_blocking};
 
+use super::check::Check;
 use super::files::open_read;
 use super::objects::{Objects, failed, is_truncated};
 use crate::{Error, blocking};
@@ -39,6 +41,10 @@ pub struct BlobStream {
     /// The content, if it comes from an object.
     object: Option<BoxStream<'static, Result<Bytes, Error>>>,
     remaining: u64,
+    /// Records that the blob is damaged. It runs before the reader learns of that, whose next attempt then finds it gone.
+    on_damage: Option<BoxFuture<'static, ()>>,
+    /// The damaged blob, until the reader has got the error.
+    damaged: Option<Digest>,
 }
 
 /// Reads the pieces of one part, on blocking threads.
@@ -47,6 +53,7 @@ struct Reader {
     digest: Digest,
     part: Range<u64>,
     piece: u64,
+    check: Option<Box<Check>>,
 }
 
 // === impl BlobStream ===
@@ -58,12 +65,14 @@ impl BlobStream {
         digest: Digest,
         size: u64,
         part: Range<u64>,
+        mut check: Option<Box<Check>>,
     ) -> Result<Self, Error> {
         let remaining = part.end.saturating_sub(part.start);
         if remaining <= AT_ONCE_BYTES_MAX
             && let Some(bytes) = read_cached(path, size, &part)
         {
-            return Ok(Self { piece: Some(bytes), next: None, object: None, remaining });
+            absorb(&mut check, &bytes)?;
+            return Ok(Self { piece: Some(bytes), ..Self::of(remaining) });
         }
         let path = path.to_owned();
         let (reader, bytes) = blocking::run(move || {
@@ -71,10 +80,10 @@ impl BlobStream {
             if file.metadata()?.len() != size {
                 return Err(Error::Damaged(digest));
             }
-            Reader { file, digest, part, piece: WHOLE_BYTES_MAX }.read()
+            Reader { file, digest, part, piece: WHOLE_BYTES_MAX, check }.read()
         })
         .await?;
-        Ok(Self { piece: Some(bytes), next: reader.ahead(), object: None, remaining })
+        Ok(Self { piece: Some(bytes), next: reader.ahead(), ..Self::of(remaining) })
     }
 
     /// Requests `part` of the object; a small one is read completely.
@@ -83,10 +92,11 @@ impl BlobStream {
         location: &str,
         digest: Digest,
         part: Range<u64>,
+        mut check: Option<Box<Check>>,
     ) -> Result<Self, Error> {
         let remaining = part.end.saturating_sub(part.start);
         if remaining == 0 {
-            return Ok(Self { piece: Some(Bytes::new()), next: None, object: None, remaining });
+            return Ok(Self { piece: Some(Bytes::new()), ..Self::of(remaining) });
         }
         let mut object = match objects.read(location, Some(part)).await {
             Ok(object) => object,
@@ -95,7 +105,15 @@ impl BlobStream {
             Err(error) => return Err(failed(error)),
         };
         if remaining > AT_ONCE_BYTES_MAX {
-            return Ok(Self { piece: None, next: None, object: Some(object), remaining });
+            if let Some(mut check) = check {
+                let hash = move |piece: Result<Bytes, Error>| {
+                    let piece = piece?;
+                    check.absorb(&piece)?;
+                    Ok(piece)
+                };
+                object = object.map(hash).boxed();
+            }
+            return Ok(Self { object: Some(object), ..Self::of(remaining) });
         }
         let mut whole = BytesMut::new();
         while let Some(piece) = object.next().await {
@@ -104,7 +122,16 @@ impl BlobStream {
         if whole.len() as u64 != remaining {
             return Err(Error::Damaged(digest));
         }
-        Ok(Self { piece: Some(whole.freeze()), next: None, object: None, remaining })
+        absorb(&mut check, &whole)?;
+        Ok(Self { piece: Some(whole.freeze()), ..Self::of(remaining) })
+    }
+
+    fn of(remaining: u64) -> Self {
+        Self { piece: None, next: None, object: None, remaining, on_damage: None, damaged: None }
+    }
+
+    pub(super) fn on_damage(self, record: BoxFuture<'static, ()>) -> Self {
+        Self { on_damage: Some(record), ..self }
     }
 
     /// Bytes still to come.
@@ -122,6 +149,30 @@ impl BlobStream {
         self.remaining = self.remaining.saturating_sub(piece.len() as u64);
         Some(piece)
     }
+
+    fn poll_piece(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, Error>>> {
+        if let Some(object) = &mut self.object {
+            let piece = ready!(object.poll_next_unpin(context));
+            if let Some(Ok(piece)) = &piece {
+                self.remaining = self.remaining.saturating_sub(piece.len() as u64);
+            }
+            return Poll::Ready(piece);
+        }
+        if self.piece.is_none()
+            && let Some(task) = &mut self.next
+        {
+            let read = ready!(blocking::poll(task, context));
+            self.next = None;
+            match read {
+                Ok((reader, bytes)) => {
+                    self.next = reader.ahead();
+                    self.piece = Some(bytes);
+                }
+                Err(error) => return Poll::Ready(Some(Err(error))),
+            }
+        }
+        Poll::Ready(self.take_piece().filter(|piece| !piece.is_empty()).map(Ok))
+    }
 }
 
 impl Stream for BlobStream {
@@ -129,27 +180,17 @@ impl Stream for BlobStream {
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        if let Some(object) = &mut this.object {
-            let piece = ready!(object.poll_next_unpin(context));
-            if let Some(Ok(piece)) = &piece {
-                this.remaining = this.remaining.saturating_sub(piece.len() as u64);
-            }
-            return Poll::Ready(piece);
-        }
-        if this.piece.is_none()
-            && let Some(task) = &mut this.next
-        {
-            let read = ready!(blocking::poll(task, context));
-            this.next = None;
-            match read {
-                Ok((reader, bytes)) => {
-                    this.next = reader.ahead();
-                    this.piece = Some(bytes);
-                }
-                Err(error) => return Poll::Ready(Some(Err(error))),
+        if this.damaged.is_none() {
+            match ready!(this.poll_piece(context)) {
+                Some(Err(Error::Damaged(digest))) => this.damaged = Some(digest),
+                piece => return Poll::Ready(piece),
             }
         }
-        Poll::Ready(this.take_piece().filter(|piece| !piece.is_empty()).map(Ok))
+        if let Some(record) = &mut this.on_damage {
+            ready!(record.poll_unpin(context));
+            this.on_damage = None;
+        }
+        Poll::Ready(this.damaged.take().map(|digest| Err(Error::Damaged(digest))))
     }
 }
 
@@ -174,10 +215,15 @@ impl Reader {
             }
         }
         piece.truncate(usize::try_from(length).unwrap_or(usize::MAX));
+        absorb(&mut self.check, &piece)?;
         self.part.start += length;
         self.piece = (self.piece * 2).min(PIECE_BYTES_MAX);
         Ok((self, piece.into()))
     }
+}
+
+fn absorb(check: &mut Option<Box<Check>>, piece: &[u8]) -> Result<(), Error> {
+    check.as_mut().map_or(Ok(()), |check| check.absorb(piece))
 }
 
 /// Reads a small part without blocking, if the kernel has its path and its pages in memory.

@@ -4,6 +4,7 @@ use std::fs;
 use std::io;
 use std::time::Duration;
 
+use futures::TryStreamExt as _;
 use gossamer_oci::Digest;
 use rustix::io::Errno;
 use tokio::time::timeout;
@@ -158,4 +159,47 @@ async fn a_check_marks_nothing_and_stays_wanted_while_the_store_is_away() {
     fs::rename(&aside, &marker).unwrap();
     fixture.registry.finish_presence_check(&mut position).await.unwrap();
     assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), lost);
+}
+
+/// Pushes a blob, and changes one byte of it in the store.
+async fn rotten(fixture: &Fixture, size: usize) -> Digest {
+    let digest = fixture.blob("a", &vec![7; size]).await;
+    fs::write(fixture.path_of(&digest).await, [vec![8], vec![7; size - 1]].concat()).unwrap();
+    digest
+}
+
+#[tokio::test]
+async fn a_whole_read_never_delivers_all_of_a_damaged_blob_and_records_the_damage() {
+    let fixture = Fixture::new().await;
+    for size in [10, 100_000, 1_000_000] {
+        let digest = rotten(&fixture, size).await;
+        let blob = fixture.registry.blob(&name("a"), &digest).await.unwrap();
+        let mut delivered = 0;
+        let read = async {
+            let mut content = blob.read(0..blob.size()).await?;
+            while let Some(piece) = content.try_next().await? {
+                delivered += piece.len();
+            }
+            Ok(())
+        };
+        assert!(matches!(read.await, Err(Error::Damaged(_))), "{size}");
+        assert!(delivered < size && !is_known(&fixture, &digest).await, "{size}");
+    }
+}
+
+#[tokio::test]
+async fn a_check_of_hashes_finds_the_damage_that_leaves_the_size_as_it_is() {
+    let fixture = Fixture::new().await;
+    let mut damaged = Vec::new();
+    for size in 1..=5 {
+        fixture.blob("a", &vec![1; size]).await;
+        damaged.push(rotten(&fixture, size).await);
+    }
+    damaged.sort_by_key(ToString::to_string);
+    let mut position = None;
+    while let Some(next) = fixture.registry.check_hashes(position).await.unwrap() {
+        position = Some(next);
+    }
+    assert_eq!(fixture.registry.damaged_blobs().await.unwrap(), damaged);
+    assert!(!fixture.registry.is_presence_check_wanted().await.unwrap());
 }

@@ -6,6 +6,16 @@ requests! {
         #[serde(skip_serializing_if = "Option::is_none")]
         after: Option<String>,
     }
+
+    #[serde(default)]
+    struct CheckQuery {
+        /// The `next` of the previous answer.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        after: Option<String>,
+        /// Whether to hash the blobs. Otherwise only their sizes are compared.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        hash: bool,
+    }
 }
 
 answers! {

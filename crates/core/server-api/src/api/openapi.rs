@@ -249,7 +249,10 @@ const OPERATIONS: &[Operation] = &[
     plain::<Restored>("post gc/undo 200", "Restores the tags and manifests that the last collection removed"),
     plain::<DamagedBlobs>("get scrub 200", "The blobs that are damaged or missing"),
     with::<LostQuery, LostBlobs>("get scrub/lost 200", "The next lost blobs, with what needs them"),
-    with::<LostQuery, CheckedBlobs>("post scrub/check 200", "Checks that the next blobs exist"),
+    with::<CheckQuery, CheckedBlobs>(
+        "post scrub/check 200",
+        "Checks that the next blobs exist, or hashes them",
+    ),
     plain::<LostBlobs>("post scrub/blobs/{digest} 200", "Hashes a blob, and lists it if it is lost"),
     plain::<LostBlobs>("put scrub/blobs/{digest} 200", "Stores the body as the content of a lost blob"),
 ];

@@ -11,13 +11,14 @@ use reqwest::{Body, Method};
 use serde::Serialize;
 use tokio::runtime::Handle;
 
+use self::check::Depth;
 use super::with_progress;
 use crate::api::Api;
 use crate::cli::{Output, Repair};
 use crate::exit::{Class, Failure};
 use crate::print;
 
-mod presence;
+mod check;
 
 #[derive(Default, Serialize)]
 struct Report {
@@ -44,7 +45,13 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
         let backup = from.map(|place| open(&place, options_file.as_deref())).transpose()?;
         let runtime = Handle::current();
         let mut report = Report::default();
-        let is_hashed = config.is_some();
+        // Hashing can take hours, so what is quickly found does not wait for it. What fails here is tried again below.
+        if !dry_run {
+            drop(runtime.block_on(check::all(&api, Depth::Presence, &show)));
+            report.lost = runtime.block_on(all_lost(&api))?;
+            runtime.block_on(repair_all(&api, backup.as_ref(), &mut report, &show));
+            report.failures.clear();
+        }
         if let Some(config) = config {
             for damaged in Settings::read(&config)?.verify(&show)?.damaged {
                 let checked = runtime.block_on(is_lost(&api, &damaged.digest.to_string()));
@@ -53,10 +60,9 @@ pub(in crate::command) async fn run(options: Repair, api: Api, output: Output) -
                     .failures
                     .extend(checked.err().map(|error| format!("{} in {place}: {error:#}", damaged.digest)));
             }
+        } else if let Err(error) = runtime.block_on(check::all(&api, Depth::Hashes, &show)) {
+            report.unchecked = Some(format!("{error:#}"));
         }
-        // What is known to be lost is repaired even if the check fails. Hashing has looked at every blob already.
-        let checked = runtime.block_on(presence::check_all(&api, &show));
-        report.unchecked = checked.err().filter(|_| !is_hashed).map(|error| format!("{error:#}"));
         report.lost = runtime.block_on(all_lost(&api))?;
         if !dry_run {
             runtime.block_on(repair_all(&api, backup.as_ref(), &mut report, &show));

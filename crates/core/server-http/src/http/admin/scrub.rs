@@ -30,7 +30,7 @@ pub(super) fn router(admin: &Arc<Admin>) -> Router {
     Router::new()
         .route("/api/v1/scrub", get(boxed(admin, damaged)))
         .route("/api/v1/scrub/lost", get(boxed(admin, lost)))
-        .route("/api/v1/scrub/check", post(boxed(admin, check_presence)))
+        .route("/api/v1/scrub/check", post(boxed(admin, check_page)))
         .route("/api/v1/scrub/blobs/{digest}", post(boxed(admin, check)).put(boxed(admin, store)))
 }
 
@@ -50,13 +50,16 @@ async fn lost(
     Ok(listed(&admin, lost))
 }
 
-/// Takes one page of the check that all blobs exist. The caller keeps the position, so any core can answer.
-async fn check_presence(
+/// Takes one page of the check of all blobs. The caller keeps the position, so any core can answer.
+async fn check_page(
     State(admin): State<Arc<Admin>>,
-    Json(wanted): Json<api::LostQuery>,
+    Json(wanted): Json<api::CheckQuery>,
 ) -> Result<Json<api::CheckedBlobs>, Problem> {
     let after = wanted.after.map(|after| after.parse::<Digest>()).transpose().map_err(bad)?;
-    let next = admin.gateway.registry.check_presence(after).await.map_err(failed)?;
+    let registry = &admin.gateway.registry;
+    let checked =
+        if wanted.hash { registry.check_hashes(after).await } else { registry.check_presence(after).await };
+    let next = checked.map_err(failed)?;
     Ok(Json(Fields::<api::CheckedBlobs> { next: next.map(|next| next.to_string()) }.build()))
 }
 

@@ -1,7 +1,7 @@
-//! Has the cores check that all blobs exist, so that a repair also covers what no download has met.
+//! Has the cores check all blobs, so that a repair also covers what no download has met.
 
 use anyhow::Context as _;
-use gossamer_server::api::{CheckedBlobs, LostQuery};
+use gossamer_server::api::{CheckQuery, CheckedBlobs};
 use gossamer_server::backup::{Progress, ProgressCallback};
 use reqwest::Method;
 
@@ -10,16 +10,24 @@ use crate::api::Api;
 /// Progress is measured in the first four hexadecimal digits of a digest.
 const POSITIONS: u64 = 0x1_0000;
 
+/// What the cores look at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Depth {
+    Presence,
+    Hashes,
+}
+
 /// Starts at the first blob even if a core is checking already: that check may have passed a blob before it was lost.
-pub(super) async fn check_all(api: &Api, show: &ProgressCallback) -> anyhow::Result<()> {
-    let mut wanted = LostQuery::default();
+pub(super) async fn all(api: &Api, depth: Depth, show: &ProgressCallback) -> anyhow::Result<()> {
+    let mut wanted = CheckQuery::default();
+    wanted.hash = depth == Depth::Hashes;
+    let stage = if wanted.hash { "verify" } else { "presence" };
     let mut done = 0;
     loop {
-        let answer = api.find(api.request(Method::POST, "/api/v1/scrub/check").json(&wanted)).await?;
-        let answer = answer.context("the core is older than 0.4.0, and cannot check them")?;
+        let answer = api.send(api.request(Method::POST, "/api/v1/scrub/check").json(&wanted)).await?;
         let checked: CheckedBlobs = answer.json().await.context("cannot read the core's answer")?;
         done = checked.next.as_deref().map_or(POSITIONS, position).max(done);
-        show(Progress { stage: "presence", done, total: POSITIONS });
+        show(Progress { stage, done, total: POSITIONS });
         if checked.next.is_none() {
             return Ok(());
         }
