@@ -39,6 +39,18 @@ fn running_plugins_serve_restored_repositories_and_a_snapshot_stays_one() {
     let frozen = "/artifacts/yum/then/repo/repodata/repomd.xml";
     assert_eq!(new.get(frozen), old.get(frozen));
     new.refuses("gossamer push yum --repo then rpms", "is a snapshot");
+
+    // The version is published anew, with a file of another name.
+    new.wheel("again", "lost", "1.0");
+    new.sh(&format!(
+        "gossamer package delete pypi/tools lost@1.0 --forget; mv again/* lost-1.0-py2-none-any.whl
+        curl -fsS -u ada:a-long-password -F :action=file_upload -F protocol_version=1 -F name=lost -F version=1.0 \
+          -F content=@lost-1.0-py2-none-any.whl {CORE}/artifacts/pypi/tools/"
+    ));
+    for flag in ["", "--overwrite"] {
+        new.refuses(&format!("{restore} pypi/tools {flag}"), "two builds");
+    }
+    assert!(new.sh(&format!("{restore} pypi/tools --only-missing")).contains("Restored 0 tags"));
 }
 
 #[test]

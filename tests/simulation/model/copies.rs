@@ -131,6 +131,13 @@ impl Model {
             // The model does not know how settings come back, and the manual says to turn a clean-up off first.
             skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
             skip_if(self.rule_of(repo).is_some())?;
+            let had_immutable = settings.immutable.iter().any(|(other, _)| *other == repo);
+            skip_if(had_immutable && !self.settings.immutable.iter().any(|(other, _)| *other == repo))?;
+            // Such a restore brings the content, and fails because it leaves the guard out.
+            let is_own = |(scope, ..): &(Scope, Kind, Item)| *scope == Scope::Repo(repo);
+            skip_if(
+                overwrites && settings.blocks.iter().any(is_own) && !self.settings.blocks.iter().any(is_own),
+            )?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
             let would_move = |tag: Item| {

@@ -78,7 +78,7 @@ pub(super) fn may_share_manifest(kind: Kind, [one, other]: [&Artifact; 2]) -> bo
         && !other.attachments.is_empty()
 }
 
-/// `reference/storage.md`, "Restoring one repository": a restore does not check a name that was freed and used anew.
+/// `reference/storage.md`, "Restoring one repository": a restore compares no deleted builds of a version.
 pub(super) fn is_reused_name(then: &Repository, now: &Repository, item: Item) -> bool {
     let build = |it: &Repository| it.own(item).map(|file| file.build).or(it.taken.get(&item).copied());
     let has_record = then.taken.contains_key(&item) || now.taken.contains_key(&item);

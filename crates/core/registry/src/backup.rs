@@ -32,6 +32,7 @@ mod run;
 mod snapshot;
 mod target;
 mod verify;
+mod version_file;
 
 use catalog_copy::CatalogCopy;
 #[doc(hidden)]
@@ -49,6 +50,7 @@ pub use snapshot::Snapshot;
 #[doc(hidden)]
 pub use target::Target;
 pub use verify::{DamagedContent, VerifyReport};
+pub use version_file::VersionFile;
 
 /// Small files that are kept with a snapshot, by their relative paths.
 pub type Attachments = BTreeMap<String, Vec<u8>>;

@@ -12,7 +12,9 @@ use gossamer_disk::Readers;
 use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
 #[doc(hidden)]
 pub use gossamer_registry::backup::{Attachments, BackupError, SnapshotEntry, Target};
-pub use gossamer_registry::backup::{BackupReport, Snapshot, SnapshotInfo, VerifyReport, snapshots};
+pub use gossamer_registry::backup::{
+    BackupReport, Snapshot, SnapshotInfo, VerifyReport, VersionFile, snapshots,
+};
 use gossamer_registry::backup::{CoreState, SavedKeys};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};

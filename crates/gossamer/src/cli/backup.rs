@@ -66,7 +66,8 @@ pub(crate) struct Restore {
     /// Move back the tags that have changed since the backup. Default: refuse, and change nothing.
     #[arg(long, requires = "repository", conflicts_with_all = ["reuse_store", "identity_only"])]
     pub overwrite: bool,
-    /// Leave the tags that have changed since the backup as they are, and restore the rest.
+    /// Leave the tags and versions that have changed since the backup as they are, do without the settings that cannot
+    /// come back, and restore the rest.
     #[arg(long, requires = "repository", conflicts_with_all = ["overwrite", "reuse_store", "identity_only"])]
     pub only_missing: bool,
     /// Also let those read the repository again who were its readers at the time of the backup.

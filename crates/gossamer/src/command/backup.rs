@@ -9,6 +9,7 @@ mod repository;
 mod resources;
 mod restoring;
 mod taking;
+mod versions;
 
 use std::num::NonZeroUsize;
 

@@ -51,16 +51,18 @@ impl Snapshot {
         Ok(entries.collect::<sql::Result<_>>()?)
     }
 
-    /// The names and records of the resources of a repository, and of those below it.
-    pub fn repository_records(
+    /// The names and records of the resources of one `kind` that belong to a repository, or to those below it.
+    pub fn records(
         &self,
+        kind: &str,
         repository: &RepositoryName,
     ) -> Result<Vec<(String, String)>, BackupError> {
         let sql = "SELECT name, record FROM resources
-            WHERE kind = 'repository' AND substr(name || '/', 1, length(?1)) = ?1 ORDER BY name";
+            WHERE kind = ?2 AND substr(name || '/', 1, length(?1)) = ?1 ORDER BY name";
         let select = self.catalog.database.prepare_cached(sql)?;
-        let records =
-            select.query_map([format!("{repository}/")], |row| Ok((row.get("name")?, row.get("record")?)))?;
+        let records = select.query_map(params![format!("{repository}/"), kind], |row| {
+            Ok((row.get("name")?, row.get("record")?))
+        })?;
         Ok(records.collect::<sql::Result<_>>()?)
     }
 

@@ -30,6 +30,12 @@ answers! {
         pushed: Option<String>,
         /// At most 20.
         referrers: Vec<Referrer>,
+        /// For a published file that never changes, its package and version, as in `demo@1.0`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        release: Option<String>,
+        /// The digest of such a file.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        content: Option<String>,
     }
 
     struct Referrer {

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use gossamer_events::owner_key;
 use gossamer_oci::attachments::{name_of, named_after};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Digest, RepositoryName};
@@ -21,6 +22,8 @@ use time::format_description::well_known::Rfc3339;
 use tokio::runtime::Handle;
 
 use super::order::{Phase, phases};
+use super::resources::Remarks;
+use super::versions::{Difference, other_builds};
 use super::{formats, resources, with_progress};
 use crate::api::Api;
 use crate::cli::{Output, Restore};
@@ -50,11 +53,13 @@ struct Report {
     replaced: Vec<String>,
     kept: Vec<String>,
     conflicts: Vec<String>,
+    /// Versions to which the registry has given files of another build. They prevent the restore too.
+    other_builds: Vec<String>,
     failures: Vec<String>,
     /// The repositories whose resources were restored.
     settings: Vec<String>,
-    /// What those resources lack, and why others were not restored.
-    notes: Vec<String>,
+    #[serde(flatten)]
+    remarks: Remarks,
     /// The files behind such tags, which are hashes.
     #[serde(skip)]
     files: BTreeMap<String, String>,
@@ -88,6 +93,7 @@ pub(super) async fn restore(
         "one repository is restored through a running core: leave out --config, and use --address or `gossamer login`"
     );
     let api = Api::new(address)?;
+    let may_leave_out = options.only_missing;
     let report = with_progress(move |show| {
         let restorer = Restorer { snapshot: target.open(options.snapshot)?, api, options, show };
         Handle::current().block_on(restorer.run(&name))
@@ -97,7 +103,7 @@ pub(super) async fn restore(
         Output::Json => print::json(&report)?,
         Output::Text => report.print(address),
     }
-    report.check()
+    report.check(may_leave_out)
 }
 
 // === impl Restorer ===
@@ -123,9 +129,9 @@ impl Restorer {
             Report { snapshot: number, dry_run: self.options.dry_run, repositories, ..Report::default() };
         let entries = formats::sparing_signed_summaries(&self.api, entries).await?;
         let plan = self.plan(entries, &mut report).await?;
-        if report.conflicts.is_empty() {
+        if !report.is_refused() {
             let resources =
-                resources::plan(&self.api, &self.snapshot, &name, &self.options, &mut report.notes).await?;
+                resources::plan(&self.api, &self.snapshot, &name, &self.options, &mut report.remarks).await?;
             self.apply(&plan, &mut report).await;
             if report.failures.is_empty() && !report.dry_run {
                 let summarised = formats::summarise(&self.api, &report.repositories).await;
@@ -143,7 +149,7 @@ impl Restorer {
             let restored = if report.dry_run {
                 Ok(true)
             } else {
-                resources::restore(&self.api, &old, &mut report.notes).await
+                resources::restore(&self.api, &old, &mut report.remarks).await
             };
             match restored {
                 Ok(true) => report.settings.push(old.name),
@@ -167,23 +173,34 @@ impl Restorer {
         let mut plan = Plan::new();
         let mut left_out = Vec::new();
         for (phase, entries) in phases {
-            let mut items = stream::iter(entries).map(|entry| self.look_up(entry)).buffered(AT_ONCE);
-            while let Some(item) = items.try_next().await? {
-                if item.has_moved() {
-                    report.files.extend(self.file_name(&item.entry).map(|file| (name(&item.entry), file)));
+            let mut items = Vec::new();
+            let mut look_ups = stream::iter(entries).map(|entry| self.look_up(entry)).buffered(AT_ONCE);
+            while let Some(item) = look_ups.try_next().await? {
+                items.push(item);
+                progress.done += 1;
+                (self.show)(progress);
+            }
+            let of_other_builds = if phase == Phase::Content {
+                self.compare_versions(&items, report).await?
+            } else {
+                BTreeSet::new()
+            };
+            for item in items {
+                let name = name(&item.entry);
+                let would_mix = item.found.is_none() && of_other_builds.contains(&name);
+                if item.has_moved() || would_mix {
+                    report.files.extend(self.file_name(&item.entry).map(|file| (name.clone(), file)));
                 }
                 if matches!(phase, Phase::Generated | Phase::Fetched) && item.has_moved() {
                     report.present += 1;
-                } else if !item.has_moved() || self.options.overwrite {
-                    plan.entry(phase).or_default().push(item);
-                } else if self.options.only_missing {
-                    report.kept.push(name(&item.entry));
+                } else if self.options.only_missing && (item.has_moved() || would_mix) {
+                    report.kept.push(name);
                     left_out.push(item.entry);
+                } else if item.has_moved() && !self.options.overwrite {
+                    report.conflicts.push(name);
                 } else {
-                    report.conflicts.push(name(&item.entry));
+                    plan.entry(phase).or_default().push(item);
                 }
-                progress.done += 1;
-                (self.show)(progress);
             }
         }
         // OSTree's `summary.sig` would not fit a `summary` that stays as it is.
@@ -192,6 +209,34 @@ impl Restorer {
         }
         self.leave_out_attachments(&mut plan, left_out).await?;
         Ok(plan)
+    }
+
+    /// Returns the names of the files whose version the registry has in another build.
+    async fn compare_versions(
+        &self,
+        items: &[Item],
+        report: &mut Report,
+    ) -> anyhow::Result<BTreeSet<String>> {
+        let mut parts = BTreeMap::<&str, Vec<&Item>>::new();
+        for item in items.iter().filter(|item| item.entry.repository.starts_with("artifacts/")) {
+            parts.entry(&item.entry.repository).or_default().push(item);
+        }
+        let mut files = BTreeSet::new();
+        for (part, items) in parts {
+            if items.iter().all(|item| item.found == Some(item.entry.digest)) {
+                continue;
+            }
+            let part: RepositoryName = part.parse()?;
+            let entries: Vec<_> = items.iter().map(|item| &item.entry).collect();
+            let others = other_builds(&self.api, &self.snapshot, &part, &entries).await;
+            for other in others.with_context(|| format!("cannot compare the versions in {part}"))? {
+                files.extend(other.tags.iter().map(|tag| format!("{part}:{tag}")));
+                if other.difference == Difference::Foreign && !self.options.only_missing {
+                    report.other_builds.push(format!("{} {}", owner_key(&part), other.release));
+                }
+            }
+        }
+        Ok(files)
     }
 
     /// Without its file, an attachment would be in no list, and count for ever.
@@ -371,6 +416,10 @@ impl Report {
         }
     }
 
+    fn is_refused(&self) -> bool {
+        !self.conflicts.is_empty() || !self.other_builds.is_empty()
+    }
+
     fn print(&self, address: &str) {
         let Self {
             snapshot,
@@ -381,12 +430,13 @@ impl Report {
             replaced,
             kept,
             conflicts,
+            other_builds,
             failures,
             settings,
-            notes,
+            remarks: Remarks { notes, left_out },
             files,
         } = self;
-        if conflicts.is_empty() {
+        if !self.is_refused() {
             let verb = if *dry_run { "Would restore" } else { "Restored" };
             println!(
                 "{verb} {restored} tags and manifests of restore point {snapshot} to {address}, which had {present} already."
@@ -399,6 +449,7 @@ impl Report {
             ("replaced", replaced),
             ("kept", kept),
             ("changed", conflicts),
+            ("published anew", other_builds),
             ("failed", failures),
         ] {
             for name in listed {
@@ -406,9 +457,24 @@ impl Report {
                 files.get(name).iter().for_each(|file| println!("  the file {file:?}"));
             }
         }
+        left_out.iter().for_each(|reason| println!("left out: {}", print::visible(reason)));
     }
 
-    fn check(&self) -> anyhow::Result<()> {
+    fn check(&self, may_leave_out: bool) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            self.other_builds.is_empty(),
+            Failure::new(
+                Class::Failed,
+                format!(
+                    "nothing was restored, because versions would have the files of two builds ({})",
+                    self.other_builds.len()
+                )
+            )
+            .advise(
+                "Add --only-missing to leave them as they are. For the old build, first run \
+                 `gossamer package delete REPOSITORY NAME@VERSION --forget`."
+            )
+        );
         anyhow::ensure!(
             self.conflicts.is_empty(),
             Failure::new(
@@ -427,6 +493,14 @@ impl Report {
                 format!("the restore is incomplete: {} failures", self.failures.len())
             )
             .advise("Remove their cause, and run the command again to continue.")
+        );
+        anyhow::ensure!(
+            may_leave_out || self.remarks.left_out.is_empty(),
+            Failure::new(
+                Class::Ailing,
+                format!("the restore leaves settings out ({})", self.remarks.left_out.len())
+            )
+            .advise("Set them yourself, or add --only-missing to do without them.")
         );
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Brings back what the catalog had of restored repositories: how to reach the upstream, the clean-up of images, readers.
+//! Brings back what the catalog had of restored repositories: how to reach the upstream, the settings of images, readers.
 
 use anyhow::Context as _;
 use gossamer_oci::RepositoryName;
@@ -6,6 +6,7 @@ use gossamer_server::api::RepositoryResource;
 use gossamer_server::backup::{Snapshot, repository_of_record};
 use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::api::Api;
@@ -16,16 +17,33 @@ use crate::command::resource::{Fields, Resource};
 use crate::exit::Failure;
 use crate::names;
 
-/// The resources to restore. This must precede the pushes. `notes` get what is left out.
+/// What does not come back with the content.
+#[derive(Default, Serialize)]
+pub(super) struct Remarks {
+    /// What never does by itself: secrets, readers, and settings that have been replaced since.
+    pub(super) notes: Vec<String>,
+    /// What should have.
+    pub(super) left_out: Vec<String>,
+}
+
+/// The resources to restore. This must precede the pushes.
 pub(super) async fn plan(
     api: &Api,
     snapshot: &Snapshot,
     name: &RepositoryName,
     options: &Restore,
-    notes: &mut Vec<String>,
+    Remarks { notes, left_out }: &mut Remarks,
 ) -> anyhow::Result<Vec<RepositoryResource>> {
+    // A guard outlasts its repository, so it is missing only in another registry, or because somebody has lifted it.
+    for (name, _) in snapshot.records("guard", name)? {
+        let present = Resource::new(api, "guard", &name).read::<Fields>().await;
+        if !present.is_ok_and(|present| is_stored(&present.typed)) {
+            let short = names::short(&name);
+            left_out.push(format!("{short} had a guard or blocks of its own, and none are found now"));
+        }
+    }
     let mut planned = Vec::new();
-    for (name, record) in snapshot.repository_records(name)? {
+    for (name, record) in snapshot.records("repository", name)? {
         let short = names::short(&name);
         let mut old = repository_of_record(&name, &record)
             .with_context(|| format!("cannot read the settings of {short} in the backup"))?;
@@ -38,7 +56,7 @@ pub(super) async fn plan(
             continue;
         }
         if old.upstream.is_some() && !name.starts_with("artifacts/") && has_images_below(api, &name).await? {
-            notes.push(format!(
+            left_out.push(format!(
                 "{short} does not become a cache again, which could evict the images that are below it now"
             ));
             continue;
@@ -50,12 +68,14 @@ pub(super) async fn plan(
         if let Some(rule) = &old.keep
             && has_tags(api, &name).await?
         {
-            notes.push(format!(
+            left_out.push(format!(
                 "{short} gets no clean-up, which could delete its present images; it kept {rule}"
             ));
             old.keep = None;
         }
-        if !old.readers.is_empty() || old.upstream.is_some() || old.keep.is_some() {
+        // A format's settings come back with its content.
+        let has_settings = !name.starts_with("artifacts/") && !old.settings.is_empty();
+        if !old.readers.is_empty() || old.upstream.is_some() || old.keep.is_some() || has_settings {
             planned.push(old);
         }
     }
@@ -77,7 +97,7 @@ async fn has_tags(api: &Api, name: &str) -> anyhow::Result<bool> {
 pub(super) async fn restore(
     api: &Api,
     old: &RepositoryResource,
-    notes: &mut Vec<String>,
+    Remarks { notes, left_out }: &mut Remarks,
 ) -> anyhow::Result<bool> {
     // A core of 0.3.0 keeps only the login of a mirror, and refuses its settings.
     let is_released = names::resolve(api, &old.name).await?.is_guessed;
@@ -106,7 +126,7 @@ pub(super) async fn restore(
                     Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)
                 ) =>
         {
-            notes.push(format!("{error:#}"));
+            left_out.push(format!("{error:#}"));
             Ok(false)
         }
         Err(error) => Err(error),

@@ -6,7 +6,8 @@ use std::time::Duration;
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
 use gossamer_oci::{Manifest, Reference, RepositoryName};
-use gossamer_registry::{Error, Page, Registry, TaggedManifest};
+use gossamer_registry::backup::VersionFile;
+use gossamer_registry::{Error, Page, Registry, StoredManifest, TaggedManifest};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api, text};
 use time::format_description::well_known::Rfc3339;
@@ -114,6 +115,8 @@ async fn describe(
 ) -> Result<api::Artifact, Error> {
     let TaggedManifest { tag, digest, media_type, content } = tagged;
     let manifest = Manifest::parse(&content, Some(&media_type)).ok();
+    let stored = manifest.clone().map(|manifest| StoredManifest { digest, content, manifest });
+    let file = stored.and_then(|stored| VersionFile::of(repository, &stored));
     let size = |manifest: &Manifest| manifest.blobs().fold(0, |sum: u64, blob| sum.saturating_add(blob.size));
     let mut bytes = manifest.as_ref().map_or(0, size);
     for child in manifest.iter().flat_map(Manifest::children).take(CHILDREN_MAX).collect::<Vec<_>>() {
@@ -140,6 +143,8 @@ async fn describe(
         title: manifest.as_ref().and_then(|manifest| {
             manifest.layers().first()?.annotations.get("org.opencontainers.image.title").cloned()
         }),
+        content: file.as_ref().map(|file| file.content.to_string()),
+        release: file.map(|file| file.release),
         bytes,
         referrers: referrers.collect(),
     }
