@@ -90,6 +90,7 @@ async fn later_backups_copy_only_new_blobs_and_pruning_keeps_what_snapshots_need
 async fn damage_is_named_and_never_displaces_a_whole_snapshot() {
     let mut core = used("").await;
     core.run(&["backup", "backups"]);
+    fs::write(blob(&core, "backups", "v1"), "xx").unwrap();
     core.push("v2").await;
     fs::write(blob(&core, "data/registry", "v2"), "xx").unwrap();
     let named = format!("{} in team/app", oci::digest(b"v2"));
@@ -97,6 +98,7 @@ async fn damage_is_named_and_never_displaces_a_whole_snapshot() {
     core.fails(&["backup", "backups", "--keep", "1"], 6, &oci::digest(b"v2"));
     core.fails(&["verify", "backups"], 6, &named);
     assert_eq!(core.run(&["backup", "backups", "--prune", "--keep", "1"])["last_whole"], 1);
+    // The second backup has replaced the damaged copy.
     core.run(&["verify", "backups", "--snapshot", "1"]);
 
     fs::write(blob(&core, "backups", "v1"), "xx").unwrap();

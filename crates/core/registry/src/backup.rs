@@ -27,6 +27,7 @@ mod error;
 mod lease;
 mod medium;
 mod prune;
+mod recheck;
 mod record;
 mod run;
 mod snapshot;
@@ -65,6 +66,9 @@ pub struct BackupReport {
     pub copied_bytes: u64,
     /// Blobs that the snapshot lacks, because they are damaged in the registry.
     pub damaged: Vec<Digest>,
+    /// Blobs whose copies in the target were damaged. Those that the snapshot needs were copied again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<Digest>,
     /// Older snapshots that were removed, and the bytes of the blobs that only they had.
     pub removed: Vec<u64>,
     pub freed_bytes: u64,

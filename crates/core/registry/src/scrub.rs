@@ -191,9 +191,13 @@ fn judge(digest: &Digest, hashed: Result<Option<Digest>, Error>) -> Result<State
         Ok(Some(actual)) if actual == *digest => Ok(State::Intact),
         Ok(Some(_)) => Ok(State::Damaged),
         Ok(None) => Ok(State::Gone),
-        Err(Error::Io(error)) if Errno::from_io_error(&error) == Some(Errno::IO) => Ok(State::Damaged),
+        Err(error) if is_unreadable(&error) => Ok(State::Damaged),
         Err(error) => Err(error),
     }
+}
+
+pub(crate) fn is_unreadable(error: &Error) -> bool {
+    matches!(error, Error::Io(error) if Errno::from_io_error(error) == Some(Errno::IO))
 }
 
 fn quarantine(digest: Digest, location: Option<Arc<str>>) -> Change {

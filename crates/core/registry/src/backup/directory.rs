@@ -268,6 +268,11 @@ impl Target {
         Ok(numbers)
     }
 
+    /// When a snapshot was complete.
+    pub(super) fn snapshot_written(&self, number: u64) -> Result<Option<OffsetDateTime>, BackupError> {
+        self.modified(&name(number, "json"))
+    }
+
     fn header(&self) -> Result<Header, BackupError> {
         self.read_json(HEADER)?.ok_or_else(|| BackupError::NoBackup(self.name.clone()))
     }
@@ -277,7 +282,7 @@ impl Target {
     }
 
     /// Only for this user, since snapshots contain the key of the certificate authority.
-    fn make_folders(&self, folders: &[&str]) -> Result<(), BackupError> {
+    pub(super) fn make_folders(&self, folders: &[&str]) -> Result<(), BackupError> {
         if self.directory().is_some() {
             let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);
             folders.iter().try_for_each(|folder| self.on_disk(folder, make))?;

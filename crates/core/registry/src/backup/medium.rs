@@ -11,6 +11,7 @@ use futures::TryStreamExt;
 use gossamer_disk::Readers;
 use gossamer_oci::{Algorithm, Digest, Hasher};
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, linkat};
+use time::OffsetDateTime;
 
 use super::{BackupError, Target, block_on};
 use crate::Error;
@@ -20,6 +21,13 @@ use crate::store::hash_object;
 
 /// Bytes of a catalog that are read at once.
 const PIECE_BYTES: u64 = 1 << 20;
+
+/// A target's file or object of one blob.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SavedBlob {
+    pub(super) size: u64,
+    pub(super) modified: OffsetDateTime,
+}
 
 impl Target {
     /// A small file.
@@ -50,12 +58,12 @@ impl Target {
         Ok(listed.iter().filter_map(|object| Some(object.location.split_once('/')?.1.to_owned())).collect())
     }
 
-    /// The size of each blob. One listing costs far less than asking a bucket for each.
-    pub(super) fn blobs(&self) -> Result<HashMap<Digest, u64>, BackupError> {
-        let blob = |ListedObject { location, size, .. }| {
+    /// All blobs. One listing costs far less than asking a bucket for each.
+    pub(super) fn blobs(&self) -> Result<HashMap<Digest, SavedBlob>, BackupError> {
+        let blob = |ListedObject { location, size, modified }| {
             digest_of(&location)
                 .filter(|digest| files::location(digest) == location)
-                .map(|digest| (digest, size))
+                .map(|digest| (digest, SavedBlob { size, modified }))
         };
         if let Some(objects) = &self.store.objects {
             let blobs =
@@ -69,6 +77,26 @@ impl Target {
             }
             Ok(blobs)
         })
+    }
+
+    /// When a file in a folder was last written, by the clock that also dates the blobs.
+    pub(super) fn modified(&self, name: &str) -> Result<Option<OffsetDateTime>, BackupError> {
+        let Some(objects) = &self.store.objects else {
+            return self.on_disk(name, |path| Ok(Some(fs::metadata(path)?.modified()?.into())));
+        };
+        let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let listed: Vec<_> = self.in_bucket(objects.list_below(folder).try_collect())?;
+        Ok(listed.iter().find(|object| object.location == name).map(|object| object.modified))
+    }
+
+    /// Moves a damaged blob out of the way, and keeps it for inspection.
+    pub(super) fn quarantine(&self, digest: &Digest) -> Result<(), BackupError> {
+        let location = files::location(digest);
+        let Some(objects) = &self.store.objects else {
+            self.make_folders(&["quarantine"])?;
+            return self.on_disk(&location, |_| self.store.files.quarantine(digest));
+        };
+        self.in_bucket(objects.quarantine(&location, digest))
     }
 
     /// Removes those of the files that exist.

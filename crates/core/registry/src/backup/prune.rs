@@ -7,6 +7,7 @@ use gossamer_oci::Digest;
 use serde::Serialize;
 
 use super::access::Access;
+use super::medium::SavedBlob;
 use super::{BackupError, Directory, SavedKeys, Target, failing};
 use crate::blobs::files;
 use crate::{Progress, ProgressCallback};
@@ -74,21 +75,27 @@ impl Directory {
             self.target.remove(batch.iter().map(|(digest, _)| files::location(digest)).collect())?;
             on_progress(Progress { stage: "prune", done, total: unneeded.len().div_ceil(BATCH) as u64 });
         }
-        Ok(PruneReport { removed, freed_bytes: unneeded.iter().map(|(_, size)| size).sum(), last_whole })
+        Ok(PruneReport {
+            removed,
+            freed_bytes: unneeded.iter().map(|(_, saved)| saved.size).sum(),
+            last_whole,
+        })
     }
 
     /// Adds the blobs of a snapshot to `needed`. Returns whether it has all of them, and all files of the configuration.
     fn collect_needed(
         &self,
         number: u64,
-        stored: &HashMap<Digest, u64>,
+        stored: &HashMap<Digest, SavedBlob>,
         needed: &mut HashSet<Digest>,
     ) -> Result<bool, BackupError> {
         let catalog = self
             .inspect(number)
             .map_err(|error| BackupError::Unprunable { number, source: Box::new(error) })?;
         needed.extend(failing(&*catalog, async |_, _| Ok(false))?);
-        let lacking = failing(&*catalog, async |digest, blob| Ok(stored.get(&digest) == Some(&blob.size)))?;
+        let lacking = failing(&*catalog, async |digest, blob| {
+            Ok(stored.get(&digest).is_some_and(|saved| saved.size == blob.size))
+        })?;
         Ok(lacking.is_empty() && self.keys(number)? != SavedKeys::Incomplete)
     }
 

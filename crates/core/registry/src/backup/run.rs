@@ -111,6 +111,7 @@ impl Run<'_> {
             }
             None => (None, self.core.name.to_owned(), self.core.keys, self.core.attachments.clone()),
         };
+        let set_aside = backups.target.set_damaged_aside(self.on_progress)?;
         let copied = Copied::default();
         let mut suspects = BTreeSet::new();
         for _ in 0..ROUNDS_MAX {
@@ -122,6 +123,7 @@ impl Run<'_> {
                     copied_blobs: copied.blobs.get(),
                     copied_bytes: copied.bytes.get(),
                     damaged: lacking.into_iter().collect(),
+                    set_aside,
                     removed: Vec::new(),
                     freed_bytes: 0,
                     identity_from,
@@ -179,7 +181,7 @@ impl Run<'_> {
         let moved = ByteProgress::new("blobs", rows::linked_blobs(&*catalog.database)?.1, self.on_progress);
         Ok(failing(&*catalog.database, async |digest, stored| {
             let size = stored.size;
-            if present.get(&digest) == Some(&size) {
+            if present.get(&digest).is_some_and(|saved| saved.size == size) {
                 moved.add(size);
             } else if to.store.take(&self.from, (digest, stored), &moved).await?.is_some() {
                 copied.blobs.set(copied.blobs.get() + 1);

@@ -112,6 +112,13 @@ fn print_text(Report { backup, encrypted, unreadable }: &Report) {
         let freed = HumanBytes(backup.freed_bytes);
         println!("Removed {} older restore points and {freed} of blobs.", backup.removed.len());
     }
+    if !backup.set_aside.is_empty() {
+        println!(
+            "Moved {} damaged blobs of the backup to its `quarantine`, and copied again those that the registry has. \
+             Check its disk, and run `gossamer verify` for older restore points.",
+            backup.set_aside.len()
+        );
+    }
     backup.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
     unreadable.iter().for_each(|reason| println!("left out: {reason}"));
 }
