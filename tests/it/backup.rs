@@ -13,12 +13,20 @@ use serde_json::json;
 use crate::ownership::{core, database, invitation, objects, starts_with, used};
 
 mod buckets;
+mod keys;
 mod mistakes;
 mod repository;
+
+const WITH_KEY: &str = "--age-key=copy.key";
 
 fn blob(core: &StandaloneCore, store: &str, tag: &str) -> PathBuf {
     let hex = oci::digest(tag.as_bytes()).replace("sha256:", "");
     core.path(&format!("{store}/blobs/sha256/{}/{hex}", &hex[..2]))
+}
+
+/// Copies the key that a backup has made out of the data directory, for [`WITH_KEY`].
+fn keep_key(core: &StandaloneCore) {
+    fs::copy(core.path("data/backup.key"), core.path("copy.key")).unwrap();
 }
 
 /// Backs up during pushes, and restores to other storage on an empty disk.
@@ -41,9 +49,10 @@ async fn round_trip(from: &str, to: &str) {
     let before = secrets(&core);
     assert_eq!(fs::metadata(core.path("backups/snapshots/1.db")).unwrap().permissions().mode() & 0o077, 0);
 
+    keep_key(&core);
     core.lose("data");
     core.configure(to);
-    core.run(&["restore", "backups"]);
+    core.run(&["restore", "backups", WITH_KEY]);
     core.start();
     let restored = core.pull_all().await;
     assert!(!restored.is_empty() && pushed.starts_with(&restored), "not one instant: {restored:?}");
@@ -134,9 +143,9 @@ async fn a_wrong_directory_is_refused_and_nothing_is_replaced() {
 async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_between() {
     let mut core = used("").await;
     fs::create_dir(core.path("tmp")).unwrap();
-    let kill_at = |core: &StandaloneCore, command, place: &str| {
+    let kill_at = |core: &StandaloneCore, command: &[&str], place: &str| {
         let killed = tool::output(
-            core.command(&[command, "backups"])
+            core.command(command)
                 .env("TMPDIR", core.path("tmp"))
                 .env("GOSSAMER_FAILPOINT", format!("{place}:1:kill")),
         );
@@ -150,15 +159,16 @@ async fn a_backup_or_a_restore_that_is_killed_continues_and_no_core_starts_in_be
             );
         }
     };
-    kill_at(&core, "backup", "publish.rename");
+    kill_at(&core, &["backup", "backups"], "publish.rename");
     core.fails(&["verify", "backups"], 1, "no such restore point");
     core.run(&["backup", "backups"]);
+    keep_key(&core);
     core.lose("data");
     for place in ["move.begun", "move.blobs", "move.rows", "move.left"] {
-        kill_at(&core, "restore", place);
+        kill_at(&core, &["restore", "backups", WITH_KEY], place);
         core.refuses("not complete yet");
     }
-    core.run(&["restore", "backups"]);
+    core.run(&["restore", "backups", WITH_KEY]);
     starts_with(&mut core, "", &["v1"]).await;
 }
 
@@ -170,10 +180,12 @@ async fn the_disk_or_the_database_alone_can_be_restored() {
     let mut core = used(&old).await;
     core.run(&["backup", "backups"]);
     core.push("v2").await;
+    keep_key(&core);
     core.lose("data");
     core.refuses("--identity-only");
     core.fails(&["restore", "backups"], 1, "--identity-only");
-    core.run(&["restore", "backups", "--identity-only"]);
+    core.fails(&["restore", "backups", "--identity-only"], 1, "--age-key");
+    core.run(&["restore", "backups", "--identity-only", WITH_KEY]);
     starts_with(&mut core, &old, &["v1", "v2"]).await;
 
     core.configure(&new);
@@ -236,12 +248,13 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     assert_eq!(second.run(&["backup", &backups])["identity_from"], 6);
 
     let key = fs::read(first.path("data/identity/ca.key")).unwrap();
+    keep_key(&first);
     first.lose("data");
-    first.run(&["restore", &backups, "--identity-only"]);
+    first.run(&["restore", &backups, "--identity-only", WITH_KEY]);
     assert!(fs::read(first.path("data/identity/ca.key")).unwrap() == key);
     assert_eq!(fs::read(first.path("data/accounts")).unwrap(), b"# new");
     fs::write(first.path("data/accounts"), "# newer").unwrap();
-    let again = first.run(&["restore", &backups, "--identity-only"]);
+    let again = first.run(&["restore", &backups, "--identity-only", WITH_KEY]);
     assert!(
         again["kept"][0].as_str().unwrap().ends_with("data/accounts") && again["lacks_root_key"].is_null()
     );

@@ -60,7 +60,7 @@ async fn restores_whole(mesh: &Recording, settings: &str) {
     mesh.write("original.toml", &format!("{settings}{}", mesh.read("core-1.toml")));
     mesh.run("backup backups --config original.toml");
     fs::rename(mesh.path("core-1"), mesh.path("original")).unwrap();
-    mesh.run("restore backups --config core-1.toml");
+    mesh.run("restore backups --config core-1.toml --age-key original/backup.key");
     let _core = mesh.start_core("");
     let _plugins = mesh.start_plugins().await;
     mesh.assert_same_answers().await;

@@ -63,13 +63,16 @@ async fn a_job_without_a_disk_continues_the_backups_of_a_core_and_restores_them(
     let as_directory = vault.bucket().join("nightly").display().to_string();
     assert_eq!(job.run(&["verify", NIGHTLY, OPTIONS]), job.run(&["verify", &as_directory]));
 
+    let mut elsewhere = job.command(&["backup", "elsewhere"]);
+    let said = String::from_utf8(tool::output(&mut elsewhere).stderr).unwrap();
+    assert!(said.contains("a core without a disk makes no key") && !job.path("data").exists(), "{said}");
+    job.fails(&["restore", "elsewhere", "--identity-only"], 1, "name that root in `ca`");
+
     founder.kill();
-    job.configure(&new);
-    job.fails(&["restore", NIGHTLY, OPTIONS], 1, "Name that root in `ca`");
     let new = new + &root;
     job.configure(&new);
     refuse_writes(&vault, "/", "AccessDenied");
-    job.run(&["restore", NIGHTLY, OPTIONS]);
+    assert!(job.run(&["restore", NIGHTLY, OPTIONS])["founds_mesh"].is_null());
     starts_with(&mut job, &new, &["v1", "v2"]).await;
 }
 

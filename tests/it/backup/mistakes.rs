@@ -177,6 +177,9 @@ impl World {
             }
             Step::BackUp => {
                 self.core.run(&["backup", "backups"]);
+                if self.snapshots.is_empty() {
+                    super::keep_key(&self.core);
+                }
                 self.snapshots.push(self.promised.clone());
             }
             Step::Restore => {
@@ -189,6 +192,7 @@ impl World {
                     "restore",
                     "backups",
                     "--reuse-store",
+                    super::WITH_KEY,
                     "--snapshot",
                     &(index + 1).to_string(),
                 ]);

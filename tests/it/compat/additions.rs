@@ -40,7 +40,11 @@ async fn the_backups_that_0f43d0e_made_are_verified_and_restored_whole() {
         fs::remove_dir_all(mesh.path("core-1")).unwrap();
         mesh.run("verify backup");
         mesh.run("restore backup --config core-1.toml");
-        mesh.run("backup backup --config core-1.toml --keep 2");
+        // The restore point with the keys in clear stays until the new key has a copy.
+        assert_eq!(mesh.json("backup backup --config core-1.toml --keep 1")["last_with_keys"], 1);
+        fs::copy(mesh.path("core-1/backup.key"), mesh.path("copy.key")).unwrap();
+        mesh.run("verify backup --age-key copy.key");
+        assert_eq!(mesh.json("backup backup --prune --keep 1")["removed"][0], 1);
         let _core = mesh.start_core("");
         let _plugins = mesh.start_plugins().await;
         mesh.assert_same_answers().await;

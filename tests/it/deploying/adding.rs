@@ -175,7 +175,8 @@ fn only_administrators_add_plugins_and_a_restored_registry_runs_them_again() {
     site.sh("gossamer export | grep -v ^stamp | sed '/^\\[\\[plugins/,$d' >old.toml; gossamer apply -f old.toml --prune --yes");
     site.sh("gossamer backup backups --config depot/core.toml");
     assert!(serving.stop().success());
-    site.sh("rm -r depot/data; gossamer restore backups --config depot/core.toml");
+    site.sh("mv depot/data/core/backup.key .; rm -r depot/data
+        gossamer restore backups --config depot/core.toml --age-key backup.key");
     let _serving = serve(&site);
     site.sh("gossamer token create --agent '*' >depot/agent.token");
     site.eventually("gossamer plugin logs notes | grep 'started with None terces-a'");

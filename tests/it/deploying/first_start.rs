@@ -73,18 +73,22 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     site.sh(&format!("chmod 700 keys; {backup} $(age-keygen -y key)"));
     site.refuses(&format!("mv keys away; {backup} $(age-keygen -y key) --keep 1"), "left out: cannot read");
     site.sh("gossamer backup saved --prune --keep 1");
-    site.refuses("gossamer backup saved --config depot/core.toml", "give `--age-recipient`");
     assert_eq!(site.sh("gossamer backup saved --list --output json | jq '.snapshots | length'"), "2");
+    site.refuses("gossamer backup saved --config depot/core.toml", "left out: cannot read");
     site.sh(
         r#"jq '.command[0] = "/of/another/machine"' depot/static.json >edited; mv edited depot/static.json"#,
     );
-    site.sh(&format!("mv away keys; {backup} $(age-keygen -y key); gossamer verify saved"));
+    // The place remembers the recipient.
+    site.sh(
+        "mv away keys; gossamer backup saved --config depot/core.toml; gossamer verify saved --age-key key
+        test ! -e depot/data/core/backup.key",
+    );
     site.sh("sed -n 2p depot/data/core/identity/ca.key | cat - depot/data/core/admin.token | grep . >secrets
         ! grep -rFf secrets saved; ! grep -r 'PRIVATE KEY' saved");
     assert!(serving.stop().success());
 
     site.sh("cp depot/core.toml .; cp depot/agent.token spent.token; rm -r depot keys");
-    site.refuses("gossamer restore saved --config core.toml", "--age-key");
+    site.refuses("gossamer restore saved --config core.toml --identity-only", "--age-key");
     let restore = "gossamer restore saved --config moved/core.toml";
     site.refuses(&format!("rm -rf depot; {restore}"), "--age-key");
     site.refuses(&format!("{restore} --age-key other"), "has no key for the recipients");
@@ -98,4 +102,36 @@ fn an_encrypted_backup_is_all_that_a_new_machine_needs() {
     let _serving = serve(&site, "gossamer serve moved");
     site.sh(&format!("{CURL} --cacert tls.pem -T key https://localhost:5000/artifacts/static/docs/file/new
         {CURL} --cacert tls.pem https://localhost:5000/artifacts/static/docs/file/password | cmp - password; test ! -e depot"));
+}
+
+#[test]
+fn a_lost_key_loses_only_the_secrets() {
+    let Some(site) = site(&[HOST], &[]) else { return };
+    let init = "gossamer init depot --password-file password --plugins static,npm";
+    let login = "gossamer login http://127.0.0.1:5000 --user admin --password-file password";
+    site.sh(&format!("echo a-long-password >password; {init}"));
+    let mut serving = serve(&site, "gossamer serve depot");
+    site.sh(&format!(
+        "{login}; gossamer user add bob --password-file password; gossamer team create shop; gossamer team add shop bob
+        gossamer push static --repo shop password; gossamer repo create npm/shop
+        gossamer repo create npm/vendor --upstream http://127.0.0.1:9 --upstream-user us --upstream-password-file password
+        gossamer export | grep -v ^stamp >before; gossamer backup saved --config depot/core.toml"
+    ));
+    site.refuses("gossamer doctor", "backup-key-unverified");
+
+    // First the disk with the data is lost, and then the configuration too.
+    for loss in ["rm -r depot/data/core".to_owned(), format!("rm -r depot; {init}")] {
+        assert!(serving.stop().success());
+        let said = site.sh(&format!("{loss}; gossamer restore saved --config depot/core.toml"));
+        assert!(said.contains("in a new mesh"), "{said}");
+        serving = serve(&site, "gossamer serve depot");
+        site.sh(&format!(
+            "{login}; gossamer export | grep -v ^stamp | diff - before >&2
+            curl -fsS -u bob:a-long-password 127.0.0.1:5000/artifacts/static/shop/file/password | cmp - password
+            gossamer push static --repo shop before"
+        ));
+        site.eventually("(gossamer doctor || true) | grep secret-missing");
+    }
+    site.sh("gossamer backup saved --config depot/core.toml; cp depot/data/core/backup.key .
+        gossamer verify saved --age-key backup.key");
 }

@@ -145,9 +145,12 @@ fn a_token_stays_within_its_scope_and_its_owner_and_survives_a_restore() {
     world.fails(HOST, "grep -rq $(cut -d_ -f3 token) core core.log backups");
     world.processes.clear();
     let said = world.sh(
-        "rm -r core; mv admin.token kept; gossamer restore backups --config core.toml; mv kept admin.token",
+        "mv core/backup.key .; rm -r core admin.token; gossamer restore backups --config core.toml --age-key backup.key",
     );
-    assert!(said.contains("admin.token, which is not in the backup") && !said.contains("accounts"), "{said}");
+    assert!(
+        said.contains("Put back") && said.contains("admin.token") && !said.contains("accounts"),
+        "{said}"
+    );
     world.processes.push(world.listen("core", 5000, "gossamer core --config core.toml"));
     world.eventually(&format!("{WITH_TOKEN} whoami | grep user/ada"));
     world.sh("gossamer user remove ada --accounts core/accounts; gossamer user add ada --accounts core/accounts --password-file password");

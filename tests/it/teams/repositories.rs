@@ -91,8 +91,9 @@ async fn a_secret_survives_a_rotation_of_the_root_and_a_restore() {
     admin.run("backup saved --config core.toml");
     mesh.core().stop();
     assert!(!std::fs::read_to_string(mesh.path("core.log")).unwrap().contains("hunter2"));
+    std::fs::rename(mesh.path("core/backup.key"), mesh.path("backup.key")).unwrap();
     std::fs::remove_dir_all(mesh.path("core")).unwrap();
-    Person::admin(&mesh).run("restore saved --config core.toml");
+    Person::admin(&mesh).run("restore saved --config core.toml --age-key backup.key");
     mesh.start_core();
     assert!(has_secret(&Person::admin(&mesh)).await);
 }

@@ -107,8 +107,9 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
     assert!(page.contains("account-overridden") && page.contains("or groups of ada\n"), "{page}");
     admin.run("backup saved --config core.toml");
     mesh.core().stop();
+    std::fs::rename(mesh.path("core/backup.key"), mesh.path("backup.key")).unwrap();
     std::fs::remove_dir_all(mesh.path("core")).unwrap();
-    Person::admin(&mesh).run("restore saved --config core.toml");
+    Person::admin(&mesh).run("restore saved --config core.toml --age-key backup.key");
     mesh.start_core();
     for (credentials, works) in
         [("bob:second", true), ("bob:first", false), ("ada:third", true), ("ada:second", false)]

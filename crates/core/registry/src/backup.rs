@@ -24,6 +24,7 @@ mod catalog_copy;
 mod contents;
 mod directory;
 mod error;
+mod keys;
 mod lease;
 mod medium;
 mod prune;
@@ -39,10 +40,9 @@ use catalog_copy::CatalogCopy;
 #[doc(hidden)]
 pub use contents::SnapshotEntry;
 use directory::Directory;
-#[doc(hidden)]
-pub use directory::SavedKeys;
 pub use directory::{SnapshotInfo, snapshots};
 pub use error::BackupError;
+pub use keys::{Recipients, SavedKeys, SavedSecrets, UNVERIFIED_RECIPIENT};
 #[doc(hidden)]
 pub use prune::PruneReport;
 #[doc(hidden)]
@@ -61,6 +61,7 @@ pub type Attachments = BTreeMap<String, Vec<u8>>;
 #[non_exhaustive]
 pub struct BackupReport {
     pub snapshot: SnapshotInfo,
+    pub keys: SavedKeys,
     /// Blobs that the directory did not have yet, and their bytes.
     pub copied_blobs: u64,
     pub copied_bytes: u64,
@@ -72,6 +73,9 @@ pub struct BackupReport {
     /// Older snapshots that were removed, and the bytes of the blobs that only they had.
     pub removed: Vec<u64>,
     pub freed_bytes: u64,
+    /// An older snapshot that stays as well, because no newer one is known to bring the core's keys back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_with_keys: Option<u64>,
     /// The earlier snapshot whose identity this one has, because the core that was backed up lacks the root key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity_from: Option<u64>,
@@ -99,7 +103,8 @@ impl Config {
             name: core,
             attachments,
             lacks_root: false,
-            keys: SavedKeys::Plain,
+            secrets: &SavedSecrets { keys: SavedKeys::Plain, recipients: None },
+            seal: &Ok,
             is_of_identity: &|_| true,
             is_outdated: &|_| false,
         };

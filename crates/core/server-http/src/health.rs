@@ -89,7 +89,9 @@ impl Health {
     #[doc(hidden)]
     pub async fn findings(&self) -> Vec<Finding> {
         let conditions = self.with_storage(self.storage.current(&self.registry).await).await;
-        conditions.into_iter().filter_map(|condition| condition.finding).collect()
+        let mut findings: Vec<_> = conditions.into_iter().filter_map(|condition| condition.finding).collect();
+        findings.extend(storage::backup_key(&self.disk.data).await);
+        findings
     }
 
     pub(crate) async fn conditions(&self) -> Vec<Condition> {

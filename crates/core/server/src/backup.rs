@@ -10,12 +10,13 @@ use std::path::{Component, Path, PathBuf};
 
 use gossamer_disk::Readers;
 use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
+use gossamer_registry::backup::CoreState;
 #[doc(hidden)]
 pub use gossamer_registry::backup::{Attachments, BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{
     BackupReport, Snapshot, SnapshotInfo, VerifyReport, VersionFile, snapshots,
 };
-use gossamer_registry::backup::{CoreState, SavedKeys};
+pub use gossamer_registry::backup::{Recipients, SavedKeys, SavedSecrets, UNVERIFIED_RECIPIENT};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 #[doc(hidden)]
@@ -36,11 +37,25 @@ pub const ENCRYPTED: &str = "/encrypted.age";
 /// Beside [`ENCRYPTED`], the certificates in it. Another core that takes both over can then tell when they are outdated.
 const CERTIFICATES: &str = "/certificates.crt";
 
+/// Beside an [`ENCRYPTED`] that was taken over from another core, the files that are always this core's, encrypted.
+pub const OWN_ENCRYPTED: &str = "/own.age";
+
+/// What becomes of a core's secrets in a snapshot. They are never stored in clear.
+pub enum Secrets<'a> {
+    Encrypted(Encryption<'a>),
+    /// There is no recipient, and none is made: the core keeps no state, or the target has one that it has not recorded.
+    NoRecipient,
+    /// No key could be made.
+    LeftOut,
+}
+
 /// How the content of [`ENCRYPTED`] is made.
-#[doc(hidden)]
 pub struct Encryption<'a> {
-    /// Takes the core's files.
-    pub encrypt: Box<dyn Fn(Attachments) -> io::Result<Vec<u8>> + 'a>,
+    /// Takes the core's files, and whether to add the configuration.
+    pub encrypt: Box<dyn Fn(Attachments, bool) -> io::Result<Vec<u8>> + 'a>,
+    pub recipients: Recipients,
+    /// Whether the command has named them.
+    pub is_requested: bool,
     /// Whether a file that it should add could not be read.
     pub lacks_files: bool,
 }
@@ -70,6 +85,12 @@ pub struct RestoreReport {
     /// Files that the configuration names, and that were kept although the snapshot has other content for them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept: Vec<PathBuf>,
+    /// Neither the data directory nor the snapshot gave the core its keys, so the catalog belongs to no mesh any more.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_secrets: bool,
+    /// Then this core founds one, since it has no root and no join token in its configuration.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub founds_mesh: bool,
     /// This core has joined the one with the root key, and needs it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_root_key: bool,
@@ -95,12 +116,13 @@ pub enum Error {
     )]
     Occupied,
     #[error(
-        "the restore point has no identity, because its cores were given their root. Name that root in `ca`, and restore \
-         without `--identity-only`. If it is lost, name a new one, and run `gossamer adopt catalog` after the restore"
+        "the restore point has no identity. If its cores were given their root, name that root in `ca`, and start the \
+         core. Otherwise `gossamer adopt catalog` founds a new mesh"
     )]
     NoIdentity,
     #[error(
-        "the core's keys in this restore point are encrypted; name the file with the secret key in `--age-key`"
+        "the core's keys in this restore point are encrypted; name the file with the secret key in `--age-key`. If that \
+         key is lost and the catalog is not, `gossamer adopt catalog` founds a new mesh"
     )]
     #[doc(hidden)]
     Encrypted,
@@ -109,9 +131,6 @@ pub enum Error {
     )]
     #[doc(hidden)]
     NoRootKey,
-    #[error("cannot encrypt the keys")]
-    #[doc(hidden)]
-    Encrypt(#[source] io::Error),
     #[error("cannot read the core's key; run this as the core's user")]
     Key(#[from] KeyError),
     #[error(transparent)]
@@ -119,27 +138,29 @@ pub enum Error {
 }
 
 impl Settings {
-    /// Adds a snapshot of this core, which may run, to `directory`. If it is whole, only the newest `keep` remain.
-    pub fn back_up(
-        &self,
-        directory: &Path,
-        keep: Option<NonZeroUsize>,
-        on_progress: &ProgressCallback,
-    ) -> Result<BackupReport, Error> {
-        self.back_up_to(&Target::parse(directory, None)?, keep, None, on_progress)
+    /// Whether this core can do without a lasting disk: it makes its identity from the root, shares its stores, and has
+    /// no accounts or TLS key in its data directory.
+    pub fn is_diskless(&self) -> bool {
+        self.ca.is_some() && self.registry.postgres.is_some() && self.files_in_data().is_empty()
     }
 
-    /// Like [`back_up`](Self::back_up), to a bucket that has options of its own, or with encrypted keys.
-    #[doc(hidden)]
-    pub fn back_up_to(
+    /// The mesh of the core in the data directory. `None` if no core has an authority there that this user can read.
+    pub fn present_mesh(&self) -> Option<String> {
+        let identity = Layout::at(&self.data).ok()?.identity();
+        self.authority(&identity).ok()??;
+        self.mesh_id(&identity).ok()
+    }
+
+    /// Adds a snapshot of this core, which may run, to `target`. If it is whole, only the newest `keep` remain.
+    pub fn back_up(
         &self,
         target: &Target,
         keep: Option<NonZeroUsize>,
-        encryption: Option<&Encryption<'_>>,
+        secrets: &Secrets<'_>,
         on_progress: &ProgressCallback,
     ) -> Result<BackupReport, Error> {
         let layout = Layout::at(&self.data).map_err(BackupError::at(&self.data))?;
-        let (name, mut attachments) = match self.core(&layout)? {
+        let (name, attachments) = match self.core(&layout)? {
             Some(core) => {
                 (core, read_state(&layout, self.files_in_data()).map_err(BackupError::at(&self.data))?)
             }
@@ -151,16 +172,24 @@ impl Settings {
         };
         let authority = self.authority(&layout.identity()).ok().flatten();
         let lacks_root = self.ca.is_none() && !authority.as_ref().is_some_and(Authority::is_root);
-        match encryption {
-            Some(_) if lacks_root => return Err(Error::NoRootKey),
-            Some(encryption) => attachments = encryption.apply(attachments, &layout)?,
-            None => {}
-        }
+        let stores = self.stores(&layout);
+        let saved = match secrets {
+            Secrets::Encrypted(encryption) if encryption.is_requested && lacks_root => {
+                return Err(Error::NoRootKey);
+            }
+            Secrets::Encrypted(encryption) => SavedSecrets {
+                keys: encryption.keys(target, &stores, lacks_root)?,
+                recipients: Some(encryption.recipients.clone()),
+            },
+            Secrets::NoRecipient => SavedSecrets { keys: SavedKeys::Plain, recipients: None },
+            Secrets::LeftOut => SavedSecrets { keys: SavedKeys::LeftOut, recipients: None },
+        };
         let core = CoreState {
             name: &name,
             attachments: &attachments,
             lacks_root,
-            keys: encryption.map_or(SavedKeys::Plain, Encryption::keys),
+            secrets: &saved,
+            seal: &|files| secrets.seal(files, &layout),
             is_of_identity: &|name| {
                 [ENCRYPTED, CERTIFICATES].contains(&name)
                     || layout
@@ -171,7 +200,7 @@ impl Settings {
             },
             is_outdated: &|files| authority.as_ref().is_some_and(|authority| !has_roots(files, authority)),
         };
-        Ok(target.back_up(&self.stores(&layout), core, keep, on_progress)?)
+        Ok(target.back_up(&stores, core, keep, on_progress)?)
     }
 
     /// Hashes all that the registry of this core has. The core may run.
@@ -207,21 +236,32 @@ impl Settings {
             return Err(Error::OtherMesh { core: snapshot.core().to_owned(), mesh: self.mesh.to_string() });
         }
         let is_encrypted = files.remove(ENCRYPTED).is_some();
+        files.remove(OWN_ENCRYPTED);
         files.remove(CERTIFICATES);
-        if files.is_empty() && !is_encrypted && (self.ca.is_none() || scope == Scope::Identity) {
+        if files.is_empty() && !is_encrypted && scope == Scope::Identity {
             return Err(Error::NoIdentity);
         }
         let layout = Layout::open(&self.data).map_err(BackupError::at(&self.data))?;
+        let has_identity = files.keys().any(|name| layout.root().join(name).starts_with(layout.identity()));
         let has_authority = !matches!(self.authority(&layout.identity()), Ok(None));
+        let has_run = layout.generation().exists();
         let is_same = self.core(&layout)?.is_some_and(|core| core == snapshot.core());
         let is_other = has_authority && !is_same;
-        if is_other && (scope == Scope::Identity || !self.is_in_mesh_of(&snapshot, &layout)?) {
+        let is_member = has_authority && (is_same || self.is_in_mesh_of(&snapshot, &layout)?);
+        let lacks_secrets = !has_identity && !is_member;
+        // `init` founds a mesh, which has no registry to lose before its core has run.
+        let may_use_other = scope != Scope::Identity && (is_member || (lacks_secrets && !has_run));
+        if is_other && !may_use_other {
             return Err(Error::OtherCore(self.data.clone()));
         }
-        let is_whole =
-            layout.generation().exists() && matches!(self.authority(&layout.identity()), Ok(Some(_)));
-        if is_encrypted && !is_whole && !is_other && (self.ca.is_none() || scope == Scope::Identity) {
+        let is_whole = has_run && matches!(self.authority(&layout.identity()), Ok(Some(_)));
+        // A restore with the key was interrupted if the data directory has a part of this core's identity.
+        let needs_key = scope == Scope::Identity || (has_authority && self.ca.is_none());
+        if is_encrypted && !is_whole && !is_other && needs_key {
             return Err(Error::Encrypted);
+        }
+        if lacks_secrets {
+            snapshot.leave_mesh()?;
         }
         let writes_identity = !is_whole && !is_other && !files.is_empty();
         let info = snapshot.info().clone();
@@ -250,10 +290,12 @@ impl Settings {
         }
         Ok(RestoreReport {
             snapshot: info,
-            identity: writes_identity,
+            identity: writes_identity && has_identity,
             registry: registry?,
             missing: self.missing_files(),
             kept,
+            lacks_secrets,
+            founds_mesh: lacks_secrets && self.ca.is_none() && self.join_file.is_none(),
             lacks_root_key: self.ca.is_none()
                 && matches!(self.authority(&layout.identity()), Ok(Some(own)) if !own.is_root()),
         })
@@ -270,20 +312,45 @@ impl Settings {
     }
 }
 
-impl Encryption<'_> {
-    fn keys(&self) -> SavedKeys {
-        if self.lacks_files { SavedKeys::Incomplete } else { SavedKeys::Encrypted }
-    }
-
-    fn apply(&self, files: Attachments, layout: &Layout) -> Result<Attachments, Error> {
-        let mut certificates = Vec::new();
-        for (name, content) in &files {
-            if name.ends_with(".crt") && layout.root().join(name).starts_with(layout.identity()) {
-                certificates.extend_from_slice(content);
+impl Secrets<'_> {
+    fn seal(&self, files: Attachments, layout: &Layout) -> io::Result<Attachments> {
+        let (mut sealed, clear): (Attachments, Attachments) =
+            files.into_iter().partition(|(name, _)| [ENCRYPTED, CERTIFICATES].contains(&name.as_str()));
+        let Self::Encrypted(Encryption { encrypt, .. }) = self else { return Ok(sealed) };
+        if sealed.is_empty() {
+            let mut certificates = Vec::new();
+            for (name, content) in &clear {
+                if name.ends_with(".crt") && layout.root().join(name).starts_with(layout.identity()) {
+                    certificates.extend_from_slice(content);
+                }
             }
+            sealed.insert(CERTIFICATES.to_owned(), certificates);
+            sealed.insert(ENCRYPTED.to_owned(), encrypt(clear, true)?);
+        } else if !clear.is_empty() {
+            sealed.insert(OWN_ENCRYPTED.to_owned(), encrypt(clear, false)?);
         }
-        let encrypted = (self.encrypt)(files).map_err(Error::Encrypt)?;
-        Ok([(ENCRYPTED.to_owned(), encrypted), (CERTIFICATES.to_owned(), certificates)].into())
+        Ok(sealed)
+    }
+}
+
+impl Encryption<'_> {
+    fn keys(
+        &self,
+        target: &Target,
+        stores: &gossamer_registry::Config,
+        lacks_root: bool,
+    ) -> Result<SavedKeys, BackupError> {
+        if !self.lacks_files {
+            return Ok(SavedKeys::Encrypted);
+        }
+        // Backups that have worked without the configuration must not begin to fail for it.
+        let has_done_without = match target.newest_secrets()? {
+            Some(newest) => !matches!(newest.keys, SavedKeys::Encrypted | SavedKeys::Incomplete),
+            None => stores.was_backed_up()?,
+        };
+        // A core without the root key stores the configuration of the one that has it.
+        let is_tolerated = lacks_root || (has_done_without && !self.is_requested);
+        Ok(if is_tolerated { SavedKeys::Partial } else { SavedKeys::Incomplete })
     }
 }
 

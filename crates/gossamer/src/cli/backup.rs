@@ -20,8 +20,8 @@ pub(crate) struct Backup {
     /// Afterwards, remove all but this many restore points. Default: remove none.
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
-    /// Also back up the configuration and the signing keys, and encrypt them and the root key for this public key of
-    /// `age`. May be repeated.
+    /// Encrypt the keys and the configuration for this public key of `age`. May be repeated. Default: those of the
+    /// newest restore point, or a key that the command makes.
     #[arg(
         long = "age-recipient",
         value_name = "RECIPIENT",
@@ -51,7 +51,8 @@ pub(crate) struct Restore {
     /// Number of the restore point. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
-    /// File with the secret key of `age`, for a restore point with encrypted keys. The configuration is then put back too.
+    /// File with the secret key of `age`, which brings back the keys and the configuration. Without it, a core that has
+    /// lost its keys founds a new mesh.
     #[arg(long, value_name = "FILE", conflicts_with = "repository")]
     pub age_key: Option<PathBuf>,
     /// Reuse the bucket of the registry that was backed up, after its catalog was lost. Only missing blobs are copied.
@@ -89,6 +90,9 @@ pub(crate) struct Verify {
     /// Number of the restore point. Default: the newest.
     #[arg(long)]
     pub snapshot: Option<u64>,
+    /// File with a copy of the secret key of `age`. Checks that it opens the restore point, and records that.
+    #[arg(long, value_name = "FILE", conflicts_with = "config")]
+    pub age_key: Option<PathBuf>,
     /// Verify the registry of the core with this configuration file instead of a backup.
     #[arg(long, conflicts_with_all = ["directory", "snapshot"])]
     pub config: Option<PathBuf>,

@@ -3,6 +3,7 @@
 mod configuration;
 mod encrypted;
 mod formats;
+mod key;
 mod order;
 pub(super) mod repair;
 mod repository;
@@ -12,10 +13,11 @@ mod taking;
 mod versions;
 
 use std::num::NonZeroUsize;
+use std::path::Path;
 
 use anyhow::Context as _;
 use gossamer_server::Settings;
-use gossamer_server::backup::{self, BackupError, ProgressCallback, SnapshotInfo, Target};
+use gossamer_server::backup::{self, BackupError, ProgressCallback, Snapshot, SnapshotInfo, Target};
 use indicatif::HumanBytes;
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
@@ -47,16 +49,41 @@ async fn prune(target: Target, keep: NonZeroUsize, output: Output) -> anyhow::Re
     if let Some(number) = report.last_whole {
         println!("Kept restore point {number} as well, because all newer ones lack blobs or files.");
     }
+    report.last_with_keys.into_iter().for_each(kept_for_keys);
+    Ok(())
+}
+
+fn kept_for_keys(number: u64) {
+    println!(
+        "Kept restore point {number} as well, because no newer one is known to bring the core's keys back."
+    );
+}
+
+/// Fails unless the key in `file` opens the snapshot.
+fn verify_key(target: &Target, snapshot: &Snapshot, file: &Path) -> anyhow::Result<()> {
+    encrypted::decrypt(&mut snapshot.attachments()?, file)?;
+    match key::record_copy(target, snapshot.info().number, file)? {
+        None => eprintln!("{} opens the secrets of this restore point.", file.display()),
+        Some(original) => eprintln!(
+            "Warning: {} would be lost with the core's disk, so it does not count as a copy of {}.",
+            file.display(),
+            original.display()
+        ),
+    }
     Ok(())
 }
 
 pub(super) async fn verify(options: Verify, output: Output) -> anyhow::Result<()> {
-    let Verify { directory, options_file, snapshot, config } = options;
+    let Verify { directory, options_file, snapshot, age_key, config } = options;
     let report = with_progress(move |progress| match config {
         Some(config) => Ok(Settings::read(&config)?.verify(&progress)?),
         None => {
             let target = Target::parse(&directory.unwrap_or_default(), options_file.as_deref())?;
-            Ok(target.open(snapshot)?.verify(&progress)?)
+            let snapshot = target.open(snapshot)?;
+            if let Some(file) = age_key {
+                verify_key(&target, &snapshot, &file)?;
+            }
+            Ok(snapshot.verify(&progress)?)
         }
     });
     let report = report.await.context("cannot verify")?;

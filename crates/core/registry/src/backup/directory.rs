@@ -16,7 +16,7 @@ use time::OffsetDateTime;
 
 use super::access::{Access, Lock};
 use super::medium::digest;
-use super::{Attachments, BackupError, CatalogCopy, Target};
+use super::{Attachments, BackupError, CatalogCopy, SavedKeys, SavedSecrets, Target};
 use crate::blobs::files::present;
 use crate::catalog::sql::Database;
 use crate::catalog::{rows, snapshot};
@@ -51,20 +51,8 @@ struct Record {
     info: SnapshotInfo,
     /// The core whose files are attached. Without it, that of the header.
     core: Option<String>,
-    #[serde(default)]
-    keys: SavedKeys,
-}
-
-/// How a snapshot has the keys and the configuration of its core.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum SavedKeys {
-    /// Only the core's own keys.
-    #[default]
-    Plain,
-    Encrypted,
-    /// Encrypted, and without a file that could not be read.
-    Incomplete,
+    #[serde(flatten)]
+    secrets: SavedSecrets,
 }
 
 /// Never rewritten, since a directory's lock is on this file.
@@ -183,7 +171,7 @@ impl Directory {
     pub(super) fn add(
         &mut self,
         catalog: CatalogCopy,
-        (core, keys): (&str, SavedKeys),
+        (core, secrets): (&str, SavedSecrets),
         attachments: &Attachments,
     ) -> Result<SnapshotInfo, BackupError> {
         let target = self.target.clone();
@@ -194,7 +182,7 @@ impl Directory {
         let file = catalog.finish(attachments)?;
         let added = target.upload(&name(number, "db"), &file, || self.confirm()).and_then(|catalog| {
             let info = SnapshotInfo { number, time, head, blobs, bytes, catalog };
-            let record = Record { info, core: Some(core.to_owned()), keys };
+            let record = Record { info, core: Some(core.to_owned()), secrets };
             self.confirm()?;
             target.write_json(&name(number, "json"), &record).map(|()| record.info)
         });
@@ -218,7 +206,7 @@ impl Directory {
     }
 
     pub(super) fn keys(&self, number: u64) -> Result<SavedKeys, BackupError> {
-        Ok(self.target.record(number)?.keys)
+        Ok(self.target.record(number)?.secrets.keys)
     }
 
     /// A snapshot, with a verified copy of its catalog on the disk of `TMPDIR`.
@@ -268,6 +256,10 @@ impl Target {
         Ok(numbers)
     }
 
+    pub(super) fn recorded_secrets(&self, number: u64) -> Result<SavedSecrets, BackupError> {
+        Ok(self.record(number)?.secrets)
+    }
+
     /// When a snapshot was complete.
     pub(super) fn snapshot_written(&self, number: u64) -> Result<Option<OffsetDateTime>, BackupError> {
         self.modified(&name(number, "json"))
@@ -281,7 +273,7 @@ impl Target {
         self.read_json(&name(number, "json"))?.ok_or_else(|| BackupError::NoSnapshot(self.name.clone()))
     }
 
-    /// Only for this user, since snapshots contain the key of the certificate authority.
+    /// Only for this user, since snapshots contain all content and the hashes of passwords.
     pub(super) fn make_folders(&self, folders: &[&str]) -> Result<(), BackupError> {
         if self.directory().is_some() {
             let make = |path: &Path| DirBuilder::new().recursive(true).mode(0o700).create(path);

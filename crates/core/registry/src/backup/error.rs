@@ -21,7 +21,9 @@ pub enum BackupError {
         "{directory} has the backups of another core's registry ({core}); give each registry a place of its own"
     )]
     OtherCore { directory: PathBuf, core: String },
-    #[error("the keys in {0} are encrypted so far; give `--age-recipient`, or back up to another place")]
+    #[error(
+        "the keys in {0} are encrypted for a recipient that 0.4.0 has not recorded; give `--age-recipient` once"
+    )]
     #[doc(hidden)]
     Encrypted(PathBuf),
     #[error("there is no such restore point in {0}; `gossamer backup --list` shows what there is")]
@@ -66,6 +68,8 @@ pub enum BackupError {
     Restore(#[from] RelocationError),
     #[error("all restore points with the root key are damaged; back up the core that holds it")]
     NoRootKey,
+    #[error("cannot encrypt the keys")]
+    Encrypt(#[source] io::Error),
 }
 
 // === impl BackupError ===

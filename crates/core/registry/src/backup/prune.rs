@@ -24,6 +24,8 @@ pub struct PruneReport {
     pub freed_bytes: u64,
     /// An older snapshot that stays as well, because all newer ones lack blobs or files.
     pub last_whole: Option<u64>,
+    /// An older snapshot that stays as well, because no newer one is known to bring the core's keys back.
+    pub last_with_keys: Option<u64>,
 }
 
 impl Target {
@@ -65,6 +67,11 @@ impl Directory {
             }
         }
         removed.retain(|number| Some(*number) != last_whole);
+        let last_with_keys = self.last_with_keys(kept.iter().chain(&last_whole), &removed)?;
+        if let Some(number) = last_with_keys {
+            self.collect_needed(number, &stored, &mut needed)?;
+            removed.retain(|other| *other != number);
+        }
 
         self.confirm_newest(newest)?;
         self.sweep()?;
@@ -79,7 +86,30 @@ impl Directory {
             removed,
             freed_bytes: unneeded.iter().map(|(_, saved)| saved.size).sum(),
             last_whole,
+            last_with_keys,
         })
+    }
+
+    /// The newest of the `older` snapshots with usable keys, unless one that is `kept` has them.
+    fn last_with_keys<'a>(
+        &self,
+        kept: impl Iterator<Item = &'a u64>,
+        older: &[u64],
+    ) -> Result<Option<u64>, BackupError> {
+        for number in kept {
+            if self.target.has_usable_keys(*number)? {
+                return Ok(None);
+            }
+        }
+        for number in older.iter().rev() {
+            match self.target.has_usable_keys(*number) {
+                Ok(true) => return Ok(Some(*number)),
+                // Nothing can be restored from a snapshot whose record is damaged.
+                Ok(false) | Err(BackupError::File { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(None)
     }
 
     /// Adds the blobs of a snapshot to `needed`. Returns whether it has all of them, and all files of the configuration.

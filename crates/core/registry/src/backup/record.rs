@@ -27,6 +27,18 @@ pub(super) fn write(config: &Config) -> Result<(), BackupError> {
     Ok(())
 }
 
+impl Config {
+    /// Whether a whole backup of this registry is recorded. Blocks.
+    pub fn was_backed_up(&self) -> Result<bool, BackupError> {
+        if self.postgres.is_none() {
+            return Ok(Files::at(&self.directory).last_backup().exists());
+        }
+        let (catalog, _) = snapshot::open_source(self)?;
+        let select = catalog.prepare_cached("SELECT 1 FROM leases WHERE name = ?1")?;
+        Ok(select.exists(params![LEASE])?)
+    }
+}
+
 impl Registry {
     /// When the last backup that lacks nothing ended, if it could record that.
     #[doc(hidden)]

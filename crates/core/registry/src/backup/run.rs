@@ -2,14 +2,15 @@
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::io;
 use std::num::NonZeroUsize;
 
 use gossamer_oci::Digest;
 use tracing::warn;
 
-use super::SavedKeys;
 use super::catalog_copy::{attachments, registry_id};
 use super::{Attachments, BackupError, BackupReport, CatalogCopy, Directory, PruneReport, Target, failing};
+use super::{SavedKeys, SavedSecrets};
 use crate::catalog::rows;
 use crate::outage::describe;
 use crate::relocation::content::ByteProgress;
@@ -27,11 +28,14 @@ pub struct CoreState<'a> {
     /// Whether only another core has the root key. Its files are then taken over from the newest snapshot, or pruning
     /// would in time remove the last copy of that key.
     pub lacks_root: bool,
-    pub keys: SavedKeys,
     /// Whether a file is one of those. The others, such as the accounts, are always this core's.
     pub is_of_identity: &'a dyn Fn(&str) -> bool,
     /// Whether such files are from before the last rotation of the root.
     pub is_outdated: &'a dyn Fn(&Attachments) -> bool,
+    /// Turns the files into what the snapshot stores, also those that were taken over.
+    pub seal: &'a dyn Fn(Attachments) -> io::Result<Attachments>,
+    /// What that does to them.
+    pub secrets: &'a SavedSecrets,
 }
 
 struct Run<'a> {
@@ -63,9 +67,9 @@ impl Target {
         let registry = registry_id(config)?;
         self.check_apart(&run.from)?;
         let mut backups = Directory::create(self, core.name, &registry)?;
-        run.refuse_plain_keys(&backups)?;
+        run.refuse_to_stop_encrypting(&backups)?;
         // Only an earlier snapshot may still have the missing key, even if it lacks another.
-        let keep = keep.filter(|_| core.keys != SavedKeys::Incomplete);
+        let keep = keep.filter(|_| core.secrets.keys != SavedKeys::Incomplete);
         let mut report = match (run.take(&mut backups), keep) {
             // These would go anyway. As many as were asked for stay, even if the second attempt fails too.
             (Err(error), Some(keep)) if error.is_full() && self.numbers()?.len() > keep.get() => {
@@ -79,7 +83,7 @@ impl Target {
             (taken, _) => taken?,
         };
         if report.damaged.is_empty()
-            && core.keys != SavedKeys::Incomplete
+            && matches!(report.keys, SavedKeys::Plain | SavedKeys::Encrypted)
             && let Err(error) = super::record::write(config)
         {
             warn!(
@@ -102,15 +106,22 @@ impl Target {
 impl Run<'_> {
     fn take(&self, backups: &mut Directory) -> Result<BackupReport, BackupError> {
         let scratch = backups.prepare()?;
-        let (identity_from, core, keys, files) = match self.earlier_identity(backups)? {
+        let mut secrets = self.core.secrets.clone();
+        let (identity_from, core, files) = match self.earlier_identity(backups)? {
             Some((number, mut files)) => {
                 let CoreState { attachments, is_of_identity, .. } = self.core;
                 files.retain(|name, _| is_of_identity(name));
                 files.extend(attachments.clone().into_iter().filter(|(name, _)| !is_of_identity(name)));
-                (Some(number), backups.core(number)?, backups.keys(number)?, files)
+                let earlier = backups.keys(number)?;
+                if earlier.is_encrypted() {
+                    secrets.keys = earlier;
+                }
+                (Some(number), backups.core(number)?, files)
             }
-            None => (None, self.core.name.to_owned(), self.core.keys, self.core.attachments.clone()),
+            None => (None, self.core.name.to_owned(), self.core.attachments.clone()),
         };
+        let identity_is_outdated = identity_from.is_some() && (self.core.is_outdated)(&files);
+        let files = (self.core.seal)(files).map_err(BackupError::Encrypt)?;
         let set_aside = backups.target.set_damaged_aside(self.on_progress)?;
         let copied = Copied::default();
         let mut suspects = BTreeSet::new();
@@ -119,16 +130,18 @@ impl Run<'_> {
             let lacking = self.copy_blobs(&catalog, &backups.target, &copied)?;
             if lacking.is_subset(&suspects) {
                 return Ok(BackupReport {
-                    snapshot: backups.add(catalog, (&core, keys), &files)?,
+                    keys: secrets.keys,
+                    snapshot: backups.add(catalog, (&core, secrets), &files)?,
                     copied_blobs: copied.blobs.get(),
                     copied_bytes: copied.bytes.get(),
                     damaged: lacking.into_iter().collect(),
                     set_aside,
                     removed: Vec::new(),
                     freed_bytes: 0,
+                    last_with_keys: None,
                     identity_from,
                     lacks_root_key: self.core.lacks_root && identity_from.is_none(),
-                    identity_is_outdated: identity_from.is_some() && (self.core.is_outdated)(&files),
+                    identity_is_outdated,
                 });
             }
             suspects = lacking;
@@ -136,17 +149,13 @@ impl Run<'_> {
         Err(BackupError::Collecting)
     }
 
-    /// One forgotten flag would expose the keys, and in time remove every snapshot that has the configuration.
-    fn refuse_plain_keys(&self, backups: &Directory) -> Result<(), BackupError> {
-        let is_plain = self.core.keys == SavedKeys::Plain && !self.core.lacks_root;
-        let newest = backups.target.numbers()?.pop().filter(|_| is_plain);
-        // A damaged record must not prevent the next backup.
-        match newest.and_then(|number| backups.keys(number).ok()) {
-            Some(SavedKeys::Encrypted | SavedKeys::Incomplete) => {
-                Err(BackupError::Encrypted(backups.target.name.clone()))
-            }
-            Some(SavedKeys::Plain) | None => Ok(()),
+    /// One forgotten flag would in time remove every snapshot that has the keys and the configuration.
+    fn refuse_to_stop_encrypting(&self, backups: &Directory) -> Result<(), BackupError> {
+        let has_encrypted = backups.target.newest_secrets()?.is_some_and(|newest| newest.keys.is_encrypted());
+        if has_encrypted && self.core.secrets.keys == SavedKeys::Plain && !self.core.lacks_root {
+            return Err(BackupError::Encrypted(backups.target.name.clone()));
         }
+        Ok(())
     }
 
     /// The snapshot whose attachments are kept in place of this core's.
@@ -155,6 +164,9 @@ impl Run<'_> {
         for number in backups.target.numbers()?.into_iter().rev() {
             if !self.core.lacks_root || backups.core(number)? == self.core.name {
                 break;
+            }
+            if backups.keys(number)? == SavedKeys::LeftOut {
+                continue;
             }
             match backups.inspect(number) {
                 Err(BackupError::Damaged(_)) => {
@@ -200,6 +212,7 @@ impl BackupReport {
     fn with(mut self, pruned: PruneReport) -> Self {
         self.removed.extend(pruned.removed);
         self.freed_bytes += pruned.freed_bytes;
+        self.last_with_keys = pruned.last_with_keys;
         self
     }
 }

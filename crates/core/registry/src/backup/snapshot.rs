@@ -54,6 +54,11 @@ impl Snapshot {
         Ok(Binding::of(&*self.catalog.database)?.mesh)
     }
 
+    /// Has the restored catalog belong to the mesh of the first core that starts with it.
+    pub fn leave_mesh(&self) -> Result<(), BackupError> {
+        Ok(Binding::update(&*self.catalog.database, |binding| binding.mesh = Some(String::new()))?)
+    }
+
     pub fn attachments(&self) -> Result<Attachments, BackupError> {
         Ok(attachments(&*self.catalog.database)?)
     }

@@ -1,11 +1,14 @@
 //! The conditions of the catalog, the bucket, the blobs and their backup.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_node::Chain;
+use gossamer_registry::backup::UNVERIFIED_RECIPIENT;
 use gossamer_registry::{Error, Outage, Registry};
 use gossamer_server_base::warn;
+use gossamer_wire::Finding;
 use time::OffsetDateTime;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -161,6 +164,19 @@ pub(super) fn backup(age: Option<time::Duration>, configured: Option<Duration>) 
         "Check the job that runs `gossamer backup`. If it runs less often, set `backup_overdue_seconds`.";
     // Warning `backup-overdue`: The last backup that lacks nothing is older than `backup_overdue_seconds`.
     Condition::with_finding(check, "backup-overdue", detail, advice)
+}
+
+/// `data` is the core's data directory.
+pub(super) async fn backup_key(data: &Path) -> Option<Finding> {
+    if !tokio::fs::try_exists(data.join(UNVERIFIED_RECIPIENT)).await.unwrap_or(false) {
+        return None;
+    }
+    let evidence = format!("the key of the backups may exist only in {}", data.display());
+    let advice = "Copy backup.key from there to another machine, and run `gossamer verify PLACE --age-key COPY`. If the \
+        key is lost, back up with `--age-recipient`.";
+    // Fault `backup-key-unverified`: A backup has made the key for its secrets, and `gossamer verify` has not seen a
+    // copy of it. If the core's disk is lost, so are the root key and the configuration.
+    Some(Finding::new("backup-key-unverified", vec![evidence], advice))
 }
 
 /// Only the finding has the reasons, which may name repositories.

@@ -64,7 +64,9 @@ impl Configuration {
             paths.extend(all.of_agent(&agent));
         }
         for path in paths {
-            all.add(&std::path::absolute(path)?, 0)?;
+            if let Err(error) = all.add(&std::path::absolute(path)?, 0) {
+                all.unreadable.push(error.to_string());
+            }
         }
         Ok(all)
     }

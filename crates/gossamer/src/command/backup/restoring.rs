@@ -13,8 +13,17 @@ use serde::Serialize;
 use super::configuration::PutBack;
 use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, encrypted, repository, unless_damaged, with_progress};
 use crate::cli::{Output, Restore};
-use crate::command::init::plugins::{has_expired, readmit_agent};
+use crate::command::init::plugins::{admit_agent_to_new_mesh, has_expired, readmit_agent};
+use crate::exit::{Class, Failure};
 use crate::print;
+
+const NEW_MESH: &str =
+    "The content, users, teams and settings are now in a new mesh. These secrets are missing:
+  the root key: nodes on other machines need new join tokens
+  the administrator's token: the core makes a new one
+  the TLS key and the signing keys, unless you still have their files
+  the logins of upstreams and the secrets of webhooks and plugins: `gossamer doctor` names each
+If you still have the backup's key, do not start the core: restore to empty storage with --age-key instead.";
 
 #[derive(Serialize)]
 struct Report {
@@ -68,7 +77,11 @@ pub(in crate::command) async fn restore(
         }
     });
     let report = report.await.context("the restore did not finish")?;
-    if report.configuration.is_some() {
+    if report.restore.founds_mesh {
+        admit_agent_to_new_mesh(&path).await.context(
+            "the registry is restored, but its agent has no new token; `gossamer token create --agent` makes one",
+        )?;
+    } else if report.configuration.is_some() {
         // A core that is put back may have another address.
         readmit_agent(&path, |agent| report.restore.identity || has_expired(agent)).await.context(
             "the registry is restored, but its agent has no new token; `gossamer serve --init` makes one if it needs it",
@@ -126,7 +139,13 @@ fn restore_to(
     (scope, progress): (Scope, ProgressCallback),
 ) -> Result<Report, Refused> {
     let mut files = snapshot.attachments().map_err(anyhow::Error::new)?;
-    let configuration = decrypt(&mut files, key, config)?;
+    let configuration = match key {
+        Some(key) => Some(encrypted::decrypt(&mut files, key)?.put_back(config)?),
+        None if !config.exists() && files.contains_key(ENCRYPTED) => {
+            return Err(needs_config(&snapshot, config).into());
+        }
+        None => None,
+    };
     let settings = Settings::read(config).map_err(anyhow::Error::new)?;
     let private = settings.private_paths();
     let identity = SavedIdentity::of(&files);
@@ -166,25 +185,16 @@ impl SavedIdentity {
     }
 }
 
-/// Puts the core's files in place of the encrypted ones, and the configuration back.
-fn decrypt(files: &mut Attachments, key: Option<&Path>, config: &Path) -> anyhow::Result<Option<PutBack>> {
-    let Some(key) = key else {
-        ensure!(
-            config.exists() || !files.contains_key(ENCRYPTED),
-            "{} does not exist. The restore point has it, encrypted: name the file with the secret key in --age-key",
-            config.display()
-        );
-        return Ok(None);
-    };
-    let content = files.remove(ENCRYPTED);
-    let content = content.context(
-        "nothing in this restore point is encrypted, and it has no configuration: leave out --age-key",
-    )?;
-    let (identity, configuration) = encrypted::decrypt(&content, key)?;
-    for (name, content) in identity {
-        files.entry(name).or_insert(content);
-    }
-    configuration.put_back(config).map(Some)
+fn needs_config(snapshot: &Snapshot, config: &Path) -> anyhow::Error {
+    let mesh = snapshot.core().split('/').next().unwrap_or_default();
+    let directory = Path::new(".").join(config.parent().unwrap_or(config));
+    let message = format!("{} does not exist, and the restore point has it only encrypted", config.display());
+    let advice = format!(
+        "Name the file with the secret key in --age-key. If that key is lost, run `gossamer init {} --mesh {mesh}`, and \
+         then this command again: it brings back all but the secrets.",
+        directory.display()
+    );
+    Failure::new(Class::Failed, message).advise(advice).into()
 }
 
 fn print_text(Report { restore, configuration, identity }: &Report, config: &Path) {
@@ -203,11 +213,17 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
         SavedIdentity::Encrypted => {
             "The core's keys and the configuration in the restore point are encrypted, and were not restored. That takes --age-key."
         }
-        SavedIdentity::Absent => {
-            "The restore point has no identity: each core makes its own from the root in `ca`."
-        }
+        SavedIdentity::Absent => "The restore point has no keys and no configuration.",
     };
     println!("{sentence}");
+    if restore.founds_mesh {
+        println!("{NEW_MESH}");
+    } else if restore.lacks_secrets {
+        println!(
+            "The registry belongs to the mesh of the first core that starts with it. With another root than before, \
+             `gossamer doctor` names the secrets to set again."
+        );
+    }
     for file in configuration.iter().flat_map(|it| &it.written) {
         println!("Put back {}.", file.display());
     }
@@ -223,7 +239,7 @@ fn print_text(Report { restore, configuration, identity }: &Report, config: &Pat
     if restore.lacks_root_key {
         println!("{NO_ROOT_KEY} Start or restore the first core of the mesh, which holds it.");
     }
-    let is_for_serve = configuration.is_some() && config.ends_with("core.toml");
+    let is_for_serve = (configuration.is_some() || restore.founds_mesh) && config.ends_with("core.toml");
     match config.parent().filter(|directory| is_for_serve && directory.join("agent.toml").exists()) {
         Some(directory) => println!(
             "Start it with `gossamer serve {}`, or its units.",

@@ -1,16 +1,18 @@
 //! `gossamer backup`: adds a snapshot.
 
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::Settings;
-use gossamer_server::backup::{BackupReport, Encryption, Target};
+use gossamer_server::backup::{BackupReport, Encryption, ProgressCallback, SavedKeys, Secrets, Target};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
 use super::configuration::Configuration;
-use super::encrypted::Recipients;
-use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, list, prune, unless_damaged, with_progress};
+use super::encrypted::PublicKeys;
+use super::key::{Choice, OwnKey};
+use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, kept_for_keys, list, prune, unless_damaged, with_progress};
 use crate::cli::{Backup, Output};
 use crate::exit::{Class, Failure};
 use crate::print;
@@ -19,11 +21,26 @@ use crate::print;
 struct Report {
     #[serde(flatten)]
     backup: BackupReport,
-    /// The files of the configuration. Without a recipient there are none.
+    /// The files of the configuration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     encrypted: Vec<PathBuf>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unreadable: Vec<String>,
+    /// The key that a backup has made, while `verify` has not seen a copy of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unverified_key: Option<PathBuf>,
+    /// Why the restore point has no secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    without_secrets: Option<String>,
+}
+
+/// One run of the command.
+struct Run {
+    target: Target,
+    config: PathBuf,
+    settings: Settings,
+    keep: Option<NonZeroUsize>,
+    given_recipients: Vec<String>,
 }
 
 pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyhow::Result<()> {
@@ -35,33 +52,28 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
         (None, Some(keep)) => return prune(target, keep, output).await,
         (None, None) => return list(target, output).await,
     };
-    let recipients = Recipients::parse(&age_recipients)?;
-    let settings = Settings::read(&config)?;
+    PublicKeys::parse(&age_recipients)?;
+    let run =
+        Run { target, settings: Settings::read(&config)?, config, keep, given_recipients: age_recipients };
     let report = with_progress(move |progress| {
-        let configuration = match recipients {
-            Some(_) => Configuration::read(&config, &settings)?,
-            None => Configuration::default(),
-        };
-        let encryption = recipients.as_ref().map(|recipients| Encryption {
-            encrypt: Box::new(|identity| recipients.encrypt(identity, &configuration)),
-            lacks_files: !configuration.unreadable.is_empty(),
-        });
-        let take = || Ok(settings.back_up_to(&target, keep, encryption.as_ref(), &progress)?);
-        let backup = if target.directory().is_some() { hidden(&directory, &target, take) } else { take() }?;
-        Ok(Report { backup, encrypted: configuration.paths(), unreadable: configuration.unreadable.clone() })
+        let take = || run.take(&progress);
+        if run.target.directory().is_some() { hidden(&directory, &run.target, take) } else { take() }
     });
     let report = report.await.context("the backup did not finish")?;
     match output {
         Output::Json => print::json(&report)?,
         Output::Text => print_text(&report),
     }
+    warn(&report);
     let damaged = report.backup.damaged.len();
     unless_damaged(damaged, "the restore point lacks blobs that are damaged in the registry", PUSH_AGAIN)?;
-    unless_damaged(
-        report.unreadable.len(),
-        "the restore point lacks files of the configuration",
-        "Run the command as a user who can read them.",
-    )?;
+    if report.backup.keys == SavedKeys::Incomplete {
+        unless_damaged(
+            report.unreadable.len(),
+            "the restore point lacks files of the configuration",
+            "Run the command as a user who can read them.",
+        )?;
+    }
     ensure!(
         !report.backup.identity_is_outdated,
         Failure::new(Class::Ailing, "the restore point has a root key from before the last `ca rotate`")
@@ -70,12 +82,92 @@ pub(in crate::command) async fn back_up(options: Backup, output: Output) -> anyh
     Ok(())
 }
 
-/// The directory has the root key, so jobs on this machine must not see it.
+impl Run {
+    fn take(&self, progress: &ProgressCallback) -> anyhow::Result<Report> {
+        let Self { target, config, settings, keep, given_recipients } = self;
+        let own_key = OwnKey::of(settings)?;
+        let newest = target.newest_secrets()?;
+        let recipients = match own_key.choose(settings, given_recipients, newest.as_ref()) {
+            Choice::For(recipients) => recipients,
+            Choice::Nobody => {
+                let reason = "a core without a disk makes no key".to_owned();
+                return self.take_without(&Secrets::NoRecipient, reason, progress);
+            }
+            Choice::Failed(reason) => return self.take_without(&Secrets::LeftOut, reason, progress),
+        };
+        let public_keys = PublicKeys::parse(&recipients.public_keys)?;
+        let configuration = Configuration::read(config, settings)?;
+        let none = Configuration::default();
+        let secrets = Secrets::Encrypted(Encryption {
+            encrypt: Box::new(|files, with_configuration| {
+                public_keys.encrypt(files, if with_configuration { &configuration } else { &none })
+            }),
+            recipients: recipients.clone(),
+            is_requested: !given_recipients.is_empty(),
+            lacks_files: !configuration.unreadable.is_empty(),
+        });
+        let backup = settings.back_up(target, *keep, &secrets, progress)?;
+        if let Err(error) = own_key.record(newest.and_then(|newest| newest.recipients).as_ref(), &recipients)
+        {
+            eprintln!("Warning: cannot tell `gossamer doctor` whether the key has a copy: {error}");
+        }
+        let stored = if backup.identity_from.is_some() { &none } else { &configuration };
+        Ok(Report {
+            backup,
+            encrypted: stored.paths(),
+            unreadable: stored.unreadable.clone(),
+            unverified_key: recipients.unverified_key,
+            without_secrets: None,
+        })
+    }
+
+    fn take_without(
+        &self,
+        secrets: &Secrets<'_>,
+        reason: String,
+        progress: &ProgressCallback,
+    ) -> anyhow::Result<Report> {
+        let backup = self.settings.back_up(&self.target, self.keep, secrets, progress)?;
+        // It may have taken over those of an earlier restore point.
+        let without_secrets = (!backup.keys.is_encrypted()).then_some(reason);
+        Ok(Report {
+            backup,
+            encrypted: Vec::new(),
+            unreadable: Vec::new(),
+            unverified_key: None,
+            without_secrets,
+        })
+    }
+}
+
+/// On standard error, so that a script which takes JSON does not swallow it.
+fn warn(report: &Report) {
+    if let Some(key) = &report.unverified_key {
+        eprintln!(
+            "The secrets are encrypted with the key {}, which is in no backup. Keep a copy on another machine or in a \
+             password manager, and run `gossamer verify PLACE --age-key COPY`. Until then, `gossamer doctor` reports a fault.",
+            key.display()
+        );
+    }
+    if let Some(reason) = &report.without_secrets {
+        eprintln!(
+            "Warning: the keys, the administrator's token and the configuration are left out ({reason}). Keep them \
+             yourself, or give --age-recipient."
+        );
+    }
+    if report.backup.keys == SavedKeys::Partial && !report.unreadable.is_empty() {
+        eprintln!(
+            "Warning: the restore point lacks files of the configuration. Run the command as a user who can read them."
+        );
+    }
+}
+
+/// The directory has all content, so jobs on this machine must not see it.
 fn hidden(
     directory: &Path,
     target: &Target,
-    take: impl FnOnce() -> anyhow::Result<BackupReport>,
-) -> anyhow::Result<BackupReport> {
+    take: impl FnOnce() -> anyhow::Result<Report>,
+) -> anyhow::Result<Report> {
     let mut paths = gossamer_node::PrivatePaths::default();
     paths.hidden.insert(directory.to_owned());
     let is_new = !directory.exists();
@@ -95,7 +187,7 @@ fn hidden(
     report
 }
 
-fn print_text(Report { backup, encrypted, unreadable }: &Report) {
+fn print_text(Report { backup, encrypted, unreadable, .. }: &Report) {
     println!("Stored {}.", describe(&backup.snapshot));
     println!("{} blobs ({}) were new.", backup.copied_blobs, HumanBytes(backup.copied_bytes));
     if !encrypted.is_empty() {
@@ -112,6 +204,7 @@ fn print_text(Report { backup, encrypted, unreadable }: &Report) {
         let freed = HumanBytes(backup.freed_bytes);
         println!("Removed {} older restore points and {freed} of blobs.", backup.removed.len());
     }
+    backup.last_with_keys.into_iter().for_each(kept_for_keys);
     if !backup.set_aside.is_empty() {
         println!(
             "Moved {} damaged blobs of the backup to its `quarantine`, and copied again those that the registry has. \

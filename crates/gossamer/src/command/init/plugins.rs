@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use gossamer_disk::{Readers, ReplaceOptions};
-use gossamer_identity::{GrantPattern, Identity};
+use gossamer_identity::{Grant, GrantPattern, Identity};
 use gossamer_server::ConfigFile;
 use serde_json::json;
 
@@ -35,8 +35,26 @@ pub(in crate::command) async fn readmit_agent(
     };
     let identity = Identity::load(&agent.data.join("mesh/identity")).ok().flatten();
     let Some((identity, file)) = identity.filter(is_due).zip(agent.join_file) else { return Ok(()) };
-    let token = ConfigFile::read(core_config)?.config.found(identity.peer().grant.clone()).await?;
-    Ok(ReplaceOptions::new(Readers::Owner).keep_owner().replace(&file, token.reveal().as_bytes())?)
+    write_token(core_config, identity.peer().grant.clone(), &file).await
+}
+
+/// Founds the core's mesh, and gives the agent beside its configuration a token for it: for what the agent may run
+/// already, or else for all, as `init` does. The core must not run.
+pub(in crate::command) async fn admit_agent_to_new_mesh(core_config: &Path) -> anyhow::Result<()> {
+    let Ok(agent) = gossamer_agent::Config::read(&core_config.with_file_name("agent.toml")) else {
+        return Ok(());
+    };
+    let Some(file) = agent.join_file else { return Ok(()) };
+    let grant = match Identity::load(&agent.data.join("mesh/identity")) {
+        Ok(Some(identity)) => identity.peer().grant.clone(),
+        Ok(None) | Err(_) => Grant { role: gossamer_wire::Role::Agent, media_types: grant_of_all() },
+    };
+    write_token(core_config, grant, &file).await
+}
+
+async fn write_token(core_config: &Path, grant: Grant, file: &Path) -> anyhow::Result<()> {
+    let token = ConfigFile::read(core_config)?.config.found(grant).await?;
+    Ok(ReplaceOptions::new(Readers::Owner).keep_owner().replace(file, token.reveal().as_bytes())?)
 }
 
 pub(in crate::command) fn has_expired(identity: &Identity) -> bool {

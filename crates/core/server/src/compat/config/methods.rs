@@ -3,7 +3,6 @@
 //! A method of [`ConfigFile`] sees every key of the file. Its namesake of [`Config`] sees only the fields of that.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use gossamer_registry::{Adoption, ProgressCallback, RelocationError, RelocationR
 use gossamer_wire::MeshName;
 
 use super::{Config, ConfigFile};
-use crate::backup::{self, BackupReport, RestoreReport, Scope, Snapshot, VerifyReport};
+use crate::backup::{self, RestoreReport, Scope, Snapshot, VerifyReport};
 use crate::binding::OwnRegistry;
 use crate::issuer::{Lifetimes, OverlapTooShort};
 use crate::server::{Addresses, InvalidSetup, Server, Setup, StartError};
@@ -124,16 +123,6 @@ impl Config {
         on_progress: ProgressCallback,
     ) -> Result<RelocationReport, RelocationError> {
         self.settings().relocate(&to.settings(), on_progress).await
-    }
-
-    /// Adds a snapshot of this core, which may run, to `directory`. If it is whole, only the newest `keep` remain.
-    pub fn back_up(
-        &self,
-        directory: &Path,
-        keep: Option<NonZeroUsize>,
-        on_progress: &ProgressCallback,
-    ) -> Result<BackupReport, backup::Error> {
-        self.settings().back_up(directory, keep, on_progress)
     }
 
     /// Hashes all that the registry of this core has. The core may run.

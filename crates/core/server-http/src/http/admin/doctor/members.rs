@@ -68,7 +68,7 @@ pub(super) fn is_fault(reported: &api::Finding) -> bool {
         &["catalog-unavailable", "catalog-damaged", "bucket-unavailable", "disk-unwritable", "blobs-lost"],
         &["core-unready", "tls-expired", "authority-expiring", "rotation-missed"],
         &["file-unusable", "tls-unusable", "reload-failed", "reload-needed", "restart-needed"],
-        &["log-unwritable", "audit-dropped"],
+        &["log-unwritable", "audit-dropped", "backup-key-unverified"],
         &["signing-key-missing", "signing-key-expired", "signed-summary-outdated", "index-failing"],
         &["program-silent", "upstream-failing"],
     ];
