@@ -196,6 +196,15 @@ impl Blob {
 }
 
 impl Scope {
+    /// The repository whose tags its blocks of images name.
+    pub fn images(self) -> Repo {
+        match self {
+            Self::Repo(repo) => repo,
+            Self::Team(Team::Shop) => Repo(Kind::Image, Place::Shop),
+            Self::Team(Team::Web) => Repo(Kind::Image, Place::Web),
+        }
+    }
+
     pub fn covers(self, repo: Repo) -> bool {
         self == Self::Repo(repo) || self == Self::Team(repo.team())
     }

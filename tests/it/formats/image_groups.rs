@@ -174,6 +174,45 @@ async fn each_member_keeps_its_rights_and_its_blocks() {
     assert_eq!(pulled(&mesh, "all/app:1.5").await, good);
     admin.run(&format!("block add image hub/library/app@{good} --reason ticket"));
     assert_eq!(pulled(&mesh, "all/app:1.5").await, "403");
+    let moved = upstream.push("library/app", "1.4", &image("moved")).await;
+    assert_eq!(pulled(&mesh, &format!("hub/app@{moved}")).await, moved);
+    assert_eq!(pulled(&mesh, "hub/library/app:1.4").await, "403");
+    assert_eq!(pulled(&mesh, &format!("hub/library/app@{bad}")).await, "403");
+
+    a_block_follows_an_index_and_its_platforms(&mesh, &admin).await;
+}
+
+async fn a_block_follows_an_index_and_its_platforms(mesh: &TestMesh, admin: &Person<'_>) {
+    const INDEX: &str = "application/vnd.oci.image.index.v1+json";
+    let platform = mesh.push("shop/multi", "amd64", &image("back door")).await;
+    let size = image("back door").manifest().to_string().len();
+    let entry = json!({ "mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": platform, "size": size });
+    let index = json!({ "schemaVersion": 2, "mediaType": INDEX, "manifests": [entry] }).to_string();
+    let request = mesh.request(Method::PUT, "/v2/shop/multi/manifests/1").header("content-type", INDEX);
+    assert_eq!(request.body(index.clone()).send().await.unwrap().status(), 201);
+    admin.run("repo promote shop/multi shop/released 1");
+    mesh.push("other/alone", "1", &image("back door")).await;
+
+    admin.run("block add image shop/multi:1 --reason ticket");
+    let fixed = mesh.push("shop/multi", "1", &image("fixed")).await;
+    assert_eq!(pulled(mesh, "shop/multi:1").await, fixed);
+    let by_digest = format!("shop/multi@{}", oci::digest(index.as_bytes()));
+    for name in [by_digest.as_str(), "shop/multi:amd64", "shop/released:1", "other/alone:1"] {
+        assert_eq!(pulled(mesh, name).await, "403", "{name}");
+    }
+    let layer = format!("other/alone/blobs/{}", oci::digest(b"back door"));
+    assert_eq!(status(mesh, Method::GET, &layer).await, 403);
+
+    // A file without the digests neither frees the bad image nor blocks its fix.
+    let file = json!({ "guards": [{ "name": "**", "blocks": [{ "format": "image", "package": "shop/multi", "versions": "1", "reason": "ticket" }] }] });
+    std::fs::write(mesh.path("guards.json"), file.to_string()).unwrap();
+    admin.run("apply -f guards.json --yes");
+    assert_eq!([pulled(mesh, "shop/released:1").await, pulled(mesh, "shop/multi:1").await], ["403", &fixed]);
+
+    admin.run("block add image shop/late:1 --reason ticket");
+    mesh.push("other/late", "1", &image("late")).await;
+    mesh.push("shop/late", "1", &image("late")).await;
+    mesh.eventually("/v2/other/late/manifests/1", StatusCode::FORBIDDEN).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,9 +36,12 @@ impl Model {
         }
         let is_taken = self.at(target).taken.get(&item).is_some_and(|taken| *taken != artifact.build);
         refuse_if(is_taken, "the name of a deleted version stays taken")?;
-        // The model judges only images that a repository has.
-        skip_if(self.has_image_blocks(target))?;
-        let is_blocked = self.is_blocked(source, item) || self.is_blocked(target, item);
+        let is_blocked_in_target = if target.0 == Kind::Image {
+            self.is_build_blocked(target, artifact.build)
+        } else {
+            self.is_blocked(target, item)
+        };
+        let is_blocked = self.is_blocked(source, item) || is_blocked_in_target;
         let is_new = present.is_none() || replaced.is_some();
         // Such a promotion copies little or nothing, so a guard or a quota may have nothing to refuse.
         if !is_new {

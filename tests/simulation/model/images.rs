@@ -3,7 +3,7 @@
 use super::repository::Artifact;
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, refuse_if, skip_if};
-use crate::names::{Item, Kind, Place, Repo, Role, Scope, Team, Who};
+use crate::names::{Build, Item, Kind, Place, Repo, Role, Scope, Team, Who};
 
 impl Model {
     pub(super) fn judge_immutable(&self, who: Who, repo: Repo, tag: Item, is_set: bool) -> Judgement {
@@ -47,26 +47,45 @@ impl Model {
         }
     }
 
-    /// The block of a tag holds for the image that has it, also under its other tags and in a snapshot.
+    pub(super) fn judge_image_block(&self, scope: Scope, tag: Item, is_set: bool) -> Result<(), Verdict> {
+        // A block that precedes its image gets the digest only a moment after that arrives.
+        skip_if(is_set && self.at(scope.images()).own(tag).is_none())
+    }
+
+    /// A block is for the image that has the tag when it is added. Adding it again blocks the tag's next image too.
+    pub(super) fn block_image(&mut self, scope: Scope, tag: Item, is_set: bool) {
+        if is_set {
+            let build = self.at(scope.images()).own(tag).unwrap().build;
+            self.settings.blocked_images.insert((scope, tag, build));
+        } else {
+            self.settings
+                .blocked_images
+                .retain(|(its_scope, its_tag, _)| (*its_scope, *its_tag) != (scope, tag));
+        }
+    }
+
     pub(super) fn is_image_blocked(&self, repo: Repo, tag: Item) -> bool {
-        let Some(image) = self.at(repo).own(tag) else { return false };
-        let names = [repo, self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place))];
-        let mut blocks = self
-            .settings
-            .blocks
-            .iter()
-            .filter(|(scope, ..)| names.iter().any(|it| *scope == Scope::Repo(*it)));
-        blocks.any(|(.., blocked)| {
-            names
-                .iter()
-                .any(|name| self.at(*name).own(*blocked).is_some_and(|other| other.build == image.build))
-        })
+        self.at(repo).own(tag).is_some_and(|image| self.is_build_blocked(repo, image.build))
+    }
+
+    /// A block follows the bytes: under every tag, in every repository of its guard, and in their snapshots.
+    pub(super) fn is_build_blocked(&self, repo: Repo, build: Build) -> bool {
+        self.blocked_builds(repo).any(|blocked| blocked == build)
     }
 
     /// Whether any block may concern this repository of images.
     pub(super) fn has_image_blocks(&self, repo: Repo) -> bool {
-        let names = [repo, self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place))];
-        let is_near = |scope: &Scope| names.iter().any(|it| *scope == Scope::Repo(*it));
-        repo.0 == Kind::Image && self.settings.blocks.iter().any(|(scope, ..)| is_near(scope))
+        self.blocked_builds(repo).next().is_some()
+    }
+
+    fn blocked_builds(&self, repo: Repo) -> impl Iterator<Item = Build> {
+        let source = self.at(repo).snapshot_of.map_or(repo, |place| repo.beside(place));
+        let covers =
+            move |scope: Scope| repo.0 == Kind::Image && (scope.covers(repo) || scope.covers(source));
+        self.settings
+            .blocked_images
+            .iter()
+            .filter(move |(scope, ..)| covers(*scope))
+            .map(|(.., build)| *build)
     }
 }

@@ -111,7 +111,11 @@ impl Model {
 
     /// Only an image that was served keeps a name with its member.
     fn serves_image(&self, member: Repo, way: Way) -> bool {
-        matches!(way, Way::File(tag) if self.at(member).own(tag).is_some() && !self.is_blocked(member, tag))
+        let Way::File(tag) = way else { return false };
+        let on_the_way = [member.beside(Place::Group), member];
+        let passes =
+            |image: &Artifact| on_the_way.iter().all(|repo| !self.is_build_blocked(*repo, image.build));
+        self.at(member).own(tag).is_some_and(passes)
     }
 
     /// The right answers. Without any, the manual does not say.
@@ -280,7 +284,9 @@ impl Model {
                 (cache, self.at(cache).find(item, true).map(|file| file.build).or(offered.copied()))
             }
         };
-        let is_blocked = self.is_blocked(asked, item) || self.is_blocked(source, item);
+        let is_blocked = self.is_blocked(asked, item)
+            || self.is_blocked(source, item)
+            || build.is_some_and(|build| self.is_build_blocked(asked, build));
         let is_unknown = matches!(supplier, Supplier::Cache(cache) if self.is_as_in_outage(cache, item.0));
         let found = match build {
             Some(_) if is_blocked => vec![Found::Refused],

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::rights::Right;
 use super::{Judgement, Model, Verdict, refuse_if, skip_if};
-use crate::names::{Grant, Item, Kind, Place, Repo, Role, Scope, Team, Who};
+use crate::names::{Build, Grant, Item, Kind, Place, Repo, Role, Scope, Team, Who};
 use crate::step::{Keep, Setting};
 
 #[derive(Clone, Debug, Default)]
@@ -19,6 +19,8 @@ pub(super) struct Settings {
     pub members: BTreeSet<Repo>,
     pub keep: BTreeMap<Scope, Keep>,
     pub blocks: BTreeSet<(Scope, Kind, Item)>,
+    /// The images for which the blocks of tags hold.
+    pub blocked_images: BTreeSet<(Scope, Item, Build)>,
     pub relisted: BTreeSet<(Kind, Item)>,
     pub immutable: BTreeSet<(Repo, Item)>,
 }
@@ -84,9 +86,7 @@ impl Model {
             }
             // A name in a group of images is no repository.
             Setting::Keep(Scope::Repo(Repo(Kind::Image, Place::Group)), _)
-            | Setting::Block(Scope::Team(_) | Scope::Repo(Repo(_, Place::Group)), Kind::Image, ..) => {
-                Err(Verdict::Skip)
-            }
+            | Setting::Block(Scope::Repo(Repo(_, Place::Group)), Kind::Image, ..) => Err(Verdict::Skip),
             Setting::Include(kind, place, is_set) => self.judge_include(who, Repo(kind, place), is_set),
             Setting::Keep(scope, rule) => {
                 let allowed = need_authority(scope, &[Right::Configure, Right::Delete]);
@@ -100,6 +100,9 @@ impl Model {
             }
             Setting::Block(scope, kind, item, is_set) => {
                 need_authority(scope, &[Right::Configure])?;
+                if kind == Kind::Image {
+                    self.judge_image_block(scope, item, is_set)?;
+                }
                 Ok(settings.blocks.contains(&(scope, kind, item)) != is_set)
             }
         }
@@ -132,7 +135,10 @@ impl Model {
                 switch(&mut settings.immutable, (Repo(Kind::Image, place), tag), is_set)
             }
             Setting::Block(scope, kind, item, is_set) => {
-                switch(&mut settings.blocks, (scope, kind, item), is_set)
+                switch(&mut settings.blocks, (scope, kind, item), is_set);
+                if kind == Kind::Image {
+                    self.block_image(scope, item, is_set);
+                }
             }
             Setting::Keep(scope, rule) => {
                 assign(&mut settings.keep, scope, rule);

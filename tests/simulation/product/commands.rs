@@ -146,11 +146,10 @@ fn of_setting(setting: Setting) -> String {
         }
         Setting::Block(scope, kind, item, is_set) => {
             let (verb, reason) = if is_set { ("add", " --reason broken") } else { ("remove", "") };
-            let blocked = match scope {
-                Scope::Repo(repo) if kind == Kind::Image => format!("image {repo}:{}", item.1),
-                Scope::Repo(_) | Scope::Team(_) => {
-                    format!("{kind} {}@{}", package_name(kind, item.0), item.1)
-                }
+            let blocked = if kind == Kind::Image {
+                format!("image {}:{}", scope.images(), item.1)
+            } else {
+                format!("{kind} {}@{}", package_name(kind, item.0), item.1)
             };
             match scope {
                 Scope::Team(team) => format!("block {verb} {blocked} --team {team}{reason}"),

@@ -55,7 +55,7 @@ export function blockButton(session, about, subject) {
         ]
       : [
           [subject.digest, "This image, under every tag"],
-          ...(subject.tag ? [[subject.tag, `Whatever has the tag ${subject.tag}`]] : []),
+          ...(subject.tag ? [[subject.tag, `The image that has the tag ${subject.tag}`]] : []),
           ["*", "All images of this repository"],
         ];
   /** @param {URLSearchParams} values */

@@ -3,6 +3,7 @@
 mod applying;
 mod archives;
 mod assignments;
+mod blocked_images;
 mod calls;
 mod checks;
 mod defaults;
@@ -231,6 +232,8 @@ impl Resources {
         if let Err(error) = resources.add_first_administrator().await {
             warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user add`");
         }
+        // No tag may move before its block has its digests. The core tries again in the background, and reports a failure there.
+        drop(resources.record_blocked_digests().await);
         Ok(resources)
     }
 

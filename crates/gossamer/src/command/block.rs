@@ -30,6 +30,7 @@ pub(super) async fn run(command: cli::Block, api: &Api, output: Output) -> anyho
         package: package.to_owned(),
         versions: versions.unwrap_or("*").trim().to_owned(),
         reason: reason.unwrap_or_default(),
+        digests: [].into(),
     };
     let edit = |guard: &mut Guard| {
         let replaced = guard.blocks.extract_if(.., |other| is_same(other, &block)).count();

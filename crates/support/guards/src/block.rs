@@ -1,8 +1,9 @@
 //! Versions of a package that a person has forbidden, and how people write them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use gossamer_oci::Tag;
+use gossamer_oci::{Digest, Tag};
 use serde::{Deserialize, Serialize};
 
 use crate::guard::begins_digest;
@@ -25,9 +26,30 @@ pub struct Block {
     pub versions: String,
     /// Clients show it.
     pub reason: String,
+    /// For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+    /// refused in all repositories of the guard.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[cfg_attr(feature = "schema", schemars(with = "BTreeSet<String>"))]
+    pub digests: BTreeSet<Digest>,
 }
 
 impl Block {
+    /// Whether it names a digest, or a tag of one repository. Any other block of images goes by their names.
+    pub fn is_for_one_image(&self) -> bool {
+        let is_one_tag = self.format == IMAGE && self.versions != "*" && !self.package.contains('*');
+        is_one_tag || self.names_digest()
+    }
+
+    /// Whether its `versions` are an image's digest, or the beginning of one.
+    pub fn names_digest(&self) -> bool {
+        self.format == IMAGE && begins_digest(&self.versions)
+    }
+
+    /// Whether it is for one image that the core has not found so far.
+    pub fn lacks_digests(&self) -> bool {
+        self.is_for_one_image() && self.digests.is_empty()
+    }
+
     pub fn parse_versions(&self) -> Result<Versions, String> {
         if self.format != IMAGE || self.versions == "*" {
             return Versions::parse(&self.versions, ecosystems::has_semver(&self.format));

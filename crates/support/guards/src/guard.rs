@@ -155,6 +155,9 @@ impl Guard {
         }
         self.check_feed(registry_has_scanners)?;
         for block in &self.blocks {
+            if !block.digests.is_empty() && !block.is_for_one_image() {
+                return Err("only the block of one image can have `digests`".to_owned());
+            }
             let checked = self.check_entry(&block.format, &block.package, &block.reason);
             checked
                 .and(block.parse_versions())

@@ -27,6 +27,10 @@ pub struct ActiveGuard {
     pub is_readable: bool,
     /// By format.
     blocks: BTreeMap<String, ByPackage>,
+    /// The positions of the blocks that have each digest.
+    by_digest: BTreeMap<Digest, Vec<usize>>,
+    /// The blocks of a digest whose image the core has not found, so that its platforms are unknown.
+    pub unresolved_digests: Vec<Block>,
     /// Differs for guards that do, and is the same at each core.
     #[doc(hidden)]
     pub fingerprint: Digest,
@@ -79,7 +83,15 @@ impl ActiveGuard {
             guard.scanners.clone_from(scanners);
         }
         let mut blocks = BTreeMap::<_, ByPackage>::new();
-        for block in &guard.blocks {
+        let mut by_digest = BTreeMap::<_, Vec<_>>::new();
+        let mut unresolved_digests = Vec::new();
+        for (position, block) in guard.blocks.iter().enumerate() {
+            for digest in &block.digests {
+                by_digest.entry(*digest).or_default().push(position);
+            }
+            if block.names_digest() && block.lacks_digests() {
+                unresolved_digests.push(block.clone());
+            }
             let versions = block.parse_versions().unwrap_or_else(|_| Versions::all());
             let package = if block.package.contains('*') { PATTERNS } else { &block.package };
             let package = ecosystems::normalised_in(&block.format, package);
@@ -87,11 +99,21 @@ impl ActiveGuard {
             of_format.entry(package).or_default().push((block.clone(), versions));
         }
         let fingerprint = Digest::sha256(serde_json::json!(guard).to_string().as_bytes());
-        Self { guard, is_readable: stored.is_some(), blocks, fingerprint }
+        Self { guard, is_readable: stored.is_some(), blocks, by_digest, unresolved_digests, fingerprint }
     }
 
     pub fn has_blocks(&self, format: &str) -> bool {
         self.blocks.contains_key(format)
+    }
+
+    /// Whether it blocks any image under every name.
+    pub fn has_blocked_digests(&self) -> bool {
+        !self.by_digest.is_empty() || !self.unresolved_digests.is_empty()
+    }
+
+    pub fn blocks_of_digest(&self, digest: &Digest) -> Vec<&Block> {
+        let positions = self.by_digest.get(digest).into_iter().flatten();
+        positions.filter_map(|position| self.guard.blocks.get(*position)).collect()
     }
 
     pub fn blocks(&self, format: &str, package: &str) -> Vec<&(Block, Versions)> {

@@ -24,7 +24,13 @@ fn affected(versions: &Versions) -> String {
 }
 
 fn block(format: &str, versions: &str) -> Block {
-    Block { format: format.into(), package: "a".into(), versions: versions.into(), reason: "why".into() }
+    Block {
+        format: format.into(),
+        package: "a".into(),
+        versions: versions.into(),
+        reason: "why".into(),
+        digests: [].into(),
+    }
 }
 
 #[test]

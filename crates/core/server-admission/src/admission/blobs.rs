@@ -136,21 +136,33 @@ impl Admission {
         if manifest.manifest.blobs().all(|blob| blob.digest != *question.digest) {
             return Ok(false);
         }
+        let question = Question { principal, action: Action::Pull, repository, tags: &[], manifest };
+        if self.admits_manifest(head, question, kept).await {
+            return Ok(true);
+        }
         let tags = self.0.registry.tags_of(repository, &manifest.digest).await.map_err(unread)?;
-        for tags in [&[][..]].into_iter().chain(tags.chunks(1)) {
-            match self
-                .check(head, Question { principal, action: Action::Pull, repository, tags, manifest })
-                .await
-            {
-                Ok(()) => {
-                    self.expect_blobs(repository, manifest);
-                    return Ok(true);
-                }
-                Err(refusal) if kept.is_none() || !refusal.is_denial() => *kept = Some(refusal),
-                Err(_) => {}
+        for tags in tags.chunks(1) {
+            if self.admits_manifest(head, Question { tags, ..question }, kept).await {
+                return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    async fn admits_manifest(
+        &self,
+        head: &Parts,
+        question: Question<'_>,
+        kept: &mut Option<Refusal>,
+    ) -> bool {
+        let Err(refusal) = self.check(head, question).await else {
+            self.expect_blobs(question.repository, question.manifest);
+            return true;
+        };
+        if kept.is_none() || !refusal.is_denial() {
+            *kept = Some(refusal);
+        }
+        false
     }
 }
 

@@ -24,7 +24,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_guards::{Evidence, GuardSet, Objection, Scope, Status};
 use gossamer_oci::refusal::Code;
-use gossamer_oci::{PluginName, RepositoryName};
+use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_registry::Registry;
 use gossamer_server_access::access::{Access, Action, Principal};
 use gossamer_server_base::{info, warn};
@@ -193,6 +193,11 @@ impl Guards {
         !coverage.is_ok_and(|coverage| coverage.guards.is_empty() && !coverage.can_refuse_in_any_part)
     }
 
+    /// Whether the guards are known to let this image pass, without a look at it or its attachments.
+    pub async fn ignore_image(&self, head: &Parts, stored: &RepositoryName, image: &Digest) -> bool {
+        self.coverage(stored, through(head)).await.is_ok_and(|coverage| coverage.ignores(image))
+    }
+
     /// Whether this is a scanner, and a guard of the repository waits for its reports.
     pub async fn expects_scans_from(&self, principal: &Principal, repository: &RepositoryName) -> bool {
         (matches!(principal, Principal::Plugin(_)) || is_scanner(principal))
@@ -232,7 +237,7 @@ impl Guards {
         source: Source<'_>,
     ) -> Result<Option<Passed>, Problem> {
         let Question { action, repository, manifest, .. } = question;
-        if coverage.guards.is_empty() {
+        if coverage.guards.is_empty() || coverage.ignores(&manifest.digest) {
             return Ok(None);
         }
         let evidence = if repository.plugin().is_none() {

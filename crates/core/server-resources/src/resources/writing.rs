@@ -28,6 +28,8 @@ impl Resources {
         wanted: &[Document],
         writing: Writing<'_>,
     ) -> Result<api::ResourceChanges, Error> {
+        let wanted = self.with_blocked_digests(wanted, writing).await?;
+        let wanted = wanted.as_slice();
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| match writing {
             Writing::Put | Writing::Create => {
                 wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))

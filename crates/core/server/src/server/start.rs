@@ -167,6 +167,7 @@ fn start_subsystems(local: &mut LocalState, state: &AppState, background: &Backg
     if local.settings.registry.postgres.is_some() {
         background.run(Arc::clone(&local.resources).follow());
     }
+    background.run(Arc::clone(&local.resources).keep_recording_blocked_digests());
     let running = RunningCaches::start(
         std::mem::take(&mut local.upstreams),
         &local.registry,

@@ -1,9 +1,10 @@
-//! Finds the blocks of an image. One that names a tag holds for the image that has the tag, under whatever name.
+//! Finds the blocks of an image. A block of one image holds for its digests, in every repository of its guard.
 
 use std::collections::BTreeSet;
 
 use gossamer_guards::{Block, IMAGE};
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use http::StatusCode;
 
 use super::coverage::Coverage;
 use super::{Guards, unread};
@@ -25,8 +26,16 @@ impl Guards {
         digest: Digest,
         asked: &[Tag],
     ) -> Result<Vec<Block>, Problem> {
-        // The same tag names another image in the target of a promotion than in its source.
+        let recorded = coverage.guards.iter().flat_map(|active| active.blocks_of_digest(&digest));
+        let recorded: Vec<_> = recorded.cloned().collect();
+        if !recorded.is_empty() {
+            return Ok(recorded);
+        }
         let layout = self.layout();
+        // Nobody here decides what an upstream puts under a blocked tag, so a cache also goes on refusing the tag.
+        let is_cache = layout.is_in_cache(repository.as_str());
+        let goes_by_name = |block: &&Block| !block.names_digest() && (is_cache || block.digests.is_empty());
+        // The same tag names another image in the target of a promotion than in its source.
         let is_source = |name: &String| {
             name == repository.as_str()
                 || coverage.snapshot_sources().contains(name)
@@ -34,27 +43,31 @@ impl Guards {
                 || layout.is_in_cache(name)
         };
         let (source, target): (Vec<_>, Vec<_>) = coverage.repositories().into_iter().partition(is_source);
-        let mut named = self.named(coverage, &source, digest, asked).await?;
-        named.extend(self.named(coverage, &target, digest, asked).await?);
-        let own = naming(&named, digest);
-        if named.is_empty() || !own.is_empty() || !asked.is_empty() {
-            return Ok(own);
+        let unresolved = coverage.guards.iter().flat_map(|active| &active.unresolved_digests);
+        let mut named: Vec<Named> = unresolved.map(|block| (block.clone(), block.versions.clone())).collect();
+        for names in [source, target] {
+            let blocks: Vec<_> = image_blocks(coverage, &names).into_iter().filter(goes_by_name).collect();
+            named.extend(self.named(&blocks, &names, digest, asked).await?);
         }
-        self.blocks_of_indexes(&named, repository, digest).await
+        if named.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.blocks_at_or_above(&named, repository, digest).await
     }
 
-    /// The blocks of one repository, which has all these names.
+    /// What the blocks name in one repository, which has all these names.
     async fn named(
         &self,
-        coverage: &Coverage,
+        blocks: &[&Block],
         names: &[String],
         digest: Digest,
         asked: &[Tag],
     ) -> Result<Vec<Named>, Problem> {
         let mut named = Vec::new();
-        for block in image_blocks(coverage, names) {
+        for &block in blocks {
             let Ok(tag) = block.versions.parse::<Tag>() else {
-                named.push((block.clone(), block.versions.trim_end_matches('*').to_owned()));
+                // The block is for all images.
+                named.push((block.clone(), String::new()));
                 continue;
             };
             named.extend(asked.contains(&tag).then(|| (block.clone(), digest.to_string())));
@@ -66,31 +79,29 @@ impl Guards {
         Ok(named)
     }
 
-    /// A platform is served if it has a tag of its own, or if an index that is not blocked lists it.
-    async fn blocks_of_indexes(
+    /// The block of an index also holds for its platforms.
+    async fn blocks_at_or_above(
         &self,
         named: &[Named],
         repository: &RepositoryName,
-        platform: Digest,
+        image: Digest,
     ) -> Result<Vec<Block>, Problem> {
-        let mut blocks = Vec::new();
         let mut seen = BTreeSet::new();
-        let mut open = vec![platform];
-        while let Some(digest) = open.pop().filter(|_| seen.len() < INDEXES_MAX) {
-            let found = naming(named, digest);
-            if !found.is_empty() {
-                blocks = found;
-                continue;
+        let mut open = vec![image];
+        while let Some(digest) = open.pop() {
+            let blocks = naming(named, digest);
+            if !blocks.is_empty() {
+                return Ok(blocks);
             }
             let indexes = self.registry.parents(repository, &digest, INDEXES_MAX).await.map_err(unread)?;
-            if indexes.is_empty()
-                || !self.registry.tags_of(repository, &digest).await.map_err(unread)?.is_empty()
-            {
-                return Ok(Vec::new());
-            }
             open.extend(indexes.into_iter().filter(|index| seen.insert(*index)));
+            if seen.len() >= INDEXES_MAX {
+                let detail =
+                    format!("guards cannot judge {image}, which {INDEXES_MAX} indexes list: delete some");
+                return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail));
+            }
         }
-        Ok(blocks)
+        Ok(Vec::new())
     }
 }
 

@@ -61,7 +61,7 @@ impl Guards {
         };
         let scope = guard.scope();
         let layout = self.layout();
-        for block in guard.blocks.iter().filter(|block| block.format == IMAGE) {
+        for block in guard.blocks.iter().filter(|block| block.format == IMAGE && !block.is_for_one_image()) {
             warnings.extend(layout.group_of(&block.package).map(|group| {
                 format!(
                     "the block {block} holds only through the group {group}: block the member's name instead"

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{ActiveGuard, Evidence, GuardSet, IMAGE, Objection, ecosystems, objections};
-use gossamer_oci::{Reference, RepositoryName};
+use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::identity::released;
 use http::StatusCode;
 use time::OffsetDateTime;
@@ -33,6 +33,8 @@ pub(super) struct Coverage {
     pub(super) guards: Vec<Arc<ActiveGuard>>,
     /// Also true in a part with a team's own packages, which can have the bytes of an upstream's.
     pub(super) can_refuse_in_any_part: bool,
+    /// Whether the guards have nothing against the images here, except for the digests that they block.
+    only_blocks_digests: bool,
     /// The repository itself, and the groups on the way.
     direct: Covered,
     /// Of which any of them is a snapshot.
@@ -60,6 +62,11 @@ impl Coverage {
     pub(super) fn can_refuse(&self, stored: &RepositoryName) -> bool {
         let format = stored.plugin();
         self.guards.iter().any(|active| active.can_refuse(format.as_ref().map(|it| it.as_str())))
+    }
+
+    /// Whether this image passes without a further look. A block of one image must not slow the pulls of all others.
+    pub(super) fn ignores(&self, image: &Digest) -> bool {
+        self.only_blocks_digests && self.guards.iter().all(|active| active.blocks_of_digest(image).is_empty())
     }
 
     /// Those whose guards these are.
@@ -162,11 +169,14 @@ impl Guards {
             ecosystems.extend(ecosystems::of_format(format).map(str::to_owned));
             ecosystems.extend(guards.iter().flat_map(|active| active.guard.ecosystems.clone()));
         }
-        // A block of one image in the registry's guard must not slow the pulls of all others.
-        let blocks_image = |active: &ActiveGuard| {
-            format.is_none() && all_names.iter().any(|name| !active.blocks(IMAGE, name).is_empty())
+        let names_image = |active: &ActiveGuard| {
+            !active.unresolved_digests.is_empty()
+                || all_names.iter().any(|name| !active.blocks(IMAGE, name).is_empty())
         };
-        let is_image_blocked = guards.iter().any(|active| blocks_image(active));
+        let is_image_blocked = format.is_none()
+            && guards.iter().any(|active| names_image(active) || active.has_blocked_digests());
+        let only_blocks_digests = is_image_blocked
+            && !guards.iter().any(|active| names_image(active) || concerns(active, None, false));
         let can_refuse_in_any_part = is_image_blocked
             || guards
                 .iter()
@@ -186,6 +196,7 @@ impl Guards {
         Coverage {
             guards,
             can_refuse_in_any_part,
+            only_blocks_digests,
             direct,
             sources,
             ecosystems,

@@ -147,6 +147,7 @@ async fn warnings(
 
 /// A wider guard can name the private packages of others.
 fn hide_packages(guard: &mut Guard) {
+    guard.blocks.iter_mut().for_each(|block| block.digests.clear());
     let of_blocks = guard.blocks.iter_mut().flat_map(|it| [&mut it.package, &mut it.reason]);
     let of_waivers =
         guard.waivers.iter_mut().flat_map(|it| [&mut it.package, &mut it.reason, &mut it.advisory]);

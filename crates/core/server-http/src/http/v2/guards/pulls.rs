@@ -52,6 +52,12 @@ pub(in crate::http::v2) async fn manifest(
     if !admission.applies_to(call.parts, repository).await {
         return Ok(());
     }
+    if !admission.has_policy()
+        && admission.guards().ignore_image(call.parts, repository, &manifest.digest).await
+    {
+        admission.expect_blobs(repository, manifest);
+        return Ok(());
+    }
     let is_look_up = call.method() == Method::HEAD && may_write(call, repository).await;
     if is_look_up && reference.tag().is_none() {
         return Ok(());
