@@ -121,7 +121,7 @@ function fields(guard) {
       thresholds,
       "Downloads pass, and the versions are marked. Use it to try a stricter guard.",
     ),
-    choice(FIELDS.unrated, { name: "unrated", value: unrated }, UNRATED),
+    choice(FIELDS.unrated, { name: "unrated", value: unrated }, UNRATED, "“low and worse” always includes them."),
     check(FIELDS["only-fixed"], "only_fixed", guard.only_fixed),
     canHide && check(FIELDS["hide-refused"], "hide_refused", guard.hide_refused),
     hasPackages && check(FIELDS["also-published"], "also_published", guard.also_published),

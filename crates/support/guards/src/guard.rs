@@ -25,7 +25,7 @@ const REASON_CHARS_MAX: usize = 500;
 pub struct Guard {
     /// A repository such as `artifacts/npm/shop`, a pattern such as `prod/**` or `**`, or `team:NAME`.
     pub name: String,
-    /// Each includes the higher ones, except for `unrated`.
+    /// Each includes the higher ones, and `low` also `unrated`, which includes no other.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub refuse: BTreeSet<Severity>,
     /// Like `refuse`, but downloads pass and are only reported.

@@ -29,9 +29,14 @@ impl Severity {
         }
     }
 
-    /// Whether a guard that refuses this severity also refuses `other`.
+    /// Whether a guard that refuses this severity also refuses `other`. Whatever rating an unrated vulnerability may
+    /// get, it is at least low.
     pub fn includes(self, other: Self) -> bool {
-        other == self || (other > self && self != Self::Unrated)
+        match self {
+            Self::Unrated => other == Self::Unrated,
+            Self::Low => true,
+            Self::Medium | Self::High | Self::Critical | Self::Malware => other >= self,
+        }
     }
 }
 

@@ -254,3 +254,11 @@ fn a_guard_reaches_into_a_cache_if_it_can_name_any_image_there() {
 fn the_hash_of_stored_names_stays() {
     assert_eq!(source::name_hash("npm", "left-pad"), 0xc950_9776);
 }
+
+#[test]
+fn the_lowest_severity_includes_what_is_unrated() {
+    let evidence = Evidence { format: "npm".into(), flaws: [Flaw::default()].into(), ..Evidence::default() };
+    let statuses = ["unrated", "low", "medium"]
+        .map(|severity| status(json!([{"name": "**", "refuse": [severity]}]), "artifacts/npm/a", &evidence));
+    assert_eq!(statuses, [Status::Refused, Status::Refused, Status::Allowed]);
+}

@@ -135,12 +135,20 @@ impl Guards {
     }
 
     fn unrated(&self, guard: &Guard, edition: &Edition) -> Vec<String> {
-        let needs_ratings = guard.judges_vulnerabilities() && !guard.refuse.contains(&Severity::Unrated);
-        let unrated =
-            self.ecosystems(guard).filter(|it| needs_ratings && edition.covers(it) && !edition.rates_any(it));
-        unrated
-            .map(|it| format!("no advisory for {it} has a severity, so only `--refuse unrated` refuses any"))
-            .collect()
+        let mut severities = guard.refuse.union(&guard.report);
+        if !guard.judges_vulnerabilities() || severities.any(|it| it.includes(Severity::Unrated)) {
+            return Vec::new();
+        }
+        let mut warnings = Vec::new();
+        for ecosystem in self.ecosystems(guard).filter(|ecosystem| edition.covers(ecosystem)) {
+            let count = edition.unrated(&ecosystem);
+            if count > 0 {
+                warnings.push(format!(
+                    "advisories for {ecosystem} that have no severity, and pass without `--refuse unrated`: {count}"
+                ));
+            }
+        }
+        warnings
     }
 
     /// Those whose advisories it needs.

@@ -239,10 +239,11 @@ impl Edition {
         self.sources.iter().map(|(name, loaded)| (name, &loaded.source))
     }
 
-    pub(super) fn rates_any(&self, ecosystem: &str) -> bool {
-        let mut directories =
+    /// How many advisories have no severity.
+    pub(super) fn unrated(&self, ecosystem: &str) -> u64 {
+        let directories =
             self.sources().filter_map(|(_, it)| it.directories.get(ecosystems::directory(ecosystem)));
-        directories.any(|directory| directory.unrated < directory.advisories)
+        directories.map(|directory| directory.unrated).sum()
     }
 
     pub(super) fn covers(&self, ecosystem: &str) -> bool {
