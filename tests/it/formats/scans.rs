@@ -54,7 +54,8 @@ fn a_required_signature_holds_for_pulls_promotions_and_snapshots() {
             .get("/api/v1/content/artifact?stored=prod/app&tag=1")
             .contains(&world.sh("sha256sum release.pub | cut -c-8"))
     );
-    world.sh("admin repo set '**' --refuse high");
+    world.refuses("admin repo set '**' --refuse high", "cannot judge images without a scanner");
+    world.sh("admin repo set '**' --refuse high --report-only");
     assert!(world.sh("admin doctor || true").contains("guard-incomplete"));
 }
 

@@ -140,8 +140,9 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
         ),
         (
             "GuardResource",
-            // `keep_switches` has the rule for `hide_refused` and `only_fixed`.
-            "also_published blocks ecosystems hide_refused name only_fixed refuse report report_unsigned revision scanners signers waivers warnings",
+            // `keep_switches` has the rule for `hide_refused` and `only_fixed`. A file that lacks a needed
+            // `only_packages` is refused.
+            "also_published blocks ecosystems hide_refused name only_fixed only_packages refuse report report_unsigned revision scanners signers waivers warnings",
         ),
         // The stamp of 0.4.0 tells these.
         ("PluginResource", "name next next_is_canary previous revision settings"),

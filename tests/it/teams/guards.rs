@@ -196,3 +196,31 @@ async fn a_harmless_wheel_is_passed_on_as_it_arrives_under_a_guard() {
     assert_eq!(answer.status(), 200);
     assert!(wheels[0].content.starts_with(&answer.chunk().await.unwrap().unwrap()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_change_is_refused_after_which_a_guard_could_not_judge_something() {
+    let (mesh, upstream) = with_cache("helm").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    admin.is_refused("team set shop --refuse high", "team set shop --only-packages");
+    admin.is_refused("repo set ** --refuse high", "cannot judge images");
+    admin.is_refused("repo set ** --refuse high --only-packages", "repo set helm/public --ecosystem");
+    admin.run("repo set helm/public --ecosystem none");
+    admin.run("repo set ** --refuse high --only-packages");
+    admin.is_refused("repo set ** --remove --only-packages", "cannot judge images");
+    admin.is_refused("repo set helm/public --no-guard", "cannot judge helm/public");
+    let cache = format!("repo set helm/second --upstream {} --upstream-allow 127.0.0.1", upstream.url(""));
+    admin.is_refused(&cache, "cannot judge helm/second");
+    admin.run(&format!("{cache} --ecosystem none"));
+
+    // A format's own call passes no check of resources.
+    let settings = json!({ "repository": "artifacts/helm/third", "settings": { "upstream": "https://charts.example.org/", "offline": true } });
+    let request = admin.request(Method::PUT, "/artifacts/helm/api/v1/repository/settings");
+    assert_eq!(request.json(&settings).send().await.unwrap().status(), 200);
+    let (_, findings) = get(&admin, "/api/v1/doctor").await;
+    let faults = serde_json::from_str::<Value>(&findings).unwrap()["faults"].to_string();
+    assert!(faults.contains("cannot judge helm/third"), "{findings}");
+    admin.run("block add helm demo --reason broken");
+    std::fs::write(mesh.path("registry.toml"), admin.run("export")).unwrap();
+    assert!(admin.run("apply -f registry.toml").contains("Nothing to change"));
+}

@@ -13,6 +13,7 @@ export const FIELDS = {
   "no-upload-to": "Uploads go to",
   "no-upstream": "URL of the upstream",
   "only-fixed": "Spare what has no fix",
+  "only-packages": "Leave images out",
   quota: "Quota in GiB",
   readers: "Further readers",
   refuse: "Refuse",

@@ -23,6 +23,7 @@ const CONTAINERS = ["settings", "options", "properties"];
 const LABELS = new Map([
   ["actions", "Rights"],
   ["allow", FIELDS["upstream-allow"]],
+  ["only_packages", FIELDS["only-packages"]],
   ["also_published", FIELDS["also-published"]],
   ["assigned", FIELDS.assign],
   ["bindings", "Builds that need no token"],

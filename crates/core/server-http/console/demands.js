@@ -63,6 +63,7 @@ export const demandList = (guard) =>
     ["Refuses", objects(guard, "refuse") || "only what is blocked"],
     ["Only reports", objects(guard, "report")],
     ["Spares", guard.only_fixed && "vulnerabilities that have no fix"],
+    ["Leaves out", guard.only_packages && "the vulnerabilities of images"],
     ["Hides", guard.hide_refused && "the upstream's refused versions"],
     ["Also judges", guard.also_published && "what was published here"],
     [FIELDS.ecosystem, guard.ecosystems?.join(", ")],
@@ -123,13 +124,14 @@ function fields(guard) {
     ),
     choice(FIELDS.unrated, { name: "unrated", value: unrated }, UNRATED, "“low and worse” always includes them."),
     check(FIELDS["only-fixed"], "only_fixed", guard.only_fixed),
+    hasImages && hasPackages && check(FIELDS["only-packages"], "only_packages", guard.only_packages),
     canHide && check(FIELDS["hide-refused"], "hide_refused", guard.hide_refused),
     hasPackages && check(FIELDS["also-published"], "also_published", guard.also_published),
     format &&
       input(
         FIELDS.ecosystem,
         { name: "ecosystems", value: guard.ecosystems?.join(", ") },
-        "Only for a format that has no advisories of its own. Name OSV's, such as Debian:12 for apt.",
+        "Only for a format that has no advisories of its own. Name OSV's, such as Debian:12 for apt, or none.",
       ),
     hasImages && imageFields(guard),
   ];
@@ -160,6 +162,7 @@ function entered(shown, values) {
     refuse: severities(shown, values, "refuse"),
     report: severities(shown, values, "report"),
     only_fixed: values.has("only_fixed"),
+    ...(hasImages && hasPackages && { only_packages: values.has("only_packages") }),
     ...(canHide && { hide_refused: values.has("hide_refused") }),
     ...(hasPackages && { also_published: values.has("also_published") }),
     ...(format && { ecosystems: ecosystems.filter(Boolean) }),

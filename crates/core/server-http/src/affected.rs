@@ -71,7 +71,7 @@ pub(crate) async fn list(
     answer.warnings.extend(gaps);
     if image.is_none() && package.is_none() {
         answer.nothing_checked = !has_checked;
-        answer.warnings.extend(guards.omissions(&selection).await?);
+        answer.warnings.extend(guards.omissions(&selection).await?.iter().map(ToString::to_string));
     }
     if let Some(id) = advisory.filter(|_| tally.found == 0)
         && !guards.sources.mention(&edition, &id).await?

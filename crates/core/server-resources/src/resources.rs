@@ -17,6 +17,7 @@ mod keep;
 mod keys;
 mod mirrors;
 mod names;
+mod omissions;
 mod plugins;
 mod reading;
 mod release;

@@ -16,10 +16,13 @@ pub(crate) struct GuardFlags {
     /// Let `--refuse` spare the vulnerabilities for which no fix is known. Malware and blocks are never spared.
     #[arg(long, group = "lists", help_heading = HEADING)]
     pub only_fixed: bool,
+    /// For a team or the registry: let `--refuse` leave images out. Without this, it needs a `--scanner`.
+    #[arg(long, group = "lists", help_heading = HEADING)]
+    pub only_packages: bool,
     /// Leave the upstream's refused versions out of indexes, so that a range resolves to another version.
     #[arg(long, group = "lists", help_heading = HEADING)]
     pub hide_refused: bool,
-    /// For apt, yum, helm and your own formats: apply the advisories of this ecosystem, such as `Debian:12`.
+    /// For apt, yum, helm and your own formats: apply the advisories of this ecosystem, such as `Debian:12`, or `none`.
     #[arg(long, value_name = "NAME", group = "lists", help_heading = HEADING)]
     pub ecosystem: Vec<String>,
     /// Apply advisories also to what was published here, such as public packages that you have imported.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
-use gossamer_guards::{Guard, Scope, Severity, key_id};
+use gossamer_guards::{Guard, Scope, Severity, key_id, omissions};
 use gossamer_server::api::{GuardWarnings, Resources};
 use reqwest::Method;
 use serde_json::{from_value, json};
@@ -39,6 +39,16 @@ pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<
             Ok(Vec::new())
         }
         answer => Ok(answer?.typed.guards),
+    }
+}
+
+/// For a cache that is made by its format's own calls, which the core's check of resources does not see.
+pub(super) async fn require_ecosystem(api: &Api, cache: &str) -> anyhow::Result<()> {
+    let guards = covering(api, cache).await?;
+    let omitted = omissions::of_cache(cache, &Vec::from_iter(&guards));
+    match omitted.into_iter().find(|omission| omission.is_enforced) {
+        Some(omission) => Err(Failure::new(Class::Failed, omission.to_string()).into()),
+        None => Ok(()),
     }
 }
 
@@ -114,6 +124,7 @@ pub(super) async fn set(api: &Api, name: &str, flags: &GuardFlags, remove: bool)
         for (is_given, switch) in [
             (flags.also_published, &mut guard.also_published),
             (flags.only_fixed, &mut guard.only_fixed),
+            (flags.only_packages, &mut guard.only_packages),
             (flags.hide_refused, &mut guard.hide_refused),
         ] {
             *switch = if is_given { !remove } else { *switch };
@@ -201,6 +212,7 @@ fn title(guard: &Guard) -> String {
     let switches = [
         (guard.also_published, "also published"),
         (guard.only_fixed, "only fixed"),
+        (guard.only_packages, "only packages"),
         (guard.hide_refused, "hides refused"),
     ];
     let on: Vec<_> = switches.into_iter().filter_map(|(is_on, words)| is_on.then_some(words)).collect();

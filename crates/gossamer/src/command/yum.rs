@@ -36,6 +36,10 @@ pub(super) fn keys(path: &Path) -> anyhow::Result<String> {
 async fn mirror(options: YumMirror, api: &Api, output: Output) -> anyhow::Result<()> {
     let YumMirror { repository, urls, options, force } = options;
     let repository = Managed::resolve(api, "yum", &repository).await?;
+    let is_mirror = repository.properties().await?.is_some_and(|it| it.get("mirror") == Some(&json!(true)));
+    if !is_mirror {
+        super::guard::require_ecosystem(api, &repository.name).await?;
+    }
     let mut properties = changes(options)?;
     properties.insert("mirror".to_owned(), json!(true));
     properties.insert("mirror_urls".to_owned(), json!(urls));

@@ -47,7 +47,7 @@ impl<'a> Demands<'a> {
             demands
                 .severities
                 .extend(active.guard.refuse.iter().map(|severity| (*severity, only_fixed(*severity))));
-            demands.ecosystems.extend(active.guard.ecosystems.iter().map(String::as_str));
+            demands.ecosystems.extend(active.guard.named_ecosystems().map(String::as_str));
             demands.also_published |= active.guard.also_published;
         }
         demands

@@ -20,6 +20,11 @@ pub fn of_format(format: &str) -> Option<&'static str> {
     OF_FORMATS.into_iter().find(|(known, _)| *known == format).map(|(_, ecosystem)| ecosystem)
 }
 
+/// Whether advisories apply to a format's packages only where a guard names their ecosystem.
+pub fn must_be_named(format: &str) -> bool {
+    has_packages(format) && of_format(format).is_none()
+}
+
 /// `Debian` of `Debian:12`. A source has one directory for all releases.
 pub fn directory(ecosystem: &str) -> &str {
     ecosystem.split_once(':').map_or(ecosystem, |(directory, _)| directory)

@@ -13,6 +13,9 @@ use crate::{Block, Reach, Scope, Severity, ecosystems};
 /// Stands for the format in a block or a waiver for images.
 pub const IMAGE: &str = "image";
 
+/// Among a guard's ecosystems, it says that no advisories exist for its repositories.
+pub const NO_ECOSYSTEM: &str = "none";
+
 const KEYS_MAX: usize = 16;
 const KEY_BYTES_MAX: usize = 4096;
 const ECOSYSTEMS_MAX: usize = 8;
@@ -35,6 +38,9 @@ pub struct Guard {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub only_fixed: bool,
+    /// Whether `refuse` and `report` leave images out, which otherwise need a scanner.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_packages: bool,
     /// Whether indexes leave out the upstream's versions that any guard refuses.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
@@ -42,7 +48,8 @@ pub struct Guard {
     /// Whether advisories also apply to what was published or imported here.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub also_published: bool,
-    /// OSV's ecosystems for a format that has no fixed one, such as `Debian:12`.
+    /// OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+    /// advisories here.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub ecosystems: BTreeSet<String>,
     /// Public keys in PEM. One of them must have signed an image.
@@ -126,6 +133,11 @@ impl Guard {
         self.refuse.union(&self.report).any(|severity| *severity != Severity::Malware)
     }
 
+    /// The ecosystems whose advisories it selects.
+    pub fn named_ecosystems(&self) -> impl Iterator<Item = &String> {
+        self.ecosystems.iter().filter(|ecosystem| *ecosystem != NO_ECOSYSTEM)
+    }
+
     /// Refuses what could have no effect. Only formats can tell whether the versions of blocks exist in their order.
     pub fn check(&self, registry_has_scanners: bool) -> Result<(), String> {
         self.scope().check()?;
@@ -146,6 +158,8 @@ impl Guard {
             return Err("--ecosystem is only for repositories of one format, such as apt/debian".to_owned());
         } else if self.also_published && reach == Reach::Images {
             return Err("--also-published is only for packages".to_owned());
+        } else if self.only_packages && reach != Reach::Everything {
+            return Err("--only-packages is only for the guard of a team or of the registry".to_owned());
         } else if self.hide_refused && !has_indexes {
             return Err("--hide-refused is only for formats that render an upstream's index".to_owned());
         } else if self.only_fixed && !self.judges_vulnerabilities() {
@@ -169,19 +183,17 @@ impl Guard {
     }
 
     fn check_feed(&self, registry_has_scanners: bool) -> Result<(), String> {
+        let only_opts_out = !self.ecosystems.is_empty() && !self.judges_flaws();
+        let lacks_ecosystem = self.named_ecosystems().next().is_none() && !only_opts_out;
         match self.scope().reach() {
             _ if !self.judges_flaws() && !self.also_published && self.ecosystems.is_empty() => Ok(()),
             Reach::Format(format) if !ecosystems::has_packages(format) => {
                 Err(format!("no advisories apply to {format}, whose files have no packages"))
             }
-            Reach::Format(format)
-                if ecosystems::of_format(format).is_none() && self.ecosystems.is_empty() =>
-            {
-                Err(format!(
-                    "no advisories apply to {format} by themselves: name one of OSV's ecosystems with --ecosystem, \
+            Reach::Format(format) if ecosystems::must_be_named(format) && lacks_ecosystem => Err(format!(
+                "no advisories apply to {format} by themselves: name one of OSV's ecosystems with --ecosystem, \
                      such as Debian:12 for apt or AlmaLinux:9 for yum, or use `gossamer block`"
-                ))
-            }
+            )),
             Reach::Images if !self.judges_vulnerabilities() => {
                 Err("scans of images report no malware: refuse a severity, such as critical".to_owned())
             }

@@ -125,10 +125,10 @@ impl ActiveGuard {
         by_name.chain(by_pattern).collect()
     }
 
-    /// A guard that is also for packages leaves images alone until it has a scanner.
+    /// A guard that is also for packages leaves images alone until it has a scanner. That is an [`omission`](crate::omissions).
     pub fn demands_scans(&self) -> bool {
         let is_for_images = self.guard.scope().reach() == Reach::Images || !self.guard.scanners.is_empty();
-        is_for_images && self.guard.judges_vulnerabilities()
+        is_for_images && !self.guard.only_packages && self.guard.judges_vulnerabilities()
     }
 
     pub(crate) fn enforces_scans(&self) -> bool {

@@ -11,6 +11,7 @@ mod guard;
 #[doc(hidden)]
 pub mod hiding;
 mod in_force;
+pub mod omissions;
 mod scan;
 mod scope;
 mod severity;
@@ -25,7 +26,7 @@ pub use advisory::{Advisory, Flaw};
 pub use block::Block;
 pub use decision::{Evidence, Fix, Objection, Status, objections};
 pub use demands::refuse_more;
-pub use guard::{Guard, IMAGE, Waiver, key_id};
+pub use guard::{Guard, IMAGE, NO_ECOSYSTEM, Waiver, key_id};
 pub use in_force::{ActiveGuard, GuardSet};
 pub use scan::Scan;
 pub use scope::{Reach, Scope, names_repository};

@@ -122,6 +122,8 @@ fn a_guard_that_could_have_no_effect_is_refused() {
     for (guard, expected) in [
         (json!({"name": "artifacts/helm/a", "refuse": ["high"]}), "--ecosystem"),
         (json!({"name": "artifacts/static/**", "refuse": ["high"], "ecosystems": ["npm"]}), "no packages"),
+        (json!({"name": "artifacts/helm/a", "refuse": ["high"], "ecosystems": ["none"]}), "--ecosystem"),
+        (json!({"name": "prod/**", "only_packages": true}), "only for the guard of a team"),
         (json!({"name": "prod/**", "refuse": ["high"]}), "--scanner"),
         (json!({"name": "prod/a", "refuse": ["malware"], "scanners": ["k"]}), "no malware"),
         (json!({"name": "artifacts/npm/a", "signers": ["k"]}), "only for images"),
@@ -195,6 +197,10 @@ fn a_teams_keys_do_not_satisfy_the_registry() {
     for (other, expected) in [
         (json!({"name": "**", "refuse": ["high"]}), Status::Allowed),
         (json!({"name": "**", "refuse": ["high"], "scanners": ["theirs"]}), Status::Refused),
+        (
+            json!({"name": "**", "refuse": ["high"], "scanners": ["theirs"], "only_packages": true}),
+            Status::Allowed,
+        ),
         (json!({"name": "hub/**", "signers": ["theirs"]}), Status::Refused),
         (json!({"name": "**", "signers": ["theirs"], "report_unsigned": true}), Status::Reported),
         (

@@ -137,8 +137,11 @@ fn dnf_is_refused_malware_from_a_mirror() {
     let file = world.sh("ls 5.9");
     world.sh("gossamer repo snapshot yum/far yum/middle; gossamer repo snapshot yum/middle yum/last; gossamer repo delete-snapshot yum/middle");
     assert_eq!(world.status("", &format!("/artifacts/yum/last/repo/{file}")), "403");
-    as_admin(&world, "gossamer repo set '**' --refuse high");
+    as_admin(&world, "gossamer repo set '**' --refuse high --only-packages");
     world.refuses("gossamer repo set yum/public --no-guard", "on which other guards may depend");
+    let mirror = "gossamer yum mirror second http://127.0.0.1:5000/artifacts/yum/far/repo/";
+    world.refuses(mirror, "cannot judge yum/second without its ecosystem");
+    world.refuses(&format!("{ADMIN}; gossamer repo set yum/public --no-guard"), "cannot judge yum/public");
     assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
 }
 
@@ -403,7 +406,7 @@ fn guards_and_audits_hold_without_the_feed_the_plugins_and_over_a_restart() {
     world.sh(&format!("package app app 1.0.0; {npm} install left-pad@1.2.0"));
     as_admin(
         &world,
-        "gossamer advisories add osv https://mirror.example.org/osv/; gossamer repo set '**' --refuse high",
+        "gossamer advisories add osv https://mirror.example.org/osv/; gossamer repo set '**' --refuse high --only-packages",
     );
     assert_eq!(statuses(&world, "public"), "403 200");
 

@@ -167,7 +167,7 @@ impl Registry {
     }
 
     /// Whether the files of this part are mirrored even if they do not say so.
-    async fn is_mirror(&self, part: &RepositoryName) -> Result<bool, Error> {
+    pub async fn is_mirror(&self, part: &RepositoryName) -> Result<bool, Error> {
         let Some((place, tag)) = released::mirror_settings(part) else {
             return Ok(released::is_always_mirror(part));
         };

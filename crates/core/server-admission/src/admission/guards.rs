@@ -2,6 +2,7 @@
 
 mod ahead;
 mod blocked_images;
+mod caches;
 mod checks;
 mod coverage;
 mod fixes;

@@ -1,7 +1,7 @@
 //! The part of a repository's settings that its format keeps. It is read and written through the format's released
 //! calls, with the caller's rights, so there is no second copy and no second set of checks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use futures::future::BoxFuture;
@@ -34,6 +34,9 @@ pub trait Client: Sync {
 
     /// Has what is new in a guard checked by the code that will use it: its keys, and the versions of its blocks.
     fn check_guard<'a>(&'a self, guard: &'a api::GuardResource) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// The full names of the caches and mirrors to which advisories apply only if a guard names their ecosystem.
+    fn caches_without_fixed_ecosystem(&self) -> BoxFuture<'_, Result<BTreeSet<String>, Error>>;
 
     fn guard_warnings<'a>(&'a self, guard: &'a api::GuardResource) -> BoxFuture<'a, Vec<String>>;
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gossamer_guards::{Guard, GuardSet, IMAGE, Reach, Scope, Waiver};
+use gossamer_guards::{Guard, GuardSet, IMAGE, NO_ECOSYSTEM, Reach, Scope, Waiver};
 use serde_json::Value;
 
 use super::Error;
@@ -30,9 +30,9 @@ impl Draft<'_> {
         let state = self.view().state;
         let present = state.guard(name).cloned().unwrap_or_else(|| Guard::empty(name));
         let mut guard = Guard { revision: None, warnings: Vec::new(), ..wanted.clone() };
-        if !present.ecosystems.is_subset(&guard.ecosystems)
-            || (present.also_published && !guard.also_published)
-        {
+        let opts_out = guard.ecosystems.contains(NO_ECOSYSTEM) && !present.ecosystems.contains(NO_ECOSYSTEM);
+        let drops_ecosystem = present.named_ecosystems().any(|it| !guard.ecosystems.contains(it));
+        if opts_out || drops_ecosystem || (present.also_published && !guard.also_published) {
             self.require_writer_of_dependent_guards(caller, &present)?;
         }
         if guard == Guard::empty(name) {
@@ -93,7 +93,7 @@ impl Draft<'_> {
             return Ok(());
         }
         caller
-            .require_administrator("remove --ecosystem or --also-published, on which other guards may depend")
+            .require_administrator("set --ecosystem none, or remove --ecosystem or --also-published, on which other guards may depend")
     }
 
     /// The team and the formats must exist. A format that has left does not keep the guard from changing.

@@ -47,6 +47,10 @@ impl Team {
         self.repositories.iter().filter_map(|pattern| pattern.parse().ok()).collect()
     }
 
+    pub(super) fn may_have_images(&self) -> bool {
+        self.repositories.iter().any(|pattern| !pattern.starts_with("artifacts/"))
+    }
+
     pub(super) fn for_access(&self) -> teams::Team {
         let Self { members, robot_stamps, bindings, .. } = self.clone();
         teams::Team { owned: self.owned(), members, robot_stamps, bindings }

@@ -30,11 +30,15 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         let wanted = self.with_blocked_digests(wanted, writing).await?;
         let wanted = wanted.as_slice();
-        let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| match writing {
-            Writing::Put | Writing::Create => {
-                wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))
+        let caches = self.caches_around(client, wanted).await?;
+        let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
+            match writing {
+                Writing::Put | Writing::Create => {
+                    wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))?
+                }
+                Writing::Apply(applying) => draft.apply(caller, wanted, &applying.pruned)?,
             }
-            Writing::Apply(applying) => draft.apply(caller, wanted, &applying.pruned),
+            draft.refuse_new_omissions(&caches)
         };
         let applying = if let Writing::Apply(applying) = writing { Some(applying) } else { None };
         let is_dry_run = applying.is_some_and(|applying| applying.is_dry_run);

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_guards::calls::VerdictQuery;
+use gossamer_guards::omissions::{self, Omission};
 use gossamer_guards::source::{PLUGIN, Source};
-use gossamer_guards::{Guard, IMAGE, Reach, Scope, Severity, ecosystems};
+use gossamer_guards::{Guard, IMAGE, Reach, Severity, ecosystems};
 use gossamer_oci::PluginName;
-use gossamer_registry::identity::released;
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -59,7 +59,6 @@ impl Guards {
             Ok(edition) => [self.lacks(guard, &edition), self.unrated(guard, &edition)].concat(),
             Err(problem) => vec![problem.detail().to_owned()],
         };
-        let scope = guard.scope();
         let layout = self.layout();
         for block in guard.blocks.iter().filter(|block| block.format == IMAGE && !block.is_for_one_image()) {
             warnings.extend(layout.group_of(&block.package).map(|group| {
@@ -70,68 +69,42 @@ impl Guards {
         }
         if guard.name == "**" && guard.scanners.is_empty() {
             let in_force = self.in_force();
-            let others = in_force.all().filter(|active| active.guard.name != guard.name);
-            warnings.extend(others.filter_map(|active| self.without_scanner(&active.guard)));
+            warnings.extend(in_force.all().filter_map(|active| self.without_scanner(&active.guard)));
         }
-        if !guard.judges_flaws() || matches!(scope.reach(), Reach::Format(_) | Reach::Images) {
-            return warnings;
-        }
-        let others =
-            self.formats(guard).into_iter().filter(|format| ecosystems::WITHOUT.contains(&format.as_str()));
-        warnings.extend(others.map(|format| {
-            format!(
-                "the guard of {scope} applies advisories to {format} only where a guard names an --ecosystem"
-            )
-        }));
-        warnings.extend(self.without_scanner(guard));
         warnings
     }
 
     /// Where a wide guard seems to judge what is stored, and does not.
-    pub async fn omissions(&self, selection: &Selection<'_>) -> Result<BTreeSet<String>, Problem> {
+    pub async fn omissions(&self, selection: &Selection<'_>) -> Result<BTreeSet<Omission>, Problem> {
         let in_force = self.in_force();
-        let mut omissions = BTreeSet::new();
+        let mut all = BTreeSet::new();
         if !in_force.all().any(|active| active.guard.judges_flaws()) {
-            return Ok(omissions);
+            return Ok(all);
         }
+        let caches = self.caches_without_fixed_ecosystem().await?;
         for (name, parts) in self.parts().await? {
             let Some(part) = parts.first().filter(|_| (selection.includes)(&name)) else { continue };
             let guards = self.of_names(&in_force, std::slice::from_ref(&name));
             let mut found = BTreeSet::new();
             if part.plugin().is_none() {
-                found.extend(guards.iter().filter_map(|active| self.without_scanner(&active.guard)));
-            } else if parts.iter().any(released::has_debian_packages)
-                && guards.iter().any(|active| active.guard.judges_flaws())
-                && self.covering_ecosystems(&name).await.is_empty()
-            {
-                found.insert(format!(
-                    "no advisories apply to {} until it has an --ecosystem",
-                    Scope::of(&name)
-                ));
+                found.extend(guards.iter().filter_map(|active| omissions::of_images(active)));
+            } else if caches.contains(&name) {
+                let guards: Vec<_> = guards.iter().map(|active| &active.guard).collect();
+                found.extend(omissions::of_cache(&name, &guards));
             }
-            if !found.is_subset(&omissions) && self.may_pull(selection, part).await {
-                omissions.extend(found);
+            if !found.is_subset(&all) && self.may_pull(selection, part).await {
+                all.extend(found);
             }
         }
-        Ok(omissions)
+        Ok(all)
     }
 
-    async fn covering_ecosystems(&self, repository: &str) -> BTreeSet<String> {
-        let Ok(repository) = repository.parse() else { return BTreeSet::new() };
-        let guards = self.covering(&repository).await.unwrap_or_default();
-        guards.iter().flat_map(|active| active.guard.ecosystems.clone()).collect()
-    }
-
+    /// Such a guard refuses every image.
     fn without_scanner(&self, guard: &Guard) -> Option<String> {
         let scope = guard.scope();
-        match scope.reach() {
-            _ if !guard.judges_vulnerabilities() || self.has_scanners(guard) => None,
-            Reach::Images => Some(format!("the guard of {scope} demands scans, and has no --scanner")),
-            Reach::Everything => Some(format!(
-                "the guard of {scope} refuses no image for its vulnerabilities until it has a --scanner"
-            )),
-            Reach::Format(_) | Reach::Formats => None,
-        }
+        let demands_scans = scope.reach() == Reach::Images && guard.judges_vulnerabilities();
+        (demands_scans && !self.has_scanners(guard))
+            .then(|| format!("the guard of {scope} demands scans, and has no --scanner"))
     }
 
     fn unrated(&self, guard: &Guard, edition: &Edition) -> Vec<String> {
@@ -154,7 +127,7 @@ impl Guards {
     /// Those whose advisories it needs.
     fn ecosystems(&self, guard: &Guard) -> impl Iterator<Item = String> {
         let usual = self.formats(guard).into_iter().filter_map(|format| ecosystems::of_format(&format));
-        usual.filter(|_| guard.judges_flaws()).map(str::to_owned).chain(guard.ecosystems.clone())
+        usual.filter(|_| guard.judges_flaws()).map(str::to_owned).chain(guard.named_ecosystems().cloned())
     }
 
     /// What the guard needs in order to let anything pass, and does not have.
@@ -170,7 +143,7 @@ impl Guards {
                 missing.join(", ")
             ));
         }
-        lacks.extend(self.without_scanner(guard).filter(|_| scope.reach() == Reach::Images));
+        lacks.extend(self.without_scanner(guard));
         lacks
     }
 

@@ -167,7 +167,7 @@ impl Guards {
         let mut ecosystems = BTreeSet::new();
         if let Some(format) = format {
             ecosystems.extend(ecosystems::of_format(format).map(str::to_owned));
-            ecosystems.extend(guards.iter().flat_map(|active| active.guard.ecosystems.clone()));
+            ecosystems.extend(guards.iter().flat_map(|active| active.guard.named_ecosystems().cloned()));
         }
         let names_image = |active: &ActiveGuard| {
             !active.unresolved_digests.is_empty()

@@ -3,13 +3,9 @@
 use std::collections::BTreeSet;
 
 use gossamer_guards::{GuardSet, Reach, Scope, refuse_more};
-use gossamer_oci::files::FACTS;
-use gossamer_oci::{Descriptor, RepositoryName};
-use gossamer_settings::pypi::{RESTRICTED_TYPE, SETTING_TYPE};
-use serde_json::Value;
+use gossamer_oci::RepositoryName;
 
 use super::Guards;
-use crate::admission::artifact::find;
 use crate::problem::Problem;
 
 /// A group through which guards refuse more than at some of its members.
@@ -68,16 +64,6 @@ impl Guards {
         }
         Ok(names)
     }
-
-    async fn has_upstream(&self, repository: &RepositoryName) -> Result<bool, Problem> {
-        let files = format!("{repository}/files").parse::<RepositoryName>().ok();
-        let Some(part) = files.and_then(|files| self.directory.snapshot().part(&files)) else {
-            return Ok(false);
-        };
-        let Some((stored, place)) = part.settings() else { return Ok(false) };
-        let settings = find(&self.registry, &stored, place.tag.clone().into()).await?;
-        Ok(settings.is_some_and(|settings| settings.manifest.layers().iter().any(names_upstream)))
-    }
 }
 
 /// Those that have some repositories of a format, and not all. A group includes only its own format.
@@ -88,11 +74,4 @@ fn partial_scopes(in_force: &GuardSet) -> Vec<Scope<'_>> {
         Reach::Formats | Reach::Everything => !["**", "artifacts/**"].contains(&scope.name().as_str()),
     };
     in_force.all().map(|active| active.guard.scope()).filter(is_partial).collect()
-}
-
-/// pypi keeps its upstream in a layer of its own. Other formats have it among the facts.
-fn names_upstream(layer: &Descriptor) -> bool {
-    let facts = layer.annotations.get(FACTS).and_then(|text| serde_json::from_str::<Value>(text).ok());
-    let url = facts.as_ref().and_then(|facts| facts.pointer("/facts/upstream"));
-    url.is_some_and(Value::is_string) || [SETTING_TYPE, RESTRICTED_TYPE].contains(&layer.media_type.as_str())
 }

@@ -1,5 +1,6 @@
 //! Calls the management API of a format for a user of the admin API, through the gateway and all its checks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -120,6 +121,13 @@ impl Client for ResourceClient {
 
     fn check_guard<'a>(&'a self, guard: &'a Guard) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async { self.guards.check_new(guard).await.map_err(|it| failure(it.status(), it.detail())) })
+    }
+
+    fn caches_without_fixed_ecosystem(&self) -> BoxFuture<'_, Result<BTreeSet<String>, Error>> {
+        Box::pin(async {
+            let caches = self.guards.caches_without_fixed_ecosystem().await;
+            caches.map_err(|problem| failure(problem.status(), problem.detail()))
+        })
     }
 
     fn guard_warnings<'a>(&'a self, guard: &'a Guard) -> BoxFuture<'a, Vec<String>> {

@@ -17,7 +17,16 @@ pub(super) async fn examine(
     let in_force = guards.in_force();
     let mut lacking = Vec::from_iter(guards.unjudged());
     let mut stale = Vec::new();
-    let mut omitted = Vec::from_iter(guards.omissions(&Selection::ALL).await.unwrap_or_default());
+    let mut omitted = Vec::new();
+    match guards.omissions(&Selection::ALL).await {
+        Ok(omissions) => {
+            for omission in omissions {
+                let list = if omission.is_enforced { &mut lacking } else { &mut omitted };
+                list.push(omission.to_string());
+            }
+        }
+        Err(problem) => lacking.push(problem.detail().to_owned()),
+    }
     match guards.sources.refresh().await {
         Ok(edition) => {
             stale = guards.staleness(&edition);
@@ -31,14 +40,13 @@ pub(super) async fn examine(
     }
     if !lacking.is_empty() {
         let advice = "Add a source of advisories, start or upgrade the format's plugin, or change the guard.";
-        // Fault `guard-cannot-judge`: A guard lacks advisories, a scanner's key or a format's verdicts, and so holds
-        // downloads back.
+        // Fault `guard-cannot-judge`: A guard lacks advisories, an ecosystem, a scanner's key or a format's verdicts, and so
+        // holds downloads back or lets them pass unjudged.
         faults.push(finding_of(&here, "guard-cannot-judge", &lacking, advice));
     }
     if !omitted.is_empty() {
         let advice = "Name what is missing with `gossamer repo set`, or narrow the guard.";
-        // Warning `guard-incomplete`: A guard lets some of what it covers pass unjudged, for lack of an ecosystem or a
-        // scanner's key.
+        // Warning `guard-incomplete`: A guard that only reports lacks advisories, an ecosystem or a scanner's key.
         warnings.push(finding_of(&here, "guard-incomplete", &omitted, advice));
     }
     if !stale.is_empty() {
