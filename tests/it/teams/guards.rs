@@ -1,5 +1,6 @@
 //! Guards that judge before a download: what indexes leave out, and who learns of a refusal.
 
+use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_test_stores::{Reply, Upstream};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::python::{Distribution, metadata};
@@ -79,6 +80,15 @@ async fn refused_versions_leave_the_index_at_once_and_a_pinned_one_gets_the_reas
     for path in ["all/pad/4.0.0", "all/pad/-/pad-4.0.0.tgz", "public/pad/-/pad-4.0.0.tgz"] {
         let (status, reason) = get(&admin, &format!("/artifacts/npm/{path}")).await;
         assert!(status == 403 && reason.contains("MAL-1"), "{path}: {status} {reason}");
+    }
+    // Only the index has told the cache of these bytes. A namesake has others.
+    for (repository, text, expected) in [("imported", "public", 403), ("namesake", "ours", 200)] {
+        admin.run(&format!("repo set npm/{repository} --refuse malware"));
+        let body = npm_publish("pad", "4.0.0", &npm_tarball("pad", "4.0.0", text));
+        let request = admin.request(Method::PUT, &format!("/artifacts/npm/{repository}/pad"));
+        assert_eq!(request.json(&body).send().await.unwrap().status(), 201);
+        let (status, _) = get(&admin, &format!("/artifacts/npm/{repository}/pad/-/pad-4.0.0.tgz")).await;
+        assert_eq!(status, expected, "{repository}");
     }
     assert_eq!(upstream.count("pad-4.0.0.tgz"), 0);
 

@@ -100,7 +100,7 @@ fn in_words(unchecked: Unchecked) -> &'static str {
             "packages for which there are no advisories were not checked: see `gossamer advisories list`"
         }
         Unchecked::PublishedPackages => {
-            "packages that were published here were not checked: advisories apply to them only with --also-published"
+            "packages that were published here were not checked, except for known copies of public ones: see --also-published"
         }
         Unchecked::ImagesWithoutScan => "images without a scan by a guard's --scanner were not checked",
     }

@@ -7,7 +7,8 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::post;
 use axum::{Json, Router};
 use gossamer_guards::calls::{
-    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, VERDICTS_PATH, VerdictQuery, Verdicts,
+    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, ORIGIN_PATH, OriginQuery, VERDICTS_PATH, VerdictQuery,
+    Verdicts,
 };
 use gossamer_guards::{Advisory, ecosystems};
 
@@ -18,7 +19,25 @@ use crate::{Audited, Error, Result};
 
 /// Only cores reach it: its path is outside the plugin's.
 pub(super) fn router() -> Router<Arc<Shared>> {
-    Router::new().route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
+    Router::new()
+        .route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
+        .route(ORIGIN_PATH, post(origin))
+}
+
+async fn origin(
+    State(host): State<Arc<Shared>>,
+    Json(query): Json<OriginQuery>,
+) -> Result<Json<bool>, Failure> {
+    for cache in &query.caches {
+        let repository = host.repository(cache.as_str())?;
+        let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
+        if let Some(remote) = remote
+            && remote.has_same_bytes(&query).await?
+        {
+            return Ok(Json(true));
+        }
+    }
+    Ok(Json(false))
 }
 
 async fn verdicts(

@@ -4,6 +4,7 @@
 //! upstream through [`waiting`], which decides how long a client waits that could be answered from what is stored.
 
 mod age;
+mod copies;
 mod dates;
 mod dating;
 mod download;

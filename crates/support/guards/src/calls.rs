@@ -8,6 +8,9 @@ use crate::{Order, Verdict, Versions};
 /// At a format: from a [`VerdictQuery`] to [`Verdicts`].
 pub const VERDICTS_PATH: &str = "/gossamer/v1/verdicts";
 
+/// At a format: from an [`OriginQuery`] to whether an upstream has the same bytes.
+pub const ORIGIN_PATH: &str = "/gossamer/v1/origin";
+
 /// At a core: from an [`AdvisoryQuery`] to a list of advisories, or null if no source covers the ecosystem.
 pub const ADVISORIES_PATH: &str = "/gossamer/v1/advisories";
 
@@ -38,6 +41,18 @@ pub struct Verdicts {
     /// One for each set.
     pub verdicts: Vec<Verdict>,
     pub mistake: Option<String>,
+}
+
+/// About a file that was published, imported or copied here.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OriginQuery {
+    /// Where it is stored.
+    pub part: RepositoryName,
+    pub package: String,
+    pub version: String,
+    pub digest: Digest,
+    /// The repositories of the format that have an upstream.
+    pub caches: Vec<RepositoryName>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

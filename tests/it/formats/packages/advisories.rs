@@ -321,14 +321,16 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
     assert!(listed.contains("would be refused by npm/public") && !listed.contains("never"), "{listed}");
 
     world.sh("gossamer repo set npm/public --enforce; gossamer repo snapshot npm/public npm/frozen --fetched
-        gossamer repo set npm/far --refuse low");
+        gossamer repo set npm/far --refuse low; gossamer repo set npm/own --refuse low");
+    // npm/far has the very bytes that the cache has fetched, and npm/own only their names.
+    ["1.2.0", "1.10.0"].into_iter().for_each(|version| publish(&world, "own", version));
     assert_eq!(
-        ["outer", "frozen", "far"].map(|name| statuses(&world, name)),
-        ["403 200", "403 200", "200 200"]
+        ["outer", "frozen", "far", "own"].map(|name| statuses(&world, name)),
+        ["403 200", "403 200", "403 200", "200 200"]
     );
     // Trying a further severity leaves the others in force.
-    world.sh("gossamer repo set npm/far --also-published; gossamer repo set npm/far --refuse low,unrated --report-only");
-    assert_eq!(statuses(&world, "far"), "403 200");
+    world.sh("gossamer repo set npm/own --also-published; gossamer repo set npm/own --refuse low,unrated --report-only");
+    assert_eq!(statuses(&world, "own"), "403 200");
     assert!(
         world
             .sh("gossamer advisories affected GHSA-9 2>&1")
@@ -464,7 +466,7 @@ fn a_team_adds_to_what_the_registry_demands_and_lifts_none_of_it() {
     world.sh("owner block add npm 'left-pad@>=1.9' --team shop --reason 'see ticket 12'");
     assert_eq!(["shop", "public"].map(|name| statuses(&world, name)), ["403 403", "403 200"]);
     world.refuses(
-        "gossamer repo set npm/shop --merge left-pad --hiding-uploads warn; gossamer repo promote npm/far npm/shop left-pad",
+        "gossamer repo set npm/shop --merge left-pad --hiding-uploads warn; gossamer repo promote npm/far npm/shop left-pad@1.10.0",
         "see ticket 12",
     );
 

@@ -10,6 +10,7 @@ mod groups;
 mod images;
 mod inventory;
 mod memo;
+mod origins;
 mod packages;
 mod refusals;
 mod scans;
@@ -67,7 +68,12 @@ pub trait Formats: Send + Sync {
     ) -> BoxFuture<'a, Result<Vec<RepositoryName>, Problem>>;
 
     /// The query and the answer are JSON. The error is the end of a sentence about the plugin.
-    fn verdicts<'a>(&'a self, format: &'a PluginName, query: Bytes) -> BoxFuture<'a, Result<Bytes, String>>;
+    fn ask<'a>(
+        &'a self,
+        format: &'a PluginName,
+        path: &'static str,
+        query: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, String>>;
 }
 
 pub struct Guards {
@@ -81,6 +87,7 @@ pub struct Guards {
     pub sources: Sources,
     coverages: Coverages,
     verdicts: verdicts::Verdicts,
+    origins: origins::Origins,
     images: images::Images,
     unshared: shared::Unshared,
     refusals: refusals::Refusals,
@@ -114,6 +121,7 @@ impl Guards {
             sources: Sources::new(registry.clone()),
             coverages: Coverages::default(),
             verdicts: verdicts::Verdicts::new(registry.clone(), directory.clone(), Arc::clone(formats)),
+            origins: origins::Origins::default(),
             images: images::Images::default(),
             unshared: shared::Unshared::default(),
             refusals: refusals::Refusals::default(),

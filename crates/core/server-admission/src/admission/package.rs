@@ -1,7 +1,7 @@
 //! The package to which an artifact belongs, described alike for every format. Pure.
 
 use gossamer_oci::files::{Facts, File};
-use gossamer_oci::{Manifest, PluginName, RepositoryName};
+use gossamer_oci::{Digest, Manifest, PluginName, RepositoryName};
 use gossamer_registry::StoredManifest;
 use gossamer_registry::identity::{Identity, Origin, Release};
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,9 @@ pub struct Package {
     pub(crate) upstream: bool,
     #[serde(skip)]
     pub(crate) file: String,
+    /// The digest of the file's content, if it is stored and its manifest tells.
+    #[serde(skip)]
+    pub(crate) digest: Option<Digest>,
     /// The OCI repository that has the file.
     #[serde(skip)]
     pub(crate) part: RepositoryName,
@@ -53,7 +56,18 @@ impl Package {
         origin: Origin,
     ) -> Self {
         let upstream = origin == Origin::Fetched;
-        Self { format, name, version, published: None, upstream, file, part, source: None, origin }
+        Self {
+            format,
+            name,
+            version,
+            published: None,
+            upstream,
+            file,
+            digest: None,
+            part,
+            source: None,
+            origin,
+        }
     }
 
     /// The package has no time, since that takes its manifest.
@@ -67,6 +81,7 @@ impl Package {
             published: None,
             upstream: origin == Origin::Fetched,
             file: file.map(|file| file.name.to_string()).unwrap_or_default(),
+            digest: file.map(|file| file.digest),
             part: repository.clone(),
             source,
             origin,

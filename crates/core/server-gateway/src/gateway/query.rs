@@ -7,7 +7,7 @@ use axum::body::to_bytes;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_guards::GuardSet;
-use gossamer_guards::calls::{BYTES_MAX, VERDICTS_PATH};
+use gossamer_guards::calls::BYTES_MAX;
 use gossamer_oci::{PluginName, RepositoryName};
 use gossamer_server_routing::directory::Instance;
 use gossamer_server_routing::proxy::InstanceHealth;
@@ -31,8 +31,13 @@ impl Formats for Gateway {
         Box::pin(self.member_names(repository))
     }
 
-    fn verdicts<'a>(&'a self, format: &'a PluginName, query: Bytes) -> BoxFuture<'a, Result<Bytes, String>> {
-        Box::pin(self.query_plugin(format, query))
+    fn ask<'a>(
+        &'a self,
+        format: &'a PluginName,
+        path: &'static str,
+        query: Bytes,
+    ) -> BoxFuture<'a, Result<Bytes, String>> {
+        Box::pin(self.query_plugin(format, path, query))
     }
 }
 
@@ -43,7 +48,7 @@ impl Gateway {
         Guards::new(&self.registry, &self.access, &self.directory, &formats, in_force)
     }
 
-    async fn query_plugin(&self, plugin: &PluginName, json: Bytes) -> Result<Bytes, String> {
+    async fn query_plugin(&self, plugin: &PluginName, path: &str, json: Bytes) -> Result<Bytes, String> {
         let mut instances = self.directory.snapshot().instances(plugin).to_vec();
         // During an upgrade, only the newer ones may have the call.
         instances.sort_by_cached_key(|it| {
@@ -51,7 +56,7 @@ impl Gateway {
         });
         let mut failure = "it is not running".to_owned();
         for instance in instances.iter().rev().take(ATTEMPTS_MAX) {
-            let answer = timeout(ANSWER_MAX, self.query_instance(instance, json.clone())).await;
+            let answer = timeout(ANSWER_MAX, self.query_instance(instance, path, json.clone())).await;
             failure = match answer.ok().flatten() {
                 Some((StatusCode::OK, body)) => return Ok(body),
                 Some((StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _)) => {
@@ -66,9 +71,14 @@ impl Gateway {
         Err(failure)
     }
 
-    async fn query_instance(&self, instance: &Instance, json: Bytes) -> Option<(StatusCode, Bytes)> {
+    async fn query_instance(
+        &self,
+        instance: &Instance,
+        path: &str,
+        json: Bytes,
+    ) -> Option<(StatusCode, Bytes)> {
         let pass = self.proxy.enter(&instance.plugin).await.ok()?;
-        let request = Request::post(format!("https://core.invalid{VERDICTS_PATH}")).version(Version::HTTP_2);
+        let request = Request::post(format!("https://core.invalid{path}")).version(Version::HTTP_2);
         let request = request.header(CONTENT_TYPE, "application/json").body(json.into()).ok()?;
         let answer = self.proxy.stream(instance, request, &pass).await.ok()?;
         Some((answer.status(), to_bytes(answer.into_body(), BYTES_MAX).await.ok()?))

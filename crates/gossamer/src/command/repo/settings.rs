@@ -95,7 +95,7 @@ async fn warn_if_only_own(api: &Api, guard: &Guard) {
         .all(|key| answer.pointer(key).is_none_or(Value::is_null))
     {
         eprintln!(
-            "Warning: {} has no upstream, and advisories apply to what is published here only with --also-published.",
+            "Warning: {} has no upstream, and without --also-published advisories apply here only to known copies of public packages.",
             guard.scope()
         );
     }

@@ -39,9 +39,9 @@ pub(super) struct Coverage {
     direct: Covered,
     /// Of which any of them is a snapshot.
     sources: Covered,
-    /// Those whose advisories apply. Empty for a team's own packages.
+    /// Those whose advisories apply. Empty for a team's own packages, unless a guard judges flaws.
     pub(super) ecosystems: BTreeSet<String>,
-    /// Whether the advisories also apply to files whose origin is this registry.
+    /// Whether the advisories apply to all files whose origin is this registry, and not only to copies of public ones.
     pub(super) judges_own: bool,
     pub(super) signers: Verifier,
     pub(super) scanners: Verifier,
@@ -182,7 +182,9 @@ impl Guards {
                 .iter()
                 .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
         let judges_own = also_published || released::is_public(stored);
-        if !judges_own && !format.is_some_and(may_mix_origins) {
+        // An own file can have the bytes of an upstream's, which only a guard needs to find out.
+        let judges_flaws = guards.iter().any(|active| active.guard.judges_flaws());
+        if !judges_own && !judges_flaws && !format.is_some_and(may_mix_origins) {
             ecosystems.clear();
         }
         let for_images = || guards.iter().filter(|_| format.is_none());

@@ -35,8 +35,15 @@ impl Guards {
         };
         let own = Release { format, package: name, version };
         self.add_blocks(coverage, own, &mut evidence).await;
-        if !wants_flaws || (*origin == Origin::Own && !coverage.judges_own) {
+        if !wants_flaws {
             return Some(evidence);
+        }
+        if *origin == Origin::Own && !coverage.judges_own {
+            let is_public = self.is_public_copy(coverage, package).await;
+            if is_public != Ok(true) {
+                evidence.unjudged = is_public.err();
+                return Some(evidence);
+            }
         }
         // Whoever builds a package chooses its source, so that can only add to what is known against it.
         if source.is_none() || !released::has_debian_packages(part) {

@@ -79,7 +79,7 @@ impl Verdicts {
         self.unasked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn note_asked(&self, key: &str) {
+    pub(super) fn note_asked(&self, key: &str) {
         let mut unasked = self.unasked();
         if !unasked.is_empty() {
             unasked.remove(&Digest::sha256(key.as_bytes()).hex());
@@ -163,7 +163,7 @@ impl Verdicts {
         format: &PluginName,
         query: &VerdictQuery,
     ) -> Result<calls::Verdicts, String> {
-        let answer = self.formats.verdicts(format, json!(query).to_string().into()).await;
+        let answer = self.formats.ask(format, calls::VERDICTS_PATH, json!(query).to_string().into()).await;
         let parsed = answer
             .and_then(|answer| serde_json::from_slice(&answer).map_err(|_| "it has no such call".to_owned()));
         parsed.map_err(|why| format!("the plugin {format} must compare the versions, and {why}"))

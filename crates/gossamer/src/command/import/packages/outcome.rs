@@ -138,7 +138,7 @@ fn of_public(target: &str, packages: &BTreeSet<String>) -> String {
     let shown: Vec<_> = packages.iter().take(PUBLIC_SHOWN_MAX).map(String::as_str).collect();
     let rest = if packages.len() > shown.len() { ", and more, which --output json lists" } else { "" };
     format!(
-        "{target} has packages that an upstream has too: {}{rest}. Advisories skip them until `gossamer repo set {target} --also-published`",
+        "{target} has packages that an upstream has too: {}{rest}. Advisories skip those that no cache here has listed, until `gossamer repo set {target} --also-published`",
         shown.join(", ")
     )
 }
