@@ -396,6 +396,12 @@ fn a_verdict_follows_the_bytes_under_every_name_in_the_repository() {
 
     world.sh("gossamer waiver add npm left-pad@1.2.0 GHSA-1 --repo npm/public --reason unused --until 1d");
     assert_eq!([twin("public"), blob("files")], ["200", "200"]);
+
+    // This repository has the bytes only under their other name.
+    world.sh("gossamer repo promote npm/public npm/free twin");
+    assert_eq!(twin("free"), "200");
+    as_admin(&world, "gossamer block add npm left-pad@1.2.0 --reason backdoor");
+    assert_eq!(twin("free"), "403");
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Refuses a manifest that names the content of a refused one. Whoever may push chooses what a manifest says, so no
 //! manifest is taken at its word.
 //!
-//! A package's verdict follows its bytes, under every name and in every part of the repository. Images share their
-//! layers, so there the highest [`Rank`] that names a blob decides, and one manifest of that rank which passes is enough.
+//! A package's verdict follows its bytes, under every name and in every repository of its format that no other team owns.
+//! Images share their layers, so there the highest [`Rank`] that names a blob decides, and one manifest of that rank which
+//! passes is enough.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,6 +24,7 @@ use super::memo::Memo;
 use super::{Guards, enforce, unread};
 use crate::admission::artifact::find;
 use crate::admission::blobs::{MANIFESTS_MAX, is_known_to_all};
+use crate::admission::package::Package;
 use crate::admission::{Question, Source, attachment};
 use crate::problem::Problem;
 
@@ -72,6 +74,7 @@ impl Guards {
             // A manifest can name a layer before that is stored, and must not be remembered as its only one then.
             is_unshared &= others.contains(&own);
             others.retain(|other| !is_copy(other, &own));
+            others.extend(Box::pin(self.other_names(question, source, &blob)).await?);
             is_unshared &= others.is_empty();
             let objection = match rank {
                 Some(rank) => Box::pin(self.against_layer(coverage, rank, &others)).await?,
@@ -93,6 +96,42 @@ impl Guards {
         blob: &Digest,
     ) -> Result<Option<Objection>, Problem> {
         self.against_file(coverage, blob, &self.naming(coverage, part, blob).await?).await
+    }
+
+    /// The manifests of other repositories that have a package's file under another name or version. Another team's do
+    /// not count, or its members could have any file refused by uploading it under a blocked name.
+    async fn other_names(
+        &self,
+        question: Question<'_>,
+        source: Source<'_>,
+        blob: &Digest,
+    ) -> Result<Vec<Placed>, Problem> {
+        let Question { repository, manifest, .. } = question;
+        let Some(format) = repository.plugin() else { return Ok(Vec::new()) };
+        let top = format!("artifacts/{format}");
+        let mut found = self.registry.parents_below(&top, blob, MANIFESTS_MAX).await.map_err(unread)?;
+        let shares = self.registry.team_shares();
+        let team_of = |part: &RepositoryName| shares.owner(owner_key(part)).map(|share| share.team.clone());
+        let team = team_of(repository);
+        let own = (repository.clone(), manifest.digest);
+        found.retain(|other| {
+            let is_trusted = team_of(&other.0).is_none_or(|its| Some(its) == team);
+            is_trusted && owner_key(&other.0) != owner_key(repository) && !is_copy(other, &own)
+        });
+        if found.is_empty() {
+            return Ok(found);
+        }
+        let release = |package: Package| (package.name, package.version);
+        let own = self.inspector.package(question, source).await?.map(release);
+        let mut others = Vec::new();
+        for (part, digest) in found {
+            let Some(other) = find(&self.registry, &part, digest.into()).await? else { continue };
+            let its = self.inspector.stored_package(&part, &part, &other).await?.map(release);
+            if its.is_some() && its != own {
+                others.push((part, digest));
+            }
+        }
+        Ok(others)
     }
 
     /// The manifests that name a blob in the repository. A snapshot need not have all of its source's, so those count too.
