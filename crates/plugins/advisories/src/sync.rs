@@ -70,9 +70,14 @@ impl Syncer {
             is_reached: false,
         };
         let feed = Feed::new(&draft.source.settings, &self.context.directory)?;
+        let mut whole = BTreeSet::new();
         for directory in directories(&draft.source.settings) {
             let reader = Reader { feed: &feed, directory: &directory, progress };
+            let failures = draft.source.failures.len();
             match self.read(reader, &mut draft).await.context(directory.clone()) {
+                Ok(()) if draft.source.failures.len() == failures => {
+                    whole.insert(directory);
+                }
                 Ok(()) => {}
                 Err(error) if is_new => return Err(error),
                 Err(error) => {
@@ -98,6 +103,10 @@ impl Syncer {
         if is_new || source.failures.is_empty() {
             source.synced = source.attempted;
             source.reader = READER;
+        }
+        // A failure in one ecosystem must not make the advisories of the others count as stale.
+        for (_, directory) in source.directories.iter_mut().filter(|(name, _)| whole.contains(*name)) {
+            directory.synced = (source.synced < source.attempted).then_some(source.attempted);
         }
         if let Some(failure) = source.failures.first() {
             warn!(source = %name, failure, "A sync of advisories is incomplete");

@@ -28,6 +28,8 @@ pub const NAMES: &str = "names";
 pub const FORMAT: u32 = 1;
 pub const SHARDS: u32 = 64;
 pub const SOURCES_MAX: usize = 16;
+/// How long a sync may be overdue before its source clears no later version.
+const OVERDUE_SECONDS_MAX: u64 = 86_400;
 /// Of a layer, also when it is unpacked.
 pub const LAYER_BYTES_MAX: u64 = 512 << 20;
 
@@ -85,6 +87,9 @@ pub struct Directory {
     pub partial_records: Vec<String>,
     /// All that it has had, such as `Debian:12`.
     pub ecosystems: BTreeSet<String>,
+    /// The end of the last sync that read it without a failure, if that is later than the source's `synced`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub synced: Option<u64>,
     /// Tells whether the directory has changed since it was last read whole.
     pub validator: Option<String>,
 }
@@ -102,6 +107,14 @@ impl Source {
         let directory = self.directories.get(ecosystems::directory(ecosystem));
         !self.settings.supplement
             && directory.is_some_and(|directory| directory.ecosystems.contains(ecosystem))
+    }
+
+    /// When it has last read the ecosystem, if that is too long ago to clear the versions that have appeared since.
+    pub fn stale_since(&self, ecosystem: &str, now: u64) -> Option<u64> {
+        let directory = self.directories.get(ecosystems::directory(ecosystem));
+        let synced = directory.and_then(|directory| directory.synced).unwrap_or_default().max(self.synced);
+        let overdue = now.saturating_sub(synced).saturating_sub(self.settings.every_seconds);
+        (overdue > OVERDUE_SECONDS_MAX).then_some(synced)
     }
 }
 

@@ -268,3 +268,13 @@ fn the_lowest_severity_includes_what_is_unrated() {
         .map(|severity| status(json!([{"name": "**", "refuse": [severity]}]), "artifacts/npm/a", &evidence));
     assert_eq!(statuses, [Status::Refused, Status::Refused, Status::Allowed]);
 }
+
+#[test]
+fn advisories_are_stale_a_day_after_the_sync_of_their_ecosystem_was_due() {
+    let directories = json!({"npm": {}, "Go": {"synced": 5000}});
+    let source = json!({"synced": 1000, "settings": {"every_seconds": 900}, "directories": directories});
+    let source: source::Source = from_value(source).unwrap();
+    let due = 1000 + 900 + 86_400;
+    assert_eq!([due, due + 1].map(|now| source.stale_since("npm", now)), [None, Some(1000)]);
+    assert_eq!([due + 1, due + 4001].map(|now| source.stale_since("Go", now)), [None, Some(5000)]);
+}

@@ -257,6 +257,13 @@ impl Guards {
                     let mut evidence = self.of_package(coverage, &package, coverage.judges_flaws()).await;
                     if let Some(evidence) = evidence.as_mut().filter(|_| action == Action::Pull) {
                         self.add_fix(coverage, &package, evidence).await;
+                        self.hold_if_newer_than_advisories(
+                            coverage,
+                            &package,
+                            Some(manifest.digest),
+                            evidence,
+                        )
+                        .await;
                     }
                     Ok(evidence)
                 }

@@ -88,6 +88,7 @@ impl Guards {
         let mut objection = None;
         if let Some(mut evidence) = self.of_package(&coverage, &package, coverage.judges_flaws()).await {
             self.add_fix(&coverage, &package, &mut evidence).await;
+            self.hold_if_newer_than_advisories(&coverage, &package, None, &mut evidence).await;
             objection = coverage.objections(&evidence).into_iter().next();
         }
         let user = delegation.user();

@@ -143,6 +143,14 @@ impl Guards {
                 missing.join(", ")
             ));
         }
+        for ecosystem in self.ecosystems(guard) {
+            let Some(synced) = edition.stale_since(&ecosystem) else { continue };
+            lacks.push(format!(
+                "the guard of {scope} cannot judge versions in {ecosystem} that are newer than the last sync on {}: run \
+                 `gossamer advisories sync`",
+                synced.date()
+            ));
+        }
         lacks.extend(self.without_scanner(guard));
         lacks
     }

@@ -1,7 +1,9 @@
 //! Gathers the blocks and the advisories that apply to one version of a package.
 
 use gossamer_guards::{Event, Evidence, Verdict, Versions, ecosystems, vulnerabilities};
+use gossamer_oci::Digest;
 use gossamer_registry::identity::{Origin, released};
+use time::OffsetDateTime;
 
 use super::Guards;
 use super::coverage::Coverage;
@@ -72,6 +74,39 @@ impl Guards {
         evidence.flaws.extend(of_source.flaws);
         evidence.unjudged = evidence.unjudged.or(of_source.unjudged);
         Some(evidence)
+    }
+
+    /// Stale advisories say nothing about a version that has appeared since. `manifest` is none for a file that is not
+    /// stored yet, whose time is known only once it is.
+    pub(super) async fn hold_if_newer_than_advisories(
+        &self,
+        coverage: &Coverage,
+        package: &Package,
+        manifest: Option<Digest>,
+        evidence: &mut Evidence,
+    ) {
+        if package.origin == Origin::Own || !coverage.judges_flaws() {
+            return;
+        }
+        let Ok(edition) = self.sources.current().await else { return };
+        for ecosystem in &coverage.ecosystems {
+            let Some(synced) = edition.stale_since(ecosystem) else { continue };
+            let time = Box::pin(self.known_since(package, manifest)).await;
+            if time.is_none_or(|time| time.truncate_to_second() > synced) {
+                evidence.unjudged.get_or_insert_with(|| {
+                    format!(
+                        "it is newer than the advisories for {ecosystem}, which are from {}: run `gossamer advisories sync`",
+                        synced.date()
+                    )
+                });
+            }
+        }
+    }
+
+    /// The earlier of its publication and its arrival here.
+    async fn known_since(&self, package: &Package, manifest: Option<Digest>) -> Option<OffsetDateTime> {
+        let activity = self.registry.activity(&package.part, manifest?, None).await.ok();
+        activity.map(|activity| activity.pushed).into_iter().chain(package.published).min()
     }
 
     async fn add_blocks(&self, coverage: &Coverage, release: Release<'_>, evidence: &mut Evidence) {

@@ -12,6 +12,7 @@ use gossamer_guards::{Advisory, ecosystems, vulnerabilities};
 use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
 use gossamer_registry::{Page, Registry};
 use http::StatusCode;
+use time::OffsetDateTime;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::task::spawn_blocking;
 
@@ -244,6 +245,16 @@ impl Edition {
         let directories =
             self.sources().filter_map(|(_, it)| it.directories.get(ecosystems::directory(ecosystem)));
         directories.map(|directory| directory.unrated).sum()
+    }
+
+    /// The time of the last sync, if all sources that cover the ecosystem are stale.
+    pub(super) fn stale_since(&self, ecosystem: &str) -> Option<OffsetDateTime> {
+        let now = OffsetDateTime::now_utc().unix_timestamp().unsigned_abs();
+        let mut newest = None;
+        for (_, source) in self.sources().filter(|(_, source)| source.covers(ecosystem)) {
+            newest = newest.max(Some(source.stale_since(ecosystem, now)?));
+        }
+        OffsetDateTime::from_unix_timestamp(newest?.try_into().ok()?).ok()
     }
 
     pub(super) fn covers(&self, ecosystem: &str) -> bool {
