@@ -116,6 +116,12 @@ fn only_an_image_that_passes_frees_the_blobs_of_a_refused_one() {
 
     world.put_manifest("signed/app", "note", &artifact(shared, "application/octet-stream"));
     world.sh("signed sign release $HERE/signed/app:note; inspect signed/app:note");
+
+    // An old scan stops no pull.
+    world.write("old.json", r#"{"scanner": {"result": {"SchemaVersion": 2}}, "metadata": {"scanFinishedOn": "2020-01-01T00:00:00Z"}}"#);
+    world.sh("admin repo set aged/app --refuse critical --scanner release.pub; build $HERE/aged/app:1
+        signed attest release --type vuln --predicate old.json $HERE/aged/app:1; pull aged/app:1");
+    world.eventually("{ admin doctor || true; } | grep 'scan of aged/app:1 is from 2020-01-01'");
 }
 
 #[test]

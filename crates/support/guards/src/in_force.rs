@@ -131,7 +131,7 @@ impl ActiveGuard {
         is_for_images && !self.guard.only_packages && self.guard.judges_vulnerabilities()
     }
 
-    pub(crate) fn enforces_scans(&self) -> bool {
+    pub fn enforces_scans(&self) -> bool {
         self.demands_scans() && self.guard.refuse.iter().any(|severity| *severity != Severity::Malware)
     }
 

@@ -11,6 +11,7 @@ mod images;
 mod inventory;
 mod memo;
 mod origins;
+mod overdue;
 mod packages;
 mod refusals;
 mod scans;
@@ -89,6 +90,7 @@ pub struct Guards {
     verdicts: verdicts::Verdicts,
     origins: origins::Origins,
     images: images::Images,
+    overdue: overdue::Overdue,
     unshared: shared::Unshared,
     refusals: refusals::Refusals,
     /// Why the last walk has left stored versions without their verdicts.
@@ -123,6 +125,7 @@ impl Guards {
             verdicts: verdicts::Verdicts::new(registry.clone(), directory.clone(), Arc::clone(formats)),
             origins: origins::Origins::default(),
             images: images::Images::default(),
+            overdue: overdue::Overdue::default(),
             unshared: shared::Unshared::default(),
             refusals: refusals::Refusals::default(),
             unjudged: ArcSwapOption::empty(),

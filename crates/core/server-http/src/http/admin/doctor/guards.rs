@@ -44,6 +44,12 @@ pub(super) async fn examine(
         // holds downloads back or lets them pass unjudged.
         faults.push(finding_of(&here, "guard-cannot-judge", &lacking, advice));
     }
+    let overdue = guards.overdue_scans().await;
+    if !overdue.is_empty() {
+        let advice = "Scan the images again. For the ready job, `gossamer job runs` shows why it has not.";
+        // Fault `scans-overdue`: A guard judges an image by a scan that is more than 15 days old.
+        faults.push(finding_of(&here, "scans-overdue", &overdue, advice));
+    }
     if !omitted.is_empty() {
         let advice = "Name what is missing with `gossamer repo set`, or narrow the guard.";
         // Warning `guard-incomplete`: A guard that only reports lacks advisories, an ecosystem or a scanner's key.
