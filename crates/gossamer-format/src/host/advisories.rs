@@ -15,7 +15,7 @@ use gossamer_guards::{Advisory, ecosystems};
 use super::Shared;
 use super::api::Failure;
 use super::store::Repository;
-use crate::{Audited, Error, Result};
+use crate::{Audited, Error, Result, rules};
 
 /// Only cores reach it: its path is outside the plugin's.
 pub(super) fn router() -> Router<Arc<Shared>> {
@@ -76,6 +76,34 @@ impl Shared {
             self.public_among(repository, advisories.iter().map(|it| it.package.clone()).collect()).await?;
         advisories.retain(|advisory| public.contains(&advisory.package));
         Ok(Some(advisories))
+    }
+
+    /// For an audit that the registry has no advisories for. An answer without a package would pass for a clean one.
+    pub(super) async fn require_upstream_for(
+        self: &Arc<Self>,
+        repository: &Repository,
+        audited: Audited,
+    ) -> Result<()> {
+        let Audited::Packages(packages) = audited else { return Ok(()) };
+        let unchecked = match self.group(repository).await? {
+            Some(group) => group.first_without_source(packages).await?,
+            None => {
+                let settings = self.leased_settings(repository).await?;
+                if settings.upstream.is_some() {
+                    return Ok(());
+                }
+                let foreign = self.public_among(repository, packages.into_iter().collect()).await?;
+                foreign.into_iter().find(|name| !rules::is_reserved(&settings.reserved, name))
+            }
+        };
+        match unchecked {
+            Some(name) => Err(Error::conflict(format!(
+                "nothing can audit {name:.214}, since it has no upstream here and the registry has no advisories for \
+                 {}: run `gossamer advisories add`",
+                self.name
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// A repository without an upstream also answers for what its clients get from elsewhere.

@@ -64,6 +64,25 @@ impl Group {
         .await
     }
 
+    /// The first package that is neither published nor reserved here, and that no upstream supplies.
+    pub(in crate::host) async fn first_without_source(
+        &self,
+        packages: Vec<String>,
+    ) -> Result<Option<String>> {
+        as_plugin(async {
+            let names = self.names().await?;
+            for package in packages {
+                let choice = self.choose_among(&package, &names).await?;
+                let is_reserved = self.members.iter().any(|member| member.reserves(&package));
+                if choice.upstreams.is_empty() && choice.publications.is_empty() && !is_reserved {
+                    return Ok(Some(package));
+                }
+            }
+            Ok(None)
+        })
+        .await
+    }
+
     /// Each upstream is asked unless one of the `searched` names must not go there. Of a package that several find, the
     /// first counts.
     pub(in crate::host) async fn search_upstreams(

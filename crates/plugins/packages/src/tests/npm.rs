@@ -136,3 +136,18 @@ async fn an_audit_fails_if_the_upstream_does() {
     let audit = npm.send("POST", "team/-/npm/v1/security/advisories/bulk", &[], r#"{"e": ["1.0.0"]}"#);
     as_time_passes(audit).await.is_refused(502, "");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_audit_without_any_source_fails_unless_all_packages_are_ours() {
+    let (npm, _upstream) = with_upstream().await;
+    publish(&npm, "alone/own", "1.0.0", "").await.ok();
+    npm.set("alone", json!({ "reserved": ["@ours/*"] })).await;
+    npm.set("all", json!({ "includes": [{ "repository": "artifacts/npm/alone" }] })).await;
+    for repository in ["alone", "all"] {
+        let path = format!("{repository}/-/npm/v1/security/advisories/bulk");
+        npm.send("POST", &path, &[], r#"{"own": ["1.0.0"], "@ours/new": ["1.0.0"]}"#).await.ok();
+        npm.send("POST", &path, &[], r#"{"own": ["1.0.0"], "e": ["1.0.0"]}"#)
+            .await
+            .is_refused(409, "audit e,");
+    }
+}
