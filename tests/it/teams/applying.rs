@@ -126,7 +126,8 @@ async fn only_a_file_that_could_have_them_takes_away_the_switches_of_a_guard_and
 #[test]
 fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
     let released = [
-        ("Resources", "guards plugins repositories rules stamp teams users webhooks"),
+        // `apply` removes no source of advisories.
+        ("Resources", "advisories guards plugins repositories rules stamp teams users webhooks"),
         (
             "UserResource",
             "disabled groups has_password name password password_hash password_is_temporary revision source",

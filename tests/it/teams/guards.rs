@@ -115,6 +115,16 @@ async fn a_refusal_names_a_fix_that_passes_and_is_in_the_activity_and_the_metric
     assert_eq!(get(&admin, "/artifacts/npm/public/pad/-/pad-1.1.0.tgz").await.0, 200);
     advise(&mesh, &[("GHSA-1", "1.0.0", Some("2.0.0")), ("GHSA-2", "2.0.0", Some("3.0.0"))]);
     admin.run("repo set npm/public --refuse high --readers user/ann");
+    // The source comes back from an export, and other settings for it need consent.
+    let exported = admin.run("export");
+    std::fs::write(mesh.path("registry.toml"), &exported).unwrap();
+    admin.run("advisories remove osv");
+    assert!(admin.run("apply -f registry.toml").contains("create source osv"));
+    assert!(admin.run("apply -f registry.toml").contains("Nothing to change"));
+    admin.run("advisories add osv osv --every 1h");
+    admin.is_refused("apply -f registry.toml", "source osv");
+    admin.run("apply -f registry.toml --yes");
+    assert!(admin.run("advisories list").contains("every 15m"));
     // One is stored, and one is not.
     for version in ["1.0.0", "1.1.0"].repeat(3) {
         let (status, reason) = get(&ann, &format!("/artifacts/npm/public/pad/-/pad-{version}.tgz")).await;

@@ -99,6 +99,9 @@ requests! {
         webhooks: Vec<WebhookResource>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
         guards: Vec<GuardResource>,
+        /// The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        advisories: BTreeMap<String, gossamer_guards::source::Settings>,
         /// An export has them only together with a stamp.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         plugins: Vec<PluginResource>,
@@ -215,7 +218,7 @@ answers! {
     struct ResourceChange {
         /// `create`, `change` or `delete`, and for a user also `rebind`.
         action: String,
-        /// `user`, `team`, `rule`, `repository`, `webhook`, `guard` or `plugin`.
+        /// `user`, `team`, `rule`, `repository`, `webhook`, `guard`, `plugin`, or `source` for one of advisories.
         kind: String,
         name: String,
         before: Option<Value>,

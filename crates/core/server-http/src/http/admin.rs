@@ -34,6 +34,7 @@ mod routes;
 mod scrub;
 mod search;
 mod session;
+mod sources;
 mod sso;
 mod subscription;
 mod tokens;

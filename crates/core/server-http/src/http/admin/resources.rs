@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 use super::access_tokens;
 use super::formats::Formats;
 use super::input::{BodyOf, QueryOf, body, query};
+use super::sources::Sources;
 use crate::activity::Activity;
 use crate::http::handler::boxed;
 use crate::http::logs::{self, Actor, Change};
@@ -146,8 +147,15 @@ async fn export(
     if query(asked)?.stamp {
         stamp = Some(resources.stamp(&*activity).await.map_err(|error| problem(&by, error))?);
     }
+    let sources = if stamp.is_some() { formats.exported_sources(&by).await? } else { Sources::new() };
     let client = formats.client(by.clone());
-    resources.export(&client, stamp).await.map(Json).map_err(|error| problem(&by, error))
+    let mut exported = resources.export(&client, stamp).await.map_err(|error| problem(&by, error))?;
+    if !sources.is_empty()
+        && let Some(fields) = exported.as_object_mut()
+    {
+        fields.insert("advisories".to_owned(), json!(sources));
+    }
+    Ok(Json(exported))
 }
 
 async fn adopt_default(
@@ -164,9 +172,16 @@ async fn apply(
     call: BodyOf<api::ApplyResources>,
 ) -> Changes {
     let client = formats.clone().client(by.clone());
-    let call = body(call)?;
+    let mut call = body(call)?;
     let is_dry_run = call.dry_run;
+    let sources = formats.plan_sources(&by, &mut call).await?;
     let mut report = resources.apply(&client, &*activity, call).await.map_err(|error| problem(&by, error))?;
+    for source in &sources {
+        if !is_dry_run {
+            formats.apply_source(&by, source).await?;
+        }
+        source.add_to(&mut report);
+    }
     if !is_dry_run {
         formats.note_detours(&by, &mut report).await;
     }
