@@ -189,7 +189,7 @@ impl Generator {
                 is_forever: self.chance(0.25),
             },
             // A version of Maven has two tags there, and only packages keep their names.
-            (Kind::Maven, Deleting::ThroughV2) | (Kind::Yum | Kind::Static, Deleting::Forget) => return None,
+            (Kind::Maven, Deleting::ThroughV2) | (Kind::Static, Deleting::Forget) => return None,
             _ => Change::Delete(self.item(repo), how),
         };
         self.change(repo, |_| change)

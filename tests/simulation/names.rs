@@ -124,6 +124,10 @@ impl Kind {
         matches!(self, Self::Npm | Self::Maven | Self::Pypi)
     }
 
+    pub fn has_released_names(self) -> bool {
+        self.has_groups() || self == Self::Yum
+    }
+
     pub fn has_upstream(self) -> bool {
         self.has_groups() || self == Self::Static
     }

@@ -25,6 +25,7 @@ mod proxy;
 mod publish;
 mod readme;
 mod reinspect;
+mod released;
 mod requests;
 mod reusable;
 mod row;

@@ -17,6 +17,7 @@ pub mod blobs;
 pub mod check;
 mod commit;
 mod list;
+pub mod released;
 #[doc(hidden)]
 pub mod reusable;
 #[doc(hidden)]

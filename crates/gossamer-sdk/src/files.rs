@@ -45,7 +45,7 @@ pub mod calls {
     #[doc(hidden)]
     pub use gossamer_oci::files::{FACTS, PACKAGE, PUBLISHED, PUBLISHED_HEADER, VERSION, published};
     #[doc(hidden)]
-    pub use gossamer_oci::files::{reusable, supplied};
+    pub use gossamer_oci::files::{released, reusable, supplied};
 }
 
 /// The annotation of a manifest in which a format keeps more about a file, such as its mode. With it, the layer may have

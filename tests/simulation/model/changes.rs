@@ -84,6 +84,7 @@ impl Model {
             }
             Change::Purge(package) => {
                 self.at_mut(repo).delete(now, |file| file.is_fetched && file.item().0 == package);
+                self.at_mut(repo).served.retain(|item, _| item.0 != package);
             }
             Change::Undo(item) => self.undo(repo, item),
             Change::Promote { from, item, .. } => self.promote([repo.beside(from), repo], item),
@@ -134,8 +135,8 @@ impl Model {
         let repository = self.at(repo);
         let present = repository.own(item);
         let replaced = present.filter(|present| present.build != build);
+        refuse_if(repository.contradicts(item, build, false), "a released name keeps its digest")?;
         if replaced.is_some() {
-            refuse_if(repo.0.has_groups(), "a published name never has other content")?;
             refuse_if(self.is_immutable(repo, item), "the tag is immutable")?;
             self.need(who, &[Right::Update], repo)?;
         }
@@ -164,8 +165,7 @@ impl Model {
         let cache = repo.beside(Place::Shop);
         let is_beside =
             repo == cache || (self.is_bound_by_group(repo) && self.settings.members.contains(&cache));
-        let has_served =
-            repo.0.has_groups() && self.has_upstream(cache) && self.at(cache).has_fetched(item.0);
+        let has_served = repo.0.has_groups() && self.has_upstream(cache) && self.at(cache).has_served(item.0);
         // Through the group, another member's package may hide it already.
         let mut members = self.settings.members.iter().filter(|member| member.0 == repo.0);
         let is_hidden = repo != cache && members.any(|member| self.at(*member).claims(item.0));

@@ -29,8 +29,12 @@ impl Model {
         });
         refuse_if(lacks_attachments, "the attachments do not name the target's upload")?;
         let replaced = present.filter(|present| present.build != artifact.build);
+        refuse_if(
+            self.at(target).contradicts(item, artifact.build, false),
+            "a released name keeps its digest",
+        )?;
         if replaced.is_some() {
-            refuse_if(!is_forced || target.0.has_groups(), "the target has other content")?;
+            refuse_if(!is_forced, "the target has other content")?;
             refuse_if(self.is_immutable(target, item), "the tag is immutable")?;
             self.need(who, &[Right::Update], target)?;
         }
@@ -102,7 +106,11 @@ impl Model {
         }
         let blobs: BTreeSet<_> = self.served(source).flat_map(|artifact| artifact.blobs(source.0)).collect();
         skip_if(blobs.is_empty())?;
-        let is_refused = |artifact: &Artifact| self.is_blocked(target, artifact.item());
+        // An earlier snapshot of this name may have released other content. Both refusals can come halfway.
+        let is_refused = |artifact: &Artifact| {
+            self.is_blocked(target, artifact.item())
+                || self.at(target).contradicts(artifact.item(), artifact.build, artifact.is_fetched)
+        };
         skip_if(self.served(source).any(is_refused) || self.has_image_blocks(target))?;
         skip_if(!self.room(target, &blobs, 0)? || self.may_lack_room_for_index(target, blobs.len()))?;
         Ok(true)
@@ -115,8 +123,13 @@ impl Model {
         let repository = self.at_mut(target);
         repository.live = served;
         repository.is_frozen_cache = is_frozen_cache;
+        for artifact in repository.live.clone() {
+            repository.record(&artifact);
+        }
         repository.latest = original.latest;
-        repository.taken = original.taken;
+        for (item, build) in original.taken {
+            repository.record_tombstone(item, build);
+        }
         repository.snapshot_of = Some(source.1);
     }
 
@@ -143,6 +156,7 @@ impl Model {
             )?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
+            skip_if(exceptions::has_package_without_files(then))?;
             let would_move = |tag: Item| {
                 then.own(tag).zip(now.own(tag)).is_some_and(|(then, now)| then.build != now.build)
             };
@@ -192,11 +206,10 @@ impl Model {
                     repository.own_mut(*item).attachments.extend(artifact.attachments);
                 }
             }
-            repository.packages.extend(then.packages);
             repository.ever_taken.extend(then.ever_taken);
             for (item, build) in then.taken {
                 if repository.own(item).is_none() {
-                    repository.taken.insert(item, build);
+                    repository.record_tombstone(item, build);
                 }
             }
             for (package, version) in then.latest {

@@ -27,7 +27,7 @@ impl Model {
             return Ok(true);
         }
         match how {
-            Deleting::Forget if repository.taken.contains_key(&item) => Ok(true),
+            Deleting::Forget if repository.released.contains_key(&item) => Ok(true),
             Deleting::Forever if repository.deleted.iter().any(|deletion| deletion.artifact.has(item)) => {
                 Ok(false)
             }
@@ -49,13 +49,7 @@ impl Model {
             Deleting::Forget => {
                 repository.delete(now, is_meant);
                 repository.taken.remove(&item);
-                if item
-                    .0
-                    .items()
-                    .all(|other| repository.own(other).is_none() && !repository.taken.contains_key(&other))
-                {
-                    repository.packages.remove(&item.0);
-                }
+                repository.released.remove(&item);
             }
             Deleting::Forever => {
                 repository.delete_versions(now, is_meant);
@@ -69,6 +63,7 @@ impl Model {
         let repository = self.at_mut(repo);
         repository.delete(now, |file| file.item().0 == package && !file.is_fetched);
         repository.taken.retain(|item, _| item.0 != package);
+        repository.released.retain(|item, _| item.0 != package);
         repository.packages.remove(&package);
     }
 
@@ -115,7 +110,6 @@ impl Model {
         let repository = self.at_mut(repo);
         repository.delete(now, |_| true);
         repository.taken.clear();
-        repository.packages.clear();
         repository.leftovers.clear();
         repository.snapshot_of = None;
         repository.is_frozen_cache = false;
@@ -144,8 +138,8 @@ impl Model {
             refuse_if(present.build != artifact.build, "something newer has the name")?;
             return Err(Verdict::Skip);
         }
-        let is_taken = repository.taken.get(&item).is_some_and(|taken| *taken != artifact.build);
-        refuse_if(is_taken && !artifact.is_fetched, "the name belongs to other content")?;
+        let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);
+        refuse_if(is_taken, "the name belongs to other content")?;
         Ok(self.room(repo, &artifact.blobs(repo.0), 0)? && *is_kept)
     }
 

@@ -44,9 +44,10 @@ pub fn may_list_less_than_preview(step: Step) -> bool {
     matches!(step, Step::Set(_, Setting::Keep(Scope::Team(_), _)))
 }
 
-/// `reference/formats.md`, "Names of deleted files": a project keeps its name even if all its files went through `/v2`.
-pub(super) fn keeps_name_of_package(kind: Kind) -> bool {
-    kind == Kind::Pypi
+/// `reference/formats.md`, "Released names": the restore of one repository brings only the records that its files and
+/// tombstones carry. The page of a Python project keeps the name too, for as long as it is stored.
+pub(super) fn has_package_without_files(then: &Repository) -> bool {
+    then.packages.iter().any(|package| then.claims(*package) && !then.stores(*package))
 }
 
 /// `reference/storage.md`, "Garbage collection": a tag, an RPM or a plain file counts as new when it is pushed again.
@@ -82,7 +83,10 @@ pub(super) fn may_share_manifest(kind: Kind, [one, other]: [&Artifact; 2]) -> bo
 pub(super) fn is_reused_name(then: &Repository, now: &Repository, item: Item) -> bool {
     let build = |it: &Repository| it.own(item).map(|file| file.build).or(it.taken.get(&item).copied());
     let has_record = then.taken.contains_key(&item) || now.taken.contains_key(&item);
-    has_record && build(then).is_some() && build(now).is_some() && build(then) != build(now)
+    let is_refused = |file: &Artifact| file.has(item) && now.contradicts(item, file.build, file.is_fetched);
+    then.live.iter().any(is_refused)
+        || then.taken.get(&item).is_some_and(|taken| now.contradicts(item, *taken, false))
+        || (has_record && build(then).is_some() && build(now).is_some() && build(then) != build(now))
 }
 
 /// The same section: the attachments of an image come back without it. In the model, each has its subject.
@@ -168,8 +172,8 @@ impl Model {
             && self.free_bytes(snapshot.team()) < (blobs as u64 + 2) * quota::BLOB_BYTES_MAX
     }
 
-    /// `reference/formats.md`, "Names of deleted files": `/v2` deletes one file, and neither npm's tag for it nor the
-    /// record of an earlier deletion. Either keeps a name taken.
+    /// `reference/formats.md`, "Released names": `/v2` deletes one file, and neither npm's tag for it nor the tombstone of
+    /// an earlier deletion.
     pub(super) fn leaves_name_taken(&self, repo: Repo, item: Item) -> bool {
         self.at(repo).ever_taken.contains(&item) || self.at(repo).latest.get(&item.0) == Some(&item.1)
     }

@@ -202,6 +202,7 @@ impl Model {
         let may_pull = [repo, cache].iter().all(|repo| self.may(who, Right::Pull, *repo));
         let is_blocked = self.is_blocked(repo, item) || self.is_blocked(cache, item);
         let is_refused = is_blocked && !exceptions::is_judged_once_stored(repo.0);
+        let is_refused = is_refused || self.at(cache).contradicts(item, *build, true);
         (may_pull && !is_refused && self.at(cache).find(item, true).is_none())
             .then_some((cache, item, *build))
     }
@@ -288,7 +289,11 @@ impl Model {
             || self.is_blocked(source, item)
             || build.is_some_and(|build| self.is_build_blocked(asked, build));
         let is_unknown = matches!(supplier, Supplier::Cache(cache) if self.is_as_in_outage(cache, item.0));
+        let is_changed = |build| matches!(supplier, Supplier::Cache(cache) if self.at(cache).contradicts(item, build, true));
         let found = match build {
+            // A released name keeps its digest, although its file was deleted and the upstream has changed it.
+            Some(build) if is_changed(build) && is_blocked => vec![Found::Unavailable, Found::Refused],
+            Some(build) if is_changed(build) => vec![Found::Unavailable],
             Some(_) if is_blocked => vec![Found::Refused],
             Some(build) => vec![Found::Content(build)],
             // The stored index may still have it.

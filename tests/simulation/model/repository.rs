@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Time, exceptions};
+use super::Time;
 use crate::names::{Blob, Build, Form, Item, Kind, Package, Place, Version};
 
 #[derive(Clone, Debug)]
@@ -11,9 +11,12 @@ pub struct Repository {
     pub(super) live: Vec<Artifact>,
     /// The oldest first.
     pub(super) deleted: Vec<Deletion>,
-    /// The names of deleted versions, with the only content that each may have again.
+    /// The released names, own and fetched, with the only content that each may ever have.
+    pub(super) released: BTreeMap<Item, Build>,
+    pub(super) served: BTreeMap<Item, Build>,
+    /// The deleted versions that have a tombstone. Copies carry these, and npm does not take them again.
     pub(super) taken: BTreeMap<Item, Build>,
-    /// The names that have ever had such a record, and the packages that were published here and not forgotten.
+    /// The names that have ever had a tombstone, and the packages that were published here and not forgotten.
     pub(super) ever_taken: BTreeSet<Item>,
     pub(super) packages: BTreeSet<Package>,
     /// Whether anything was ever sent to it.
@@ -96,6 +99,8 @@ impl Repository {
             kind,
             live: Vec::new(),
             deleted: Vec::new(),
+            released: BTreeMap::new(),
+            served: BTreeMap::new(),
             taken: BTreeMap::new(),
             ever_taken: BTreeSet::new(),
             packages: BTreeSet::new(),
@@ -139,11 +144,41 @@ impl Repository {
         package.items().any(|item| self.find(item, true).is_some())
     }
 
+    pub(super) fn has_served(&self, package: Package) -> bool {
+        package.items().any(|item| self.served.contains_key(&item))
+    }
+
+    /// Whether the name was released with other content.
+    pub(super) fn contradicts(&self, item: Item, build: Build, is_fetched: bool) -> bool {
+        let names = if is_fetched { &self.served } else { &self.released };
+        names.get(&item).is_some_and(|first| *first != build)
+    }
+
+    /// Whether a copy of the repository has anything of the package.
+    pub(super) fn stores(&self, package: Package) -> bool {
+        package.items().any(|item| self.own(item).is_some() || self.taken.contains_key(&item))
+    }
+
     /// Whether the name of the package is this repository's, so that no upstream answers for it.
     pub(super) fn claims(&self, package: Package) -> bool {
-        let has_version =
-            package.items().any(|item| self.own(item).is_some() || self.taken.contains_key(&item));
-        has_version || (exceptions::keeps_name_of_package(self.kind) && self.packages.contains(&package))
+        self.stores(package) || (self.kind.has_groups() && self.packages.contains(&package))
+    }
+
+    pub(super) fn record(&mut self, artifact: &Artifact) {
+        let item = artifact.item();
+        if artifact.is_fetched && self.kind.has_groups() {
+            self.served.insert(item, artifact.build);
+        } else if !artifact.is_fetched && self.kind.has_released_names() {
+            self.released.insert(item, artifact.build);
+            self.packages.insert(item.0);
+        }
+    }
+
+    /// The tombstone of a copy never replaces a record.
+    pub(super) fn record_tombstone(&mut self, item: Item, build: Build) {
+        self.taken.insert(item, build);
+        self.released.entry(item).or_insert(build);
+        self.packages.insert(item.0);
     }
 
     /// Stores the artifact. A file that had one of its names is replaced, and an image loses that tag.
@@ -169,8 +204,8 @@ impl Repository {
         }
         if !artifact.is_fetched {
             self.taken.remove(&item);
-            self.packages.insert(item.0);
         }
+        self.record(&artifact);
         self.live.push(artifact);
     }
 

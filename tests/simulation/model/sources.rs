@@ -89,7 +89,7 @@ impl Model {
         let cache = Repo(kind, Place::Shop);
         let source = match self.publishers(kind, package)[..] {
             [place] => Record::Publisher(place),
-            [] if !self.has_left(kind, Record::Upstream) && self.at(cache).has_fetched(package) => {
+            [] if !self.has_left(kind, Record::Upstream) && self.at(cache).has_served(package) => {
                 Record::Upstream
             }
             _ => return None,

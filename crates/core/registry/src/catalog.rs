@@ -31,6 +31,7 @@ pub(crate) mod history;
 pub(crate) mod identities;
 mod management;
 mod postgres;
+mod released;
 mod relocation_state;
 pub(crate) mod resources;
 pub(crate) mod rows;
@@ -291,6 +292,12 @@ pub(crate) enum Change {
     ListFiles {
         repository: RepositoryName,
     },
+    /// Frees released names, and counts them.
+    ForgetReleased {
+        repository: RepositoryName,
+        keys: Vec<Tag>,
+        at: OffsetDateTime,
+    },
     /// Records what stored manifests are.
     Identify {
         repository: RepositoryName,
@@ -439,6 +446,7 @@ impl Change {
             | Self::Collection(_)
             | Self::Deleted(_)
             | Self::ForgetVerdicts(_)
+            | Self::ForgetReleased { .. }
             | Self::ForgetBlobs { .. }
             | Self::ForgetContents { .. }
             | Self::ForgetObject { .. }

@@ -4,6 +4,8 @@ use std::io;
 
 use gossamer_oci::{Digest, InvalidManifest, Reference, RepositoryName, Tag};
 
+use crate::NameTaken;
+
 /// The underlying cause of an error.
 pub type Cause = Box<dyn std::error::Error + Send + Sync>;
 
@@ -48,6 +50,9 @@ pub enum Error {
     /// The tag points at another manifest, and the author may not move it.
     #[error("tag {0} names another manifest and may not be moved")]
     TagKept(Tag),
+    /// A released name keeps its digest, whoever asks.
+    #[error("{0}")]
+    NameTaken(Box<NameTaken>),
     /// The repository has a new owner, so the write of this plugin instance is outdated.
     #[error("{repository} has a new owner (the write has fence {fence}, the owner {present})")]
     Fenced { repository: RepositoryName, fence: u64, present: u64 },

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossamer_oci::files::check::{Check, Growth, Usage};
+use gossamer_oci::files::released::{self, Released};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
+use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use crate::catalog::{Catalog, Change, NewFiles, Stamp};
@@ -155,6 +157,23 @@ impl Registry {
 }
 
 impl Registry {
+    /// One page of released names.
+    pub async fn released(
+        &self,
+        repository: &RepositoryName,
+        query: released::Query,
+    ) -> Result<Vec<Released>, Error> {
+        let repository = repository.clone();
+        self.query(move |catalog| catalog.released(&repository, &query)).await
+    }
+
+    /// Frees released names, except those of own files that are stored. Returns their number.
+    pub async fn forget_released(&self, repository: &RepositoryName, keys: Vec<Tag>) -> Result<u64, Error> {
+        let change =
+            Change::ForgetReleased { repository: repository.clone(), keys, at: OffsetDateTime::now_utc() };
+        Ok(self.inner.catalog.apply(change).await?.count)
+    }
+
     /// Writes missing rows until there are none. At the deadline, leaves them to [`Registry::finish_deferred`].
     pub(crate) async fn catch_up_until(
         &self,

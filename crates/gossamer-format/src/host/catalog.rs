@@ -6,6 +6,7 @@ use std::sync::Arc;
 use gossamer_sdk::Digest;
 use serde::Serialize;
 
+use super::released::as_file;
 use super::row::Row;
 use super::store::{Repository, query};
 use super::{Shared, functions};
@@ -54,7 +55,7 @@ impl Shared {
     }
 
     pub(super) async fn catalog(&self, repository: &Repository) -> Result<Arc<Catalog>> {
-        let (revision, _) = self.peek(repository.content(), query("", "")?).await?;
+        let revision = self.peek(repository.content(), query("", "")?).await?;
         let _lock = self.permits.acquire(format!("catalog {repository}"), 1).await;
         if let Some(known) =
             self.cache.get::<Catalog>(repository.as_str()).filter(|known| known.revision == revision)
@@ -70,6 +71,9 @@ impl Shared {
             }
         };
         self.each_row(repository.content(), query("", "")?, &mut visit).await?;
+        for record in self.released(repository.content(), "").await? {
+            descriptions.entry(as_file(&record).package).or_default();
+        }
         let bytes = descriptions.values().map(|versions| 512 + 64 * versions.len()).sum();
         let packages = self.call_in(repository, move |format| packages(format, &descriptions)).await?;
         Ok(self.cache.put(repository.as_str(), bytes, Catalog { revision, packages }))

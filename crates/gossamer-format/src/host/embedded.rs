@@ -45,9 +45,6 @@ pub trait Storage: Send + Sync + 'static {
         package: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>>>;
 
-    /// Whether a package is or was published here.
-    fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>>;
-
     fn own_files<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<Vec<File>>>;
 
     fn own_names<'a>(&'a self, repository: &'a str) -> BoxFuture<'a, Result<Vec<String>>>;

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use gossamer_sdk::files::calls::Query;
 use gossamer_sdk::{Digest, RepositoryName};
 
-use super::Shared;
 use super::row::Row;
 use super::store::{Repository, Rows, part, query};
+use super::{Hosting, Shared};
 use crate::{Download, File, Result};
 
 impl Shared {
     /// What was published of a package, or if that is empty of all.
     pub(super) async fn own_rows(&self, repository: &Repository, package: &str) -> Result<Arc<Rows>> {
-        let Some(storage) = self.storage() else { return self.rows(repository.content(), package, "").await };
+        let Some(storage) = self.storage() else { return self.rows_ever(repository, package).await };
         let files = storage.own_files(repository.as_str(), package).await?;
         let deleted = storage.deleted_versions(repository.as_str(), package).await?;
         let digest = Digest::sha256(&serde_json::to_vec(&(&files, &deleted))?);
@@ -30,12 +30,14 @@ impl Shared {
         Ok(Arc::new(Rows { all, revision: digest, fingerprint: digest }))
     }
 
-    /// Whether a package is or was published.
+    /// Whether a package is or was published, and is not forgotten.
     pub(super) async fn is_local(&self, repository: &Repository, package: &str) -> Result<bool> {
-        match self.storage() {
-            Some(storage) => storage.is_local(repository.as_str(), package).await,
-            None => Ok(self.peek(repository.content(), query(package, "")?).await?.1),
-        }
+        let revision = self.peek(&self.own_part(repository, package)?, self.own_query(package)?).await?;
+        Ok(revision != Rows::none().revision)
+    }
+
+    pub(super) fn has_plain_files(&self) -> bool {
+        matches!(self.hosting, Hosting::Files)
     }
 
     pub(super) async fn has_version(&self, repository: &Repository, download: &Download) -> Result<bool> {

@@ -26,6 +26,7 @@ mod presence;
 mod reconcile;
 mod relay;
 mod search;
+mod served;
 mod status;
 mod storage;
 mod stored_index;

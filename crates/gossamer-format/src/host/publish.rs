@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use gossamer_sdk::budget::{self, UPLOADS};
+use gossamer_sdk::files::calls::released::Released;
 use gossamer_sdk::files::calls::{Commit, Unmet};
 use gossamer_sdk::{Digest, without_quota};
 use time::OffsetDateTime;
@@ -15,9 +16,11 @@ use time::format_description::well_known::Rfc3339;
 
 use super::changes::{self, Plan};
 use super::group::GROUP;
+use super::released::as_file;
+use super::row::Row;
 use super::store::{Repository, Rows};
 use super::{Shared, content, functions, headers, notes, row};
-use crate::{Content, Document, Error, Format, Request, Result, Upload};
+use crate::{Content, Document, Error, File, Format, Request, Result, Upload};
 
 /// The header with which an import keeps a file's date.
 pub const PUBLISHED: &str = gossamer_sdk::files::calls::PUBLISHED_HEADER;
@@ -173,7 +176,7 @@ impl Shared {
         let rows_of = |prefix| self.rows(repository.content(), &upload.package, prefix);
         let Some((first, others)) = upload.files.split_first().filter(|_| !self.format.compares_uploads())
         else {
-            return rows_of(&upload.prefix).await;
+            return self.rows_to_compare(repository, upload).await;
         };
         // The commit fails if anything has changed since the first list.
         let first = rows_of(&first.name).await?;
@@ -182,6 +185,17 @@ impl Shared {
             all.extend(rows_of(&file.name).await?.all.iter().cloned());
         }
         Ok(Arc::new(Rows { all, ..*first }))
+    }
+
+    /// A format also compares an upload with the files that have gone without a tombstone.
+    async fn rows_to_compare(&self, repository: &Repository, upload: &Upload) -> Result<Arc<Rows>> {
+        if upload.files.is_empty() {
+            return self.rows(repository.content(), &upload.package, &upload.prefix).await;
+        }
+        let rows = self.rows_ever(repository, &upload.package).await?;
+        let is_compared =
+            |row: &&Row| !row.file.version.is_empty() && row.file.name.starts_with(&upload.prefix);
+        Ok(Arc::new(Rows { all: rows.all.iter().filter(is_compared).cloned().collect(), ..*rows }))
     }
 
     /// Deletes a package or one version, and returns the number of files. Unless it is exact, a version can name a group.
@@ -193,29 +207,48 @@ impl Shared {
         forgets: bool,
     ) -> Result<usize> {
         let _lock = self.permits.acquire(format!("package {repository} {package}"), 1).await;
+        let is_named = |file: &File| {
+            version.is_none_or(|version| file.is_of(version) && (!is_exact || file.version == version))
+        };
+        let deleted = self.delete_files(repository, package, &is_named, forgets).await?;
+        let mut count = deleted.len();
+        if forgets {
+            // A record does not know its group. That of the package has no version, so it goes only with all of them.
+            let is_meant =
+                |record: &Released| is_named(&as_file(record)) || deleted.contains(record.name.as_str());
+            let freed = self.forget_released(repository.content(), package, is_meant).await?;
+            if count == 0 {
+                count = freed;
+            }
+        }
+        if count > 0 {
+            return Ok(count);
+        }
+        if !self.leased_settings(repository).await?.includes.is_empty() {
+            return Err(Error::new(
+                404,
+                format!("this group has not stored that itself: delete {package} in its member"),
+            ));
+        }
+        Err(Error::not_found(version.map_or(package.into(), |version| format!("{package} {version}"))))
+    }
+
+    /// Returns the names of the files. If it `forgets`, it leaves no tombstones, and deletes those that there are.
+    async fn delete_files(
+        &self,
+        repository: &Repository,
+        package: &str,
+        is_named: &(dyn Fn(&File) -> bool + Sync),
+        forgets: bool,
+    ) -> Result<BTreeSet<String>> {
         for attempt in 0..ATTEMPTS_MAX {
             let rows = self.rows(repository.content(), package, "").await?;
-            let named = rows.all.iter().filter(|row| {
-                version.is_none_or(|version| {
-                    row.file.is_of(version) && (!is_exact || row.file.version == version)
-                })
-            });
-            let plan =
-                changes::of_deletion(named.filter(|row| forgets || !row.is_deleted).collect(), forgets)?;
-            let count = plan.steps.len();
-            if count == 0 && !self.leased_settings(repository).await?.includes.is_empty() {
-                return Err(Error::new(
-                    404,
-                    format!("this group has not stored that itself: delete {package} in its member"),
-                ));
-            }
-            if count == 0 {
-                return Err(Error::not_found(
-                    version.map_or(package.into(), |version| format!("{package} {version}")),
-                ));
-            }
+            let named: Vec<_> =
+                rows.all.iter().filter(|row| is_named(&row.file) && (forgets || !row.is_deleted)).collect();
+            let names = named.iter().map(|row| row.file.name.clone()).collect();
+            let plan = changes::of_deletion(named, forgets)?;
             if self.apply(repository, (package, rows.revision), plan).await? {
-                return Ok(count);
+                return Ok(names);
             }
             tokio::time::sleep(PAUSE * attempt).await;
         }

@@ -76,7 +76,7 @@ impl Shared {
     }
 
     /// What users have published is read with their rights, and the rest with the plugin's.
-    fn reader(&self, part: &RepositoryName) -> &RegistryClient {
+    pub(super) fn reader(&self, part: &RepositoryName) -> &RegistryClient {
         if part.as_str().ends_with("/files") { &self.context.registry } else { &self.as_plugin }
     }
 
@@ -86,11 +86,10 @@ impl Shared {
         Ok(listed.as_ref().map(Row::read).transpose()?.flatten().filter(|row| !row.is_deleted))
     }
 
-    /// The revision of a list, and whether it has anything.
-    pub(super) async fn peek(&self, part: &RepositoryName, mut query: Query) -> Result<(Digest, bool)> {
+    /// The revision of a list.
+    pub(super) async fn peek(&self, part: &RepositoryName, mut query: Query) -> Result<Digest> {
         query.limit = Some(NonZeroUsize::MIN);
-        let page = self.reader(part).list_files(part, &query).await?;
-        Ok((page.revision, !page.files.is_empty()))
+        Ok(self.reader(part).list_files(part, &query).await?.revision)
     }
 
     /// Returns the revision of the first page, and whether all had it.
@@ -119,7 +118,7 @@ impl Shared {
         let query = query(package, prefix)?;
         let key = format!("{part}?{}", query.encode());
         if let Some(known) = self.cache.get::<Rows>(&key)
-            && self.peek(part, query.clone()).await?.0 == known.revision
+            && self.peek(part, query.clone()).await? == known.revision
         {
             return Ok(known);
         }

@@ -3,6 +3,7 @@
 use axum::body::Body;
 use bytes::Bytes;
 use gossamer_events::Position;
+use gossamer_oci::files::released::{self, Released, Selection};
 use gossamer_oci::files::survey::{Survey, Surveyed};
 use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, PutFile, Query, Unmet};
 use gossamer_oci::{Digest, RepositoryName, Tag, escape};
@@ -45,6 +46,41 @@ impl RegistryClient {
     pub async fn list_files(&self, repository: &RepositoryName, query: &Query) -> Result<List, ClientError> {
         let path = format!("{PATH}{repository}?{}", query.encode());
         Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
+    }
+
+    /// The names that a repository has released, without those of own files that it still stores.
+    pub async fn released(
+        &self,
+        repository: &RepositoryName,
+        selection: Selection,
+    ) -> Result<Vec<Released>, ClientError> {
+        let mut query = released::Query { selection, after: None };
+        let mut records = Vec::new();
+        loop {
+            let path = format!("{PATH}{repository}?{}", query.encode());
+            let (page, _) = self.call::<Vec<Released>>(&|| Request::get(&path).body(Body::empty())).await?;
+            let is_last = page.len() < released::Query::RECORDS_MAX;
+            query.after = page.last().map(|record| record.key.clone());
+            records.extend(page);
+            if is_last {
+                return Ok(records);
+            }
+        }
+    }
+
+    /// Frees released names for other content, and returns their number. That of a stored own file stays.
+    pub async fn forget(
+        &self,
+        repository: &RepositoryName,
+        records: &[Released],
+    ) -> Result<usize, ClientError> {
+        let path = format!("{PATH}{repository}?forget=true");
+        let mut count = 0;
+        for records in records.chunks(released::Query::RECORDS_MAX) {
+            let keys: Vec<_> = records.iter().map(|record| &record.key).collect();
+            count += self.post::<usize>(&path, &keys).await?.0;
+        }
+        Ok(count)
     }
 
     /// One answer for each of the survey's repositories.

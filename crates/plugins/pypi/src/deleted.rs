@@ -1,19 +1,20 @@
 //! The records that keep the names of deleted files taken, so that a pinned version never gets other code.
 //!
-//! They are those of the package formats: an empty file `NAME/.deleted` with the checksum. Cores read them for `/v2`.
+//! They are those of the package formats: an empty file `NAME/.deleted` with the checksum. The cores record and
+//! enforce released names themselves, and learn from these files what a restored or imported project has had.
 
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
+use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::files::calls::{Commit, DeleteFile, Expected, Naming, PutFile};
-use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::{ClientError, Digest, Manifest, Reference, RegistryClient, RepositoryName, without_quota};
 use pep440_rs::Version;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tracing::warn;
 
 use crate::file::{File, METADATA_TYPE, TITLE};
-use crate::filename::{self, FileName};
+use crate::filename::FileName;
 
 /// Follows the name of the deleted file. `policies/pypi.json` declares it.
 const SUFFIX: &str = "/.deleted";
@@ -23,19 +24,17 @@ const CONFIG_TYPE: &str = "application/vnd.gossamer.pypi.deleted.v1";
 
 /// What is left of a deleted file.
 pub(crate) struct Record {
-    pub(crate) name: FileName,
-    facts: Facts,
+    name: FileName,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct Facts {
     checksums: Checksums,
     /// The SHA-256 of the file's further layers, by their media types.
-    #[serde(default)]
     layers: BTreeMap<String, String>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct Checksums {
     sha256: String,
 }
@@ -51,29 +50,40 @@ impl Record {
     pub(crate) fn read(manifest: &Manifest) -> Option<Self> {
         let annotations = &manifest.layers().first()?.annotations;
         let name = annotations.get(TITLE)?.strip_suffix(SUFFIX)?.parse().ok()?;
-        let facts = serde_json::from_str(annotations.get(FACTS)?).ok()?;
-        Some(Self { name, facts })
-    }
-
-    /// The checksum of the deleted file, in hex.
-    pub(crate) fn sha256(&self) -> &str {
-        &self.facts.checksums.sha256
+        Some(Self { name })
     }
 }
 
-/// Why this content cannot have this name, if a deleted file had it with other content.
+/// Why this content cannot have this name, if a deleted file had it with other content. The core would refuse it too,
+/// but only after the content is stored, and with a status that twine may skip.
 pub(crate) async fn refusal(
     registry: &RegistryClient,
     part: &RepositoryName,
     name: &FileName,
     content: &Digest,
 ) -> Result<Option<String>, ClientError> {
-    let Some(tag) = filename::tag(&format!("{name}{SUFFIX}")) else { return Ok(None) };
-    let found = registry.manifest(part, &Reference::Tag(tag)).await?;
-    let record = found.and_then(|(_, manifest)| Record::read(&manifest));
-    let is_taken = record.is_some_and(|record| record.facts.checksums.sha256 != content.hex());
-    Ok(is_taken
-        .then(|| format!("{name} was published and deleted, and cannot be used again; choose a new version")))
+    let Some(tag) = name.tag() else { return Ok(None) };
+    let records = registry.released(part, Selection::Key(tag)).await?;
+    if records.iter().all(|record| record.digest == Some(*content)) {
+        return Ok(None);
+    }
+    let repository = part.as_str().trim_start_matches("artifacts/").rsplit_once('/').unwrap_or_default().0;
+    let forget = format!("gossamer package delete {repository} {}@{} --forget", name.project, name.version);
+    Ok(Some(format!(
+        "{name} was published and deleted, and cannot be used again; choose a new version, or run `{forget}`"
+    )))
+}
+
+/// The files that a project has had, with their content, in whichever way they were deleted.
+pub(crate) async fn files(
+    registry: &RegistryClient,
+    part: &RepositoryName,
+) -> Result<Vec<(FileName, Digest)>, ClientError> {
+    let records = registry.released(part, Selection::All).await?;
+    Ok(records
+        .iter()
+        .filter_map(|record| Some((record.name.as_str().parse().ok()?, record.digest?)))
+        .collect())
 }
 
 /// The records of a project, with their manifests.
@@ -91,18 +101,27 @@ pub(crate) async fn records(
     }
 }
 
-/// Deletes the records of a version, or all. Returns how many it has deleted, and how many are left.
+/// Frees the names of a version's deleted files, or else all names with that of the project. Returns their number.
 pub(crate) async fn forget(
     registry: &RegistryClient,
     part: &RepositoryName,
     version: Option<&Version>,
-) -> Result<(usize, usize), ClientError> {
-    let is_meant = |(record, _): &(Record, Digest)| version.is_none_or(|it| record.name.version == *it);
-    let (meant, others): (Vec<_>, Vec<_>) = records(registry, part).await?.into_iter().partition(is_meant);
-    for (_, manifest) in &meant {
-        registry.delete_manifest(part, manifest).await?;
+) -> Result<usize, ClientError> {
+    for (record, manifest) in records(registry, part).await? {
+        if version.is_none_or(|version| record.name.version == *version) {
+            registry.delete_manifest(part, &manifest).await?;
+        }
     }
-    Ok((meant.len(), others.len()))
+    let mut released = registry.released(part, Selection::All).await?;
+    if let Some(version) = version {
+        released.retain(|record| {
+            record.name.as_str().parse::<FileName>().is_ok_and(|name| name.version == *version)
+        });
+    }
+    registry.forget(part, &released).await?;
+    // The record of the project counts only if nothing else was left of it.
+    let files = released.iter().filter(|record| record.digest.is_some()).count();
+    Ok(if files > 0 { files } else { released.len() })
 }
 
 /// Deletes the file that `reference` leads to. Returns whether there was one.

@@ -83,8 +83,8 @@ impl Pypi {
         Ok(was_there)
     }
 
-    /// Removes every file of a project, and then leaves the project's name to the upstream. The names of the files stay
-    /// taken. Returns whether there was anything.
+    /// Removes every file of a project, and its page. The names of the files and that of the project stay taken. Returns
+    /// whether there was anything.
     pub(crate) async fn remove_project(&self, place: &Place) -> Result<bool, ApiError> {
         for tag in self.tags_of(place, None).await? {
             self.untag(place, &tag, Afterwards::Taken).await?;
@@ -95,7 +95,7 @@ impl Pypi {
     }
 
     /// Removes the files of a version, or all, and returns their number. If their names become free, so do those that
-    /// were deleted earlier, and with the last of them the name of the project.
+    /// were deleted earlier. The name of the project becomes free only with all versions at once.
     pub(crate) async fn remove_version(
         &self,
         place: &Place,
@@ -110,12 +110,11 @@ impl Pypi {
         self.index.refresh(place, &Changed::Files(tags)).await?;
         let mut is_released = false;
         if afterwards == Afterwards::Free {
-            let (forgotten, left) =
-                deleted::forget(&self.context.registry, place.registry(), version).await?;
-            files += forgotten;
+            let forgotten = deleted::forget(&self.context.registry, place.registry(), version).await?;
+            files = files.max(forgotten);
             if files > 0 || version.is_none() {
                 self.index.refresh(place, &Changed::Forgotten(version.cloned())).await?;
-                is_released = left == 0 && self.release(place).await?;
+                is_released = version.is_none() && self.release(place).await?;
             }
         }
         if files == 0 && !is_released {

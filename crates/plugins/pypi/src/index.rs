@@ -143,8 +143,8 @@ impl Index {
     pub(crate) async fn deleted_versions(&self, place: &Place) -> Result<Vec<String>, IndexError> {
         let found = self.registry.manifest(place.registry(), &Reference::Tag(page_tag()?)).await?;
         let Some((_, page)) = found else {
-            let records = deleted::records(&self.registry, place.registry()).await?;
-            let versions: BTreeSet<_> = records.iter().map(|(record, _)| &record.name.version).collect();
+            let gone = deleted::files(&self.registry, place.registry()).await?;
+            let versions: BTreeSet<_> = gone.iter().map(|(name, _)| &name.version).collect();
             return Ok(versions.into_iter().rev().map(ToString::to_string).collect());
         };
         let text = page.annotations().get(DELETED);

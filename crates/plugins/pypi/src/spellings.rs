@@ -24,8 +24,8 @@ pub(crate) async fn refusal(
     // Reading the records takes as long as the project is large, and few uploads are of a deleted version.
     let is_wanted = |version: Version| files.iter().any(|(name, _)| name.version == version);
     if index.deleted_versions(place).await?.iter().any(|text| text.parse().is_ok_and(is_wanted)) {
-        let records = deleted::records(registry, place.registry()).await?;
-        known.extend(records.iter().map(|(record, _)| (record.name.clone(), record.sha256().to_owned())));
+        let gone = deleted::files(registry, place.registry()).await?;
+        known.extend(gone.into_iter().map(|(name, digest)| (name, digest.hex())));
     }
     for (name, content) in files {
         let is_other = |(other, sha256): &&(FileName, String)| {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
+use axum::routing::{delete, get};
 use gossamer_sdk::Precondition;
 use gossamer_sdk::beskar::{self, Answer, ApiError, Parameters, logs};
 use serde_json::json;
@@ -33,6 +33,7 @@ pub(crate) fn router(plugin: Arc<Yum>) -> Router {
         .route("/repository/logs", get(list_logs))
         .route("/repository/package", get(package).delete(delete_package))
         .route("/repository/package:bytag", get(package_by_tag).delete(delete_package_by_tag))
+        .route("/repository/released", delete(forget))
         .route("/repository/package:list", get(list_packages))
         .merge(gossamer_sdk::sync::settings::router())
         .route("/doc/swagger.yaml", beskar::swagger(include_str!("swagger.yaml")));
@@ -111,6 +112,11 @@ async fn delete_package_by_tag(
     } else {
         Err(missing())
     }
+}
+
+async fn forget(State(plugin): Plugin, Parameters(parameters, _): Request) -> Result<Answer, ApiError> {
+    let (package, version) = parameters.package()?;
+    Ok(Answer(json!({ "freed": plugin.forget(&parameters.repository()?, package, version).await? })))
 }
 
 async fn list_packages(

@@ -14,6 +14,8 @@ pub(crate) struct Fields {
     repository: Option<String>,
     tag: Option<String>,
     id: Option<String>,
+    package: Option<String>,
+    version: Option<String>,
     delete_packages: Option<bool>,
     properties: Option<PropertiesChange>,
     mirror_url: Option<String>,
@@ -32,6 +34,11 @@ impl Fields {
 
     pub(crate) fn tag(&self) -> Result<String, ApiError> {
         required("tag", self.tag.as_deref()).map(str::to_owned)
+    }
+
+    /// The name of a package or of its file, and perhaps a version with its release.
+    pub(crate) fn package(&self) -> Result<(&str, Option<&str>), ApiError> {
+        Ok((required("package", self.package.as_deref())?, self.version.as_deref()))
     }
 
     /// The digest of a package's file, which the API writes without the algorithm.

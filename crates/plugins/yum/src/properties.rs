@@ -56,6 +56,9 @@ pub(crate) struct Properties {
     /// Whether a sync goes on without the files that it cannot read.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) skip_unreadable: bool,
+    /// Whether an upload may replace a published package, as in Beskar. The cores read it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) replace_packages: bool,
     /// How the lists that are generated here are compressed.
     pub(crate) compression: Codec,
     /// The values of `$releasever`, `$basearch` and the like, in a mirror's URLs and in lists of mirrors.
@@ -79,6 +82,7 @@ pub(crate) struct PropertiesChange {
     sync_every_seconds: Option<u64>,
     max_delete_percent: Option<u8>,
     skip_unreadable: Option<bool>,
+    replace_packages: Option<bool>,
     compression: Option<Codec>,
     variables: Option<BTreeMap<String, String>>,
     extra_files: Option<Vec<String>>,
@@ -162,7 +166,9 @@ impl Properties {
             extra_files,
             max_delete_percent,
             skip_unreadable,
+            replace_packages,
         } = change;
+        self.replace_packages = replace_packages.unwrap_or(self.replace_packages);
         self.max_delete_percent = max_delete_percent.or(self.max_delete_percent);
         self.skip_unreadable = skip_unreadable.unwrap_or(self.skip_unreadable);
         self.safeguards()?;

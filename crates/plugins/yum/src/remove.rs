@@ -1,7 +1,9 @@
 //! Removing packages, and waiting until clients see a change.
 
 use gossamer_sdk::beskar::{ApiError, logs};
+use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::{Precondition, Tag, Tagged, lifecycle};
+use rpm_version::Nevra;
 
 use crate::event::Gone;
 use crate::repository::{Part, Repository};
@@ -21,6 +23,19 @@ impl Yum {
             self.publisher.until_visible(repository).await?;
         }
         Ok(was_there)
+    }
+
+    /// Frees the names of deleted packages for other content, and returns their number. `package` can be a file's name.
+    pub(crate) async fn forget(
+        &self,
+        repository: &Repository,
+        package: &str,
+        version: Option<&str>,
+    ) -> Result<usize, ApiError> {
+        let registry = &self.context.registry;
+        let mut records = registry.released(repository.content(), Selection::All).await?;
+        records.retain(|record| is_named(record.name.as_str(), package, version));
+        Ok(registry.forget(repository.content(), &records).await?)
     }
 
     /// Whether there is any package, known already or not.
@@ -85,5 +100,17 @@ impl Yum {
             }
         }
         self.publisher.until_visible(repository).await
+    }
+}
+
+fn is_named(file: &str, package: &str, version: Option<&str>) -> bool {
+    let own = Nevra::parse(file.trim_end_matches(".rpm"));
+    match version {
+        // The name of a file lacks the epoch.
+        Some(version) => {
+            let version = version.split_once(':').map_or(version, |(_, rest)| rest);
+            own.name() == package && version == format!("{}-{}", own.version(), own.release())
+        }
+        None => file == package || own.name() == package,
     }
 }

@@ -165,6 +165,7 @@ definitions:
       sync_every_seconds: {type: integer, description: "how long after a sync the next begins; 0 for no schedule"}
       max_delete_percent: {type: integer, description: "the share that a sync may delete without confirmation; 50 if unset"}
       skip_unreadable: {type: boolean, description: "whether syncs go on without what they cannot read"}
+      replace_packages: {type: boolean, description: "whether an upload may replace a published package"}
       compression: {type: string, enum: [gzip, zstd]}
   PropertiesRequest:
     type: object

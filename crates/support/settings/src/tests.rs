@@ -53,7 +53,7 @@ fn every_property_of_a_mirror_comes_back_from_its_settings() {
         let yum = json!({
             "mirror": true, "mirror_urls": [a, b], "gpg_key": b, "signed_metadata": false, "sync_every_seconds": 60,
             "max_delete_percent": 0, "skip_unreadable": true, "compression": "zstd", "variables": { "x": b },
-            "extra_files": [b, a],
+            "extra_files": [b, a], "replace_packages": true,
         });
         let ostree = json!({
             "remotes": [{ "name": a, "remote_url": b, "no_gpg_verify": true, "gpg_key": b }, { "name": b }],

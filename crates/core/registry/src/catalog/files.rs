@@ -1,5 +1,6 @@
 //! What the registry requires of the catalog for files, and for the work that it does in slices.
 
+use gossamer_oci::files::released::{self, Released};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -26,6 +27,9 @@ pub(crate) trait FileCatalog {
 
     /// The revisions of each repository; `None` while some of its tags lack their rows.
     fn revisions(&self, survey: &Survey) -> Result<Vec<Option<Vec<Digest>>>, Error>;
+
+    /// One page of released names, also of a repository that is gone.
+    fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error>;
 
     /// At most `limit` repositories after `after` in which some tags lack their rows.
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;

@@ -23,7 +23,7 @@ struct Table {
 /// content; `uploads` with their parts, which have to start again; `removals` and `leases`, which belong to the store
 /// and its cores, as do `orphans`, `collected` and `confirmations`; the tables of what was deleted, whose blobs are
 /// not copied; and `totals`, which are summed again.
-const TABLES: [Table; 30] = [
+const TABLES: [Table; 31] = [
     Table {
         name: "repositories",
         columns: &["id", "name", "active", "bytes", "manifests", "tags"],
@@ -56,6 +56,11 @@ const TABLES: [Table; 30] = [
         name: "identities",
         columns: &["repository", "manifest", "origin", "package", "version", "source", "source_version"],
         key: "repository, manifest",
+    },
+    Table {
+        name: "released",
+        columns: &["repository", "key", "name", "package", "version", "digest", "changed"],
+        key: "repository, key",
     },
     Table { name: "untagged", columns: &["repository", "digest", "at"], key: "repository, digest" },
     Table { name: "replaced", columns: &["repository", "digest", "pushed", "at"], key: "repository, digest" },

@@ -26,9 +26,9 @@ pub(crate) fn create(
 ) -> Result<Box<dyn Database>, Error> {
     let (source, version) = open_source(config)?;
     let mut snapshot = file.connect()?;
-    migrate::migrate_to(&mut snapshot.connection, version)?;
+    migrate::migrate_to(&snapshot, version)?;
     copy(&*source, &snapshot, progress)?;
-    migrate::migrate(&mut snapshot.connection)?;
+    migrate::migrate(&mut snapshot)?;
     Ok(Box::new(snapshot))
 }
 

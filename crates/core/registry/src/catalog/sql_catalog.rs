@@ -67,7 +67,7 @@ impl SqlCatalog {
     pub(crate) fn open(path: &Path, index: Arc<Index>, quotas: Quotas) -> Result<Self, Error> {
         let mut connection = connect(path)?;
         let continuity = Continuity::of_file(migrate::version(&connection.connection)? == 0);
-        migrate::migrate(&mut connection.connection)?;
+        migrate::migrate(&mut connection)?;
         checkpoint::in_background(&mut connection, connect(path)?)?;
         let reader = || -> Result<Box<dyn Database>, Error> {
             Ok(Box::new(connect(path)?.read_only().map_err(Fault::from)?))
@@ -336,7 +336,7 @@ pub(crate) fn open_to_move(
         None => {
             let mut connection = connect(path)?.patient().map_err(Fault::from)?;
             if filled {
-                migrate::migrate(&mut connection.connection)?;
+                migrate::migrate(&mut connection)?;
             }
             let found = migrate::version(&connection.connection)?;
             Ok((Box::new(connection), found, migrate::KNOWN))

@@ -37,7 +37,7 @@ impl Unnamed {
         // Earlier releases stored snapshots that ask for a write-ahead log, which would be a file with a name.
         file.write_all_at(&ROLLBACK_JOURNAL, JOURNAL_OFFSET)?;
         let mut catalog = self.connect()?;
-        migrate::migrate(&mut catalog.connection)?;
+        migrate::migrate(&mut catalog)?;
         Ok(Box::new(catalog))
     }
 

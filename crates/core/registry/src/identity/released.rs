@@ -20,6 +20,8 @@ const IMAGE_VERSION: &str = "org.opencontainers.image.version";
 
 const RPM_FILE: &str = "application/vnd.ciq.rpm.package.v1.rpm";
 const PYPI_FILE: &str = "application/vnd.gossamer.pypi.file.v1";
+const PYPI_METADATA: &str = "application/vnd.gossamer.pypi.metadata.v1";
+const YUM_PROPERTIES: &str = "dev.gossamer.yum.properties";
 const PYPI_SOURCES: [&str; 6] = [".tar.gz", ".zip", ".tgz", ".tar.bz2", ".tar.xz", ".tar"];
 const PYPI_SEPARATORS: [char; 3] = ['-', '_', '.'];
 
@@ -35,7 +37,7 @@ pub fn states_packages(part: &RepositoryName) -> bool {
 // === origins ===
 
 /// This goes by names, to hold also while the plugin is gone.
-fn is_fetched_part(part: &RepositoryName) -> bool {
+pub(crate) fn is_fetched_part(part: &RepositoryName) -> bool {
     part.as_str().ends_with(if is_of(part, "pypi") { ".upstream" } else { "/upstream" })
 }
 
@@ -68,7 +70,7 @@ pub(super) fn is_always_mirror(part: &RepositoryName) -> bool {
 }
 
 /// Where the settings are that tell whether the part belongs to a mirror.
-pub(super) fn mirror_settings(part: &RepositoryName) -> Option<(RepositoryName, Reference)> {
+pub(crate) fn mirror_settings(part: &RepositoryName) -> Option<(RepositoryName, Reference)> {
     let place = match part.plugin()?.as_str() {
         "yum" => "repodata",
         "ostree" => "settings",
@@ -78,16 +80,35 @@ pub(super) fn mirror_settings(part: &RepositoryName) -> Option<(RepositoryName, 
     Some((place, Reference::Tag("properties".parse().ok()?)))
 }
 
-pub(super) fn is_mirror(settings: &Manifest) -> bool {
-    let keys = [("dev.gossamer.yum.properties", "mirror"), ("dev.gossamer.ostree.properties", "sync")];
-    keys.into_iter().any(|(annotation, key)| {
-        let text = settings.annotations().get(annotation);
-        let properties: Value = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        matches!(properties.get(key), Some(Value::Bool(true) | Value::Object(_)))
-    })
+pub(crate) fn is_mirror(settings: &Manifest) -> bool {
+    let keys = [(YUM_PROPERTIES, "mirror"), ("dev.gossamer.ostree.properties", "sync")];
+    keys.into_iter().any(|(annotation, key)| is_set(settings, annotation, key))
+}
+
+fn is_set(settings: &Manifest, annotation: &str, key: &str) -> bool {
+    let text = settings.annotations().get(annotation);
+    let properties: Value = text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+    matches!(properties.get(key), Some(Value::Bool(true) | Value::Object(_)))
+}
+
+// === released names ===
+
+/// Whether a file is no released name, although its format never replaces it. Each proxy of Go words a version's
+/// `.info` in its own way, and no checksum covers it.
+pub(crate) fn is_unreleased(part: &RepositoryName, name: &str, group: &str) -> bool {
+    (is_of(part, "maven") && group.ends_with("SNAPSHOT")) || (is_of(part, "go") && name.ends_with(".info"))
 }
 
 // === yum ===
+
+/// Whether the settings let an upload replace a published RPM, as in Beskar.
+pub(crate) fn replaces_rpms(settings: &Manifest) -> bool {
+    is_set(settings, YUM_PROPERTIES, "replace_packages")
+}
+
+pub(crate) fn is_rpm(file: &File) -> bool {
+    file.media_type == RPM_FILE
+}
 
 /// The layer that yum serves as a package. A mirror keeps some among its other files, without the media type.
 pub(super) fn rpm_layer<'m>(part: &RepositoryName, manifest: &'m Manifest) -> Option<&'m Descriptor> {
@@ -130,6 +151,20 @@ pub(super) fn debian_source(part: &RepositoryName, file: &File) -> Option<Releas
 
 // === pypi ===
 
+/// The project whose own or fetched files a part of pypi has.
+pub(crate) fn python_project(part: &RepositoryName) -> Option<&str> {
+    let last = part.as_str().rsplit('/').next()?;
+    is_of(part, "pypi").then(|| last.strip_suffix(".upstream").unwrap_or(last))
+}
+
+pub(crate) fn is_python_file(file: &File) -> bool {
+    file.media_type == PYPI_FILE
+}
+
+pub(crate) fn is_python_metadata(part: &RepositoryName, layer: &Descriptor) -> bool {
+    is_of(part, "pypi") && layer.media_type == PYPI_METADATA
+}
+
 /// The layer that pypi serves as a distribution.
 pub(super) fn python_layer<'m>(part: &RepositoryName, manifest: &'m Manifest) -> Option<&'m Descriptor> {
     let layer = manifest.layers().iter().find(|layer| layer.media_type == PYPI_FILE)?;
@@ -139,8 +174,7 @@ pub(super) fn python_layer<'m>(part: &RepositoryName, manifest: &'m Manifest) ->
 /// pypi has a part for each project. It states the normal form of the version in the file's name.
 pub(super) fn python_package(part: &RepositoryName, manifest: &Manifest) -> Option<Release> {
     let layer = python_layer(part, manifest)?;
-    let last = part.as_str().rsplit('/').next()?;
-    let project = last.strip_suffix(".upstream").unwrap_or(last);
+    let project = python_project(part)?;
     let file = layer.annotations.get(TITLE)?;
     let named = python_version(project, file.strip_suffix(".metadata").unwrap_or(file));
     let stated = layer.annotations.get(VERSION).or(manifest.annotations().get(IMAGE_VERSION));
@@ -153,7 +187,7 @@ pub(super) fn python_package(part: &RepositoryName, manifest: &Manifest) -> Opti
 }
 
 /// Names and old versions both have hyphens, so the words of the project tell where the version begins.
-fn python_version<'f>(project: &str, file: &'f str) -> Option<&'f str> {
+pub(crate) fn python_version<'f>(project: &str, file: &'f str) -> Option<&'f str> {
     let stem = PYPI_SOURCES.iter().find_map(|ending| file.strip_suffix(ending));
     let Some(stem) = stem else { return file.split('-').nth(1) };
     project.split('-').try_fold(stem, |rest, _| {

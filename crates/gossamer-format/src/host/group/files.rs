@@ -161,7 +161,9 @@ impl Group {
                 Ok(Some(found))
             }
             Err(error) => {
-                Some(choice.note_error(member, error)).filter(|error| !error.is_miss()).map_or(Ok(None), Err)
+                let error = choice.note_error(member, error);
+                // No later member may give other content to a name that this one has served.
+                if error.is_miss() && !remote.has_stored(download).await? { Ok(None) } else { Err(error) }
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The clean-up of what was fetched from an upstream. It leaves no record, so the files can be fetched again.
+//! The clean-up of what was fetched from an upstream. The files can be fetched again, with the same content.
 
 use std::collections::BTreeSet;
 

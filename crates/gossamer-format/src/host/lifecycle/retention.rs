@@ -145,13 +145,23 @@ impl Shared {
         let old: Vec<_> =
             rows.all.iter().filter(|row| is_old(row) && names.contains(&row.file.name)).collect();
         let mut plan = Plan::default();
+        let mut forgotten = BTreeSet::new();
         for row in &old {
             let forgets =
                 self.description.forgotten_groups.iter().any(|group| rules::matches(group, &row.file.group));
             plan.steps.extend(changes::of_deletion(vec![row], forgets)?.steps);
+            if forgets {
+                forgotten.insert(row.file.name.as_str());
+            }
         }
         let is_done = self.apply(repository, (package, rows.revision), plan).await?;
         is_done.then_some(()).ok_or_else(|| busy(package))?;
+        if !forgotten.is_empty() {
+            self.forget_released(repository.content(), package, |record| {
+                forgotten.contains(record.name.as_str())
+            })
+            .await?;
+        }
         for row in old {
             info!(%repository, name = row.file.name, "Deleted an old version");
         }

@@ -14,6 +14,7 @@ use url::Url;
 
 use super::fetch::{self, is_packed, unusable};
 use super::listings::NewListing;
+use super::served::Pin;
 use super::{Remote, oci};
 use crate::host::content::{self, FILE_BYTES_MAX};
 use crate::host::memory::Memory;
@@ -144,7 +145,17 @@ impl Remote {
         Ok(())
     }
 
-    pub(super) async fn verify(&self, mut file: File, received: Received) -> Result<Verified> {
+    pub(super) async fn verify(&self, file: File, received: Received) -> Result<Verified> {
+        self.verify_pinned(file, received, None).await
+    }
+
+    /// The core refuses to store other content than a pin has. This also keeps it from a client that follows the download.
+    pub(super) async fn verify_pinned(
+        &self,
+        mut file: File,
+        received: Received,
+        pin: Option<Pin>,
+    ) -> Result<Verified> {
         // pypi has always followed such links.
         if file.checksums.is_empty() && self.host.storage().is_none() {
             self.require_secure(&received.url)?;
@@ -169,6 +180,9 @@ impl Remote {
                 return Err(with_advice(Error::invalid(reason)));
             }
             content::measure(&mut file, &body, &algorithms).map_err(with_advice)?;
+            if let Some(pin) = &pin {
+                pin.check(&file)?;
+            }
             body.rewind()?;
             let listing = format.verify(&file, &mut body)?.map(NewListing::new).transpose()?;
             received.spool.finish();

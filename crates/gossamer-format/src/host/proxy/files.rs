@@ -278,11 +278,27 @@ impl Pull<'_> {
         }
         let etag = received.etag.clone().filter(|_| file.may_change(&remote.settings));
         let arriving = received.arriving(Some(received.size()));
-        let verified = remote.verify(file, received).await?;
+        let verified = self.verify(file, received).await?;
         if let Some(etag) = etag {
             remote.host.scratch.put(&self.etag_key(&verified.file), Etag(etag));
         }
         Ok(Some((verified, arriving)))
+    }
+
+    /// A file that was served keeps its content, unless the upstream's signed index names another.
+    async fn verify(&self, file: File, received: Received) -> Result<Verified> {
+        let remote = self.remote;
+        let pin = if file.version.is_empty() { None } else { remote.pin(&file.package, &file.name).await? };
+        if self.listed.is_none() {
+            return remote.verify_pinned(file, received, pin).await;
+        }
+        let verified = remote.verify(file, received).await?;
+        if let Some(pin) = pin
+            && pin.check(&verified.file).is_err()
+        {
+            remote.unpin(&verified.file.package, pin).await?;
+        }
+        Ok(verified)
     }
 
     /// None if the upstream still has what is stored.

@@ -145,7 +145,7 @@ impl Remote {
                 return Ok(Offer::nothing(Error::not_found(&lookup.package)));
             }
         }
-        self.hide_local(&mut index.files, lookup, own);
+        self.hide_local(&mut index.files, own);
         if self.settings.frozen && !self.host.format.locks_unfetched_versions() {
             let mut fetched = self.fetched_files(&lookup.package).await?;
             fetched.retain(|file| !self.host.format.is_metadata(file));
@@ -156,7 +156,7 @@ impl Remote {
         }
         self.yank_vanished(&mut index.files, &lookup.package)?;
         let mut withdrawn = self.stored_withdrawn(index.withdrawn, lookup, &mut offer).await?;
-        self.hide_local(&mut withdrawn, lookup, own);
+        self.hide_local(&mut withdrawn, own);
         index.files.append(&mut withdrawn);
         self.outdate_changed(&mut index.files)?;
         let files = self.hide_refused(index.files, lookup, &mut offer).await?;
@@ -204,11 +204,7 @@ impl Remote {
         self.sorted(index).await
     }
 
-    fn hide_local(&self, files: &mut Vec<File>, lookup: &Lookup, own: &Rows) {
-        // Such a name has a supply only if it was left to the upstream, whatever files it once had.
-        if self.host.is_embedded() && self.is_exclusive(&lookup.package) {
-            return;
-        }
+    fn hide_local(&self, files: &mut Vec<File>, own: &Rows) {
         let mut local = HashMap::<_, HashSet<_>>::new();
         for file in own.all.iter().map(|row| &row.file) {
             local.entry(file.package.as_str()).or_default().insert(file.version.as_str());

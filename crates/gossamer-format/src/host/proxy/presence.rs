@@ -99,8 +99,10 @@ impl Remote {
         Some(records)
     }
 
+    /// Whether it stores the download's file, or has served it before a clean-up.
     pub(in crate::host) async fn has_stored(&self, download: &Download) -> Result<bool> {
-        Ok(self.fetched_file(&download.package, &download.name).await?.is_some())
+        let Download { package, name, .. } = download;
+        Ok(self.fetched_file(package, name).await?.is_some() || self.pin(package, name).await?.is_some())
     }
 
     /// Whether a package stays with this upstream, whatever that says now: clients have got some version of it.
@@ -113,7 +115,7 @@ impl Remote {
         if self.is_of_one_platform(index) {
             return Ok(Vec::new());
         }
-        let served = self.fetched_files(package).await?.into_iter().filter(|file| !file.version.is_empty());
+        let served = self.served_files(package).await?.into_iter().filter(|file| !file.version.is_empty());
         Ok(served.map(|file| (file.package, file.name)).collect())
     }
 
@@ -129,13 +131,13 @@ impl Remote {
         self.key("")
     }
 
-    /// Whether a client has got some version of the package.
+    /// Whether a client has got some version of the package. Only a purge ends that.
     pub(in crate::host) async fn has_served(&self, package: &str) -> Result<bool> {
         Ok(!self.served_versions(package).await?.is_empty())
     }
 
     pub(in crate::host) async fn served_versions(&self, package: &str) -> Result<Vec<String>> {
-        let versions = self.fetched_files(package).await?.into_iter().map(|file| file.version);
+        let versions = self.served_files(package).await?.into_iter().map(|file| file.version);
         Ok(versions.filter(|version| !version.is_empty()).collect())
     }
 

@@ -7,10 +7,10 @@ use gossamer_sdk::RepositoryName;
 use gossamer_sdk::files::calls::{Commit, Expected};
 
 use super::{FETCHED, Remote, age};
+use crate::host::Shared;
 use crate::host::embedded::Cached;
 use crate::host::row::{self, Row};
 use crate::host::store::{OWNERS, Repository, part, query};
-use crate::host::{Hosting, Shared};
 use crate::{Error, Facts, File, Kind, Result, rules};
 
 /// Larger facts are those of an index, which has them itself.
@@ -142,7 +142,7 @@ impl Remote {
 // === purges, with the user's rights and for every upstream that the repository has had ===
 
 impl Shared {
-    /// Deletes what was fetched of a package, or if that is empty of all. Returns the number of files.
+    /// Deletes what was fetched of a package, or if that is empty of all, and frees its names. Returns the number of files.
     pub(in crate::host) async fn purge(
         self: &Arc<Self>,
         repository: &Repository,
@@ -151,10 +151,13 @@ impl Shared {
         // The files last: a purge that fails in between leaves what clients need in an outage.
         self.purge_indexes(repository, package).await?;
         let part = part(repository, FETCHED)?;
-        if package.is_empty() || !matches!(self.hosting, Hosting::Files) {
-            return self.purge_part(repository, &part, package, |_| false).await;
+        if !package.is_empty() && self.has_plain_files() {
+            return self.purge_part(repository, &part, "", |file| !names_path(package, &file.package)).await;
         }
-        self.purge_part(repository, &part, "", |file| !names_path(package, &file.package)).await
+        let count = self.purge_part(repository, &part, package, |_| false).await?;
+        self.forget_released(&part, package, |_| true).await?;
+        self.proxy.forget(repository.as_str());
+        Ok(count)
     }
 
     pub(in crate::host) async fn purge_indexes(

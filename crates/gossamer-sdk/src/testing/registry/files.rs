@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use gossamer_events::Action;
 use gossamer_oci::files::check::Growth;
+use gossamer_oci::files::released::Released;
 use gossamer_oci::files::survey::{Survey, Surveyed};
 use gossamer_oci::files::{
     CALLS_HEADER, Change, Commit, Committed, Expected, File, List, Package, Query, Source, Unmet,
@@ -52,6 +53,8 @@ pub(super) async fn answer(
 ) -> Response {
     let answer = if request.uri().query() == Some("check=true") {
         Ok(Json(Growth::new()).into_response()) // there are neither rights nor quotas here
+    } else if request.uri().query().is_some_and(|query| query.starts_with("released=")) {
+        Ok(Json(Vec::<Released>::new()).into_response()) // nothing outlasts a file here
     } else if request.method() == Method::POST {
         commit(&registry, &repository, request).await
     } else if request.uri().query().is_some_and(|query| query.starts_with("subjects=")) {

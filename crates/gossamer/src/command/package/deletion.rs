@@ -29,7 +29,10 @@ impl Deletion<'_> {
         let name = self.package.trim();
         if !has_calls_for_packages(repository) {
             repository.require(Verb::Delete)?;
-            ensure!(!self.forget, repository.refusal("keeps no deleted name taken", "leave out --forget"));
+            ensure!(
+                !self.forget || repository.kind() == "yum",
+                repository.refusal("keeps no deleted name taken", "leave out --forget")
+            );
         }
         if !has_calls_for_packages(repository) && repository.answer.delete_file.is_none() {
             let advice = format!("name one that `gossamer ls {repository}` shows");
@@ -62,6 +65,9 @@ impl Deletion<'_> {
         if let Some(template) =
             resolved.answer.delete_file.as_ref().filter(|_| !has_calls_for_packages(resolved))
         {
+            if self.forget {
+                return files::forget(&self.content, template, given).await;
+            }
             return files::delete(&self.content, template, given).await;
         }
         let repository = Managed::parse(api, resolved.name())?;

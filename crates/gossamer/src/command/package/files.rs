@@ -7,6 +7,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::command::content::{self, Content};
+use crate::command::managed::Managed;
 
 /// `template` is the plugin's action `delete_file`. Returns the result as JSON, and in words.
 pub(super) async fn delete(
@@ -38,6 +39,30 @@ pub(super) async fn delete(
         deleted.with_context(|| format!("stopped at {:?}, after {done} of {count} files", file.name))?;
     }
     Ok((json!({ "deleted": count }), format!("Deleted {count} files of {given} from {repository}.")))
+}
+
+/// Like [`delete`], and frees the names of RPMs. That also works once the files or their repository are gone.
+pub(super) async fn forget(
+    content: &Content<'_>,
+    template: &str,
+    given: &str,
+) -> anyhow::Result<(Value, String)> {
+    let Content { api, repository } = content;
+    let mut deleted = None;
+    if content::exists(api, repository.name()).await? && !select(content, given).await?.is_empty() {
+        deleted = Some(delete(content, template, given).await?);
+    }
+    let (package, version) = super::parse(given)?;
+    let fields = json!({ "package": package, "version": version });
+    let managed = Managed::parse(api, repository.name())?;
+    let answer = managed.call(Method::DELETE, "/released", fields).await;
+    let answer = answer.with_context(|| format!("cannot free the names of {given} in {repository}"))?;
+    if let Some(deleted) = deleted {
+        return Ok(deleted);
+    }
+    let count = answer.get("freed").and_then(Value::as_u64).unwrap_or_default();
+    ensure!(count > 0, content.lacks(given));
+    Ok((json!({ "deleted": count }), format!("Freed {count} names of {given} in {repository}.")))
 }
 
 /// Only the exact spelling counts, since another may be another package.

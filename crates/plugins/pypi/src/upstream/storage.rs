@@ -5,6 +5,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use gossamer_format::embedded::{Cached, ReleasedIndex, Row, Settings, Storage};
 use gossamer_format::{Download, Error, File, Result};
+use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::files::calls::{FACTS, PACKAGE, VERSION};
 use gossamer_sdk::layout::Layout as _;
 use gossamer_sdk::{Descriptor, Image, Manifest, Precondition, Reference, RepositoryName, Tag, TagEntry};
@@ -45,13 +46,9 @@ impl Storage for Stored {
         async move { Ok(self.index.deleted_versions(&place(repository, package)?).await.map_err(ApiError::from)?) }.boxed()
     }
 
-    fn is_local<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<bool>> {
-        async move { Ok(self.index.has(&place(repository, package)?).await.map_err(ApiError::from)?) }.boxed()
-    }
-
     fn own_files<'a>(&'a self, repository: &'a str, package: &'a str) -> BoxFuture<'a, Result<Vec<File>>> {
         async move {
-            if !self.is_local(repository, package).await? {
+            if !self.index.has(&place(repository, package)?).await.map_err(ApiError::from)? {
                 return Ok(Vec::new());
             }
             let entries = self.index.files(&place(repository, package)?).await.map_err(ApiError::from)?;
@@ -186,7 +183,7 @@ impl Storage for Stored {
 }
 
 impl Stored {
-    /// Deletes the files that a project has from any upstream, and returns their number.
+    /// Deletes the files that a project has from any upstream, and frees their names. Returns their number.
     pub(crate) async fn purge(&self, place: &Place, has_minimum_age: bool) -> Result<usize, ApiError> {
         let entries = self.entries(place.upstream()).await?;
         let files: Vec<_> = entries.iter().filter(|entry| file_layer(&entry.manifest).is_some()).collect();
@@ -198,6 +195,8 @@ impl Stored {
         } else {
             self.for_user.delete_repository(place.upstream()).await?;
         }
+        let records = self.registry.released(place.upstream(), Selection::All).await?;
+        self.for_user.forget(place.upstream(), &records).await?;
         Ok(files.len())
     }
 

@@ -46,6 +46,7 @@ const YUM: &[Property] = &[
     Property { name: "gpg_key", place: Place::Top, shape: Shape::Text, default: "" },
     Property { name: "signed_metadata", place: Place::Top, shape: Shape::Flag, default: "" },
     Property { name: "compression", place: Place::Top, shape: Shape::Text, default: "gzip" },
+    Property { name: "replace_packages", place: Place::Top, shape: Shape::Flag, default: "false" },
     Property { name: "variables", place: Place::Top, shape: Shape::Object, default: "" },
     Property { name: "extra_files", place: Place::Top, shape: Shape::List, default: "" },
     Property { name: "max_delete_percent", place: Place::Top, shape: Shape::Number, default: "" },

@@ -2,11 +2,11 @@
 
 use super::super::sql::{Connection, Result};
 use crate::Error;
-use crate::catalog::binding;
 use crate::catalog::fault::Fault;
+use crate::catalog::{binding, released};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 16] = [
+const STEPS: [&str; 17] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -23,7 +23,11 @@ const STEPS: [&str; 16] = [
     include_str!("../verdicts.sql"),
     include_str!("identities.sql"),
     include_str!("deleted.sql"),
+    include_str!("released.sql"),
 ];
+
+/// The step after which the table `released` is filled, which takes more than SQL.
+const RELEASED: i64 = 17;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
@@ -67,6 +71,9 @@ fn take(connection: &Connection) -> Result<std::result::Result<(), Error>> {
     }
     for (version, step) in (1..).zip(STEPS).filter(|(version, _)| *version > found) {
         connection.execute(step)?;
+        if version == RELEASED {
+            released::fill(connection)?;
+        }
         connection.execute(&format!("INSERT INTO schema_version (version) VALUES ({version})"))?;
     }
     if found == 0 {

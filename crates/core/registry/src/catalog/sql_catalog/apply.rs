@@ -9,7 +9,9 @@ use crate::audit;
 use crate::catalog::column::microseconds;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Connection, Optional, params};
-use crate::catalog::{Applied, Change, activity, credentials, history, identities, resources, verdicts};
+use crate::catalog::{
+    Applied, Change, activity, credentials, history, identities, released, resources, verdicts,
+};
 use crate::index::{Key, Value};
 
 mod backlogs;
@@ -101,6 +103,14 @@ pub(super) fn apply(
         Change::RemoveDeleted => Ok(repositories::remove_slice(connection)?),
         Change::CommitFiles(new) => files::commit(connection, effects, new),
         Change::ListFiles { repository } => Ok(file_list::catch_up(connection, repository)?),
+        Change::ForgetReleased { repository, keys, at } => {
+            for key in keys {
+                // This tells those who keep answers that the repository has changed.
+                effects.insert(Key::tag(repository, key), None);
+            }
+            let count = released::forget(connection, repository, keys, *at)?;
+            Ok(Applied { count, ..Applied::default() })
+        }
         Change::Identify { repository, identities } => {
             Ok(identities::put(connection, repository, identities)?)
         }

@@ -1,5 +1,6 @@
 //! The reads of files.
 
+use gossamer_oci::files::released::{self, Released};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::files::{File, List, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -32,6 +33,10 @@ impl FileCatalog for SqlCatalog {
             let of = |repository| read::files::revisions(connection, repository, &survey.packages);
             connection.reading(|| survey.repositories.iter().map(of).collect())
         })
+    }
+
+    fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error> {
+        self.readers.with(|connection| crate::catalog::released::list(connection, repository, query))
     }
 
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {

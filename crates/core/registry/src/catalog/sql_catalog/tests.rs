@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use rusqlite::Connection;
-
 use super::{SqlCatalog, migrate};
 use crate::Error;
 use crate::catalog::{Catalog, Change};
@@ -46,10 +44,10 @@ async fn a_stopped_catalog_completes_accepted_changes_and_refuses_the_rest() {
 #[test]
 fn a_catalog_of_a_newer_program_is_left_alone() {
     let directory = tempfile::tempdir().unwrap();
-    let mut connection = Connection::open(directory.path().join("catalog.db")).unwrap();
+    let mut connection = super::connect(&directory.path().join("catalog.db")).unwrap();
     migrate::migrate(&mut connection).unwrap();
     migrate::migrate(&mut connection).unwrap();
-    connection.pragma_update(None, "user_version", 999).unwrap();
+    connection.connection.pragma_update(None, "user_version", 999).unwrap();
     assert!(matches!(
         open(&directory),
         Err(Error::CatalogVersion { found: 999, known: super::migrate::KNOWN })
@@ -69,8 +67,8 @@ fn a_catalog_opens_where_a_symbolic_link_leads_to_it() {
 fn the_schema_passes_an_integrity_check() {
     let directory = tempfile::tempdir().unwrap();
     let mut connection = super::connect(&directory.path().join("catalog.db")).unwrap();
-    let connection = &mut connection.connection;
-    migrate::migrate(connection).unwrap();
+    migrate::migrate(&mut connection).unwrap();
+    let connection = &connection.connection;
     let verdict: String = connection.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
     assert_eq!(verdict, "ok");
     let mode: String = connection.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap();

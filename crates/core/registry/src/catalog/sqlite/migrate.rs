@@ -3,13 +3,13 @@
 use rusqlite::Connection;
 use tracing::warn;
 
-use super::statistics;
+use super::{SqliteConnection, statistics};
 use crate::Error;
 use crate::catalog::fault::Fault;
-use crate::catalog::{binding, sql};
+use crate::catalog::{binding, released, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 19] = [
+const STEPS: [&str; 20] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -29,15 +29,20 @@ const STEPS: [&str; 19] = [
     include_str!("../verdicts.sql"),
     include_str!("identities.sql"),
     include_str!("deleted.sql"),
+    include_str!("released.sql"),
 ];
+
+/// The step after which the table `released` is filled, which takes more than SQL.
+const RELEASED: i64 = 20;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
 
 /// Applies the missing migrations, each in a transaction that also records the resulting version.
-pub(in crate::catalog) fn migrate(connection: &mut Connection) -> Result<(), Error> {
-    let is_new = version(connection)? == 0;
-    migrate_to(connection, KNOWN)?;
+pub(in crate::catalog) fn migrate(catalog: &mut SqliteConnection) -> Result<(), Error> {
+    let is_new = version(&catalog.connection)? == 0;
+    migrate_to(catalog, KNOWN)?;
+    let connection = &mut catalog.connection;
     if is_new {
         connection.execute_batch(binding::UNCLAIMED).map_err(sql::Error::from)?;
     }
@@ -49,13 +54,13 @@ pub(in crate::catalog) fn migrate(connection: &mut Connection) -> Result<(), Err
 }
 
 /// Applies the missing migrations up to the version `last`.
-pub(in crate::catalog) fn migrate_to(connection: &mut Connection, last: i64) -> Result<(), Error> {
-    let found = version(connection)?;
+pub(in crate::catalog) fn migrate_to(catalog: &SqliteConnection, last: i64) -> Result<(), Error> {
+    let found = version(&catalog.connection)?;
     if !(0..=KNOWN).contains(&found) {
         return Err(Error::CatalogVersion { found, known: KNOWN });
     }
     for (version, step) in (1..=last).zip(STEPS).filter(|(version, _)| *version > found) {
-        take(connection, version, step).map_err(sql::Error::from).map_err(Fault::from)?;
+        take(catalog, version, step).map_err(Fault::from)?;
     }
     Ok(())
 }
@@ -66,9 +71,12 @@ pub(in crate::catalog) fn version(connection: &Connection) -> Result<i64, Error>
     Ok(found.map_err(sql::Error::from).map_err(Fault::from)?)
 }
 
-fn take(connection: &mut Connection, version: i64, step: &str) -> rusqlite::Result<()> {
-    let transaction = connection.transaction()?;
+fn take(catalog: &SqliteConnection, version: i64, step: &str) -> sql::Result<()> {
+    let transaction = catalog.connection.unchecked_transaction()?;
     transaction.execute_batch(step)?;
+    if version == RELEASED {
+        released::fill(catalog)?;
+    }
     transaction.pragma_update(None, "user_version", version)?;
-    transaction.commit()
+    Ok(transaction.commit()?)
 }

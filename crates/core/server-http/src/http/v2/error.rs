@@ -351,6 +351,7 @@ fn of_registry(error: &Error) -> ErrorResponse {
         Error::Body(_) => response(StatusCode::BAD_REQUEST, ErrorCode::BlobUploadInvalid),
         Error::QuotaExceeded { .. } => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
         Error::TagKept(_) => response(StatusCode::FORBIDDEN, ErrorCode::Denied),
+        Error::NameTaken(_) => response(StatusCode::CONFLICT, ErrorCode::Denied),
         Error::Conflict(_) => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied),
         Error::Fenced { present, .. } => response(StatusCode::PRECONDITION_FAILED, ErrorCode::Denied)
             .with(headers::GOSSAMER_FENCE, headers::value(present)),

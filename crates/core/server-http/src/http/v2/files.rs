@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use axum::{Json, Router};
 use gossamer_oci::files::survey::{Survey, Surveyed};
-use gossamer_oci::files::{CALLS_HEADER, Commit, PATH, Query, blobs};
+use gossamer_oci::files::{CALLS_HEADER, Commit, PATH, Query, blobs, released};
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::files::FileError;
 use gossamer_server_access::access::{Action, Principal};
@@ -21,7 +21,7 @@ use http::{HeaderValue, Method};
 
 use super::body::{self, RequestBody};
 use super::error::Failure;
-use super::guards::pushes;
+use super::guards::{deletes, pushes};
 use super::{Call, Shared, V2, query};
 pub(in crate::http) use upload::uploader;
 
@@ -49,11 +49,15 @@ async fn answer(state: &Shared, parts: &Parts, body: RequestBody) -> Result<Resp
         (&Method::GET, Some(tag)) => get(&call, &repository, tag.parse()?).await,
         (&Method::GET, None) if call.query.get("subjects").is_some() => subjects(&call, &repository).await,
         (&Method::GET, None) if call.query.get("survey").is_some() => survey(&call).await,
+        (&Method::GET, None) if call.query.get("released").is_some() => {
+            list_released(&call, &repository).await
+        }
         (&Method::GET, None) => list(&call, &repository).await,
         (&Method::POST, _) if call.query.get("check").is_some() => {
             check::answer(&call, &repository, body).await
         }
         (&Method::POST, _) if call.query.get("blobs").is_some() => put_blobs(&call, &repository, body).await,
+        (&Method::POST, _) if call.query.get("forget").is_some() => forget(&call, &repository, body).await,
         (&Method::POST, _) => commit::answer(&call, repository, body).await,
         _ => Err(Failure::MethodNotAllowed { allow: "GET, POST" }),
     }
@@ -70,6 +74,28 @@ async fn list(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, 
     let Parameters(query) = Parameters::<Query>::try_from_uri(&call.parts.uri)
         .map_err(|error| Failure::Invalid(error.body_text()))?;
     Ok(Json(call.registry().files(repository, &query).await?).into_response())
+}
+
+async fn list_released(call: &Call<'_>, repository: &RepositoryName) -> Result<Response, Failure> {
+    call.require(Action::Pull, repository).await?;
+    let query =
+        serde_json::from_str(call.query.get("released").unwrap_or_default()).map_err(commit::invalid)?;
+    Ok(Json(call.registry().released(repository, query).await?).into_response())
+}
+
+/// Frees released names, and answers their number. That takes the right to delete their files.
+async fn forget(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    body: RequestBody,
+) -> Result<Response, Failure> {
+    let body = body.collect(Commit::BYTES_MAX).await?;
+    let keys: Vec<Tag> = serde_json::from_slice(&body).map_err(commit::invalid)?;
+    if !(1..=released::Query::RECORDS_MAX).contains(&keys.len()) {
+        return Err(commit::invalid(format!("a call frees 1 to {} names", released::Query::RECORDS_MAX)));
+    }
+    deletes::names(call, repository, &keys).await?;
+    Ok(Json(call.registry().forget_released(repository, keys).await?).into_response())
 }
 
 /// A plugin surveys only its own repositories. It learns of all, since a name stays hidden also from those who may not

@@ -14,7 +14,7 @@ use super::{Effects, blobs, make_repository, owners, repository_id};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::catalog::sql_catalog::read;
-use crate::catalog::{Applied, NewFiles, StoredBlob};
+use crate::catalog::{Applied, NewFiles, StoredBlob, released};
 use crate::model::{FileError, Move, Precondition, Write};
 use crate::retention::cascade::Occasion;
 use crate::{Error, StoredManifest};
@@ -51,6 +51,11 @@ pub(super) fn commit(
         && puts.flat_map(|put| put.manifest.manifest.blobs()).any(|blob| blob.digest == empty);
     let id = known.id;
     let stand_ins = stand_ins(new, &moves, &known);
+    let changes = writes().filter(|(_, planned)| planned.is_change());
+    let changes: Vec<_> =
+        changes.filter_map(|(write, _)| Some((&write.tag, &*write.put.as_ref()?.manifest))).collect();
+    // This has to see the files before the writes. Its refusal waits, since those of the writes say more.
+    let admitted = released::admit(connection, &new.repository, &changes, &new.identities, new.stamp.at)?;
     let mut edit = Edit::new(&new.repository, &new.stamp, effects, known);
     if needs_empty {
         let Some(stored) = blobs::in_store(connection, &empty)? else {
@@ -77,6 +82,7 @@ pub(super) fn commit(
             }
         }
     }
+    admitted?.finish(connection)?;
     stand_ins.into_iter().for_each(|(deleted, stand_in)| edit.record_stand_in(deleted, stand_in));
     edit.identify(&new.identities);
     let sequence = edit.finish(connection)?.sequence;
@@ -180,7 +186,7 @@ fn holds(write: &Write, planned: &Move) -> bool {
     })
 }
 
-/// The writer refuses only with an [`Error`], to which no variant can be added. The caller unwraps this again.
+/// The writer refuses only with an [`Error`]. The caller unwraps this again.
 fn refusal(error: FileError) -> Fault {
     Error::Catalog(Box::new(error)).into()
 }
@@ -192,7 +198,7 @@ fn check_revisions(connection: &Connection, new: &NewFiles) -> Result<bool, Faul
     }
     let head = read::files::head(connection, &new.repository)?;
     for Precondition { package, revision } in &new.revisions {
-        match read::files::revision(connection, head.as_ref(), package.as_ref())? {
+        match read::files::revision(connection, &new.repository, head.as_ref(), package.as_ref())? {
             None => return Ok(false),
             Some(present) if present == *revision => {}
             Some(_) => return Err(refusal(FileError::Unmet(Unmet::Revision(package.clone())))),

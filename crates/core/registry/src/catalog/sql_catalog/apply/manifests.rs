@@ -9,7 +9,7 @@ use super::{Effects, make_repository, owners};
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{Connection, Optional, params};
-use crate::catalog::{Applied, NewManifest};
+use crate::catalog::{Applied, NewManifest, released};
 use crate::{Condition, Error, Replaced};
 
 pub(super) fn put(
@@ -32,8 +32,12 @@ pub(super) fn put(
     }
     let known = questions.ask(connection)?;
     let replaced = replaced(new, &known);
+    let moved = tags.iter().filter(|tag| known.tags.get(tag) != Some(&manifest.digest));
+    let puts: Vec<_> = moved.map(|tag| (tag, &**manifest)).collect();
+    let admitted = released::admit(connection, repository, &puts, identities, stamp.at)?;
     let mut edit = Edit::new(repository, stamp, effects, known);
     edit.check(manifest, kept, *sparse)?;
+    admitted?.finish(connection)?;
     let mut replacement = Replacement::new(connection, (repository, id), stamp);
     for (tag, before) in &replaced {
         replacement.record(tag, *before, manifest)?;

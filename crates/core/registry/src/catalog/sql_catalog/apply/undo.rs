@@ -151,8 +151,10 @@ impl<'a> Target<'a> {
             keeps_replaced: false,
             stamp: stamp.clone(),
         };
+        let is_required = self.required().iter().any(|(required, _)| *required == digest);
         let put = match manifests::put(self.connection, effects, &new) {
-            // Both errors come before the manifest is stored, so there is nothing to roll back.
+            // These errors come before the manifest is stored, so there is nothing to roll back.
+            Err(Fault::Refused(Error::NameTaken(_))) if !is_required => return Ok(false),
             Err(Fault::Refused(Error::ManifestBlobUnknown(_) | Error::TagKept(_))) => return Ok(false),
             put => put?,
         };

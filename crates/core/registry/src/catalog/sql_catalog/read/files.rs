@@ -8,7 +8,9 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 
 use crate::catalog::column::{limit, parsed, unsigned};
 use crate::catalog::file_rows::{self, COLUMNS};
+use crate::catalog::released;
 use crate::catalog::sql::{self, Connection, Optional, ValueRef, params};
+use crate::released::{Holder, package_key};
 
 /// The sequence of the newest tag of the repository `r`, or -1.
 pub(in crate::catalog::sql_catalog) const NEWEST: &str =
@@ -25,6 +27,8 @@ pub(in crate::catalog::sql_catalog) struct Head {
     tags: u64,
     newest: i64,
     timeline: String,
+    /// When its released names have last changed.
+    released: Option<i64>,
 }
 
 pub(in crate::catalog::sql_catalog) fn by_tag(
@@ -53,7 +57,7 @@ pub(in crate::catalog::sql_catalog) fn list(
     query: &Query,
 ) -> sql::Result<Option<List>> {
     let head = head(connection, repository)?;
-    let Some(revision) = revision(connection, head.as_ref(), query.package.as_ref())? else {
+    let Some(revision) = revision(connection, repository, head.as_ref(), query.package.as_ref())? else {
         return Ok(None);
     };
     let Some(head) = head else { return Ok(Some(List::new(Vec::new(), revision, false))) };
@@ -103,6 +107,7 @@ pub(in crate::catalog::sql_catalog) fn head(
 ) -> sql::Result<Option<Head>> {
     let sql = format!(
         "SELECT r.id, r.tags, {NEWEST} AS newest, {UNLISTED} AS unlisted,
+            (SELECT n.changed FROM released n WHERE n.repository = ?1 AND n.key = '') AS released,
             coalesce((SELECT id FROM timelines ORDER BY first DESC LIMIT 1), (SELECT id FROM log)) AS timeline
         FROM repositories r WHERE r.name = ?1"
     );
@@ -113,6 +118,7 @@ pub(in crate::catalog::sql_catalog) fn head(
             tags: unsigned(row, "tags")?,
             newest: row.get("newest")?,
             timeline: row.get("timeline")?,
+            released: row.get("released")?,
         })
     });
     head.optional()
@@ -125,7 +131,7 @@ pub(in crate::catalog::sql_catalog) fn revisions(
     packages: &[Option<Package>],
 ) -> sql::Result<Option<Vec<Digest>>> {
     let head = head(connection, repository)?;
-    packages.iter().map(|package| revision(connection, head.as_ref(), package.as_ref())).collect()
+    packages.iter().map(|package| revision(connection, repository, head.as_ref(), package.as_ref())).collect()
 }
 
 /// The revision of a package, or of the whole repository. `None` if the list is incomplete.
@@ -133,28 +139,40 @@ pub(in crate::catalog::sql_catalog) fn revisions(
 /// Nothing is stored for it. A put brings a sequence that is newer than all others, and as long as the newest one stays
 /// the same, only deletes can have had an effect. So the newest sequence and the count identify a state. Sequences
 /// repeat after a restore, but then the timeline is another.
+///
+/// Own released names count too. So a package has the revision of nothing only if it was never published, or is forgotten.
 pub(in crate::catalog::sql_catalog) fn revision(
     connection: &Connection,
+    repository: &RepositoryName,
     head: Option<&Head>,
     package: Option<&Package>,
 ) -> sql::Result<Option<Digest>> {
-    let of_nothing = Digest::sha256(b"");
-    let Some(head) = head else { return Ok(Some(of_nothing)) };
-    if !head.is_complete() {
-        return Ok(None);
-    }
-    let (count, newest) = match package {
-        None => (head.tags, head.newest),
-        Some(package) => {
-            let sql = "SELECT count(*) AS files, coalesce(max(sequence), -1) AS newest FROM files
-                WHERE repository = ?1 AND package = ?2";
-            connection.query_row(sql, params![head.id, package.as_str().as_bytes()], |row| {
-                Ok((unsigned(row, "files")?, row.get("newest")?))
+    let has_own_names = Holder::of(repository) == Some(Holder::Own);
+    let (count, newest, released) = match (head, package) {
+        (Some(head), _) if !head.is_complete() => return Ok(None),
+        (Some(head), None) => (head.tags, head.newest, head.released),
+        (Some(head), Some(package)) => {
+            let sql = "SELECT count(*) AS files, coalesce(max(sequence), -1) AS newest,
+                    (SELECT n.changed FROM released n WHERE n.repository = ?3 AND n.key = ?4) AS released
+                FROM files WHERE repository = ?1 AND package = ?2";
+            let (name, key) = (package.as_str().as_bytes(), package_key(package));
+            connection.query_row(sql, params![head.id, name, repository.as_str(), key.as_str()], |row| {
+                Ok((unsigned(row, "files")?, row.get("newest")?, row.get("released")?))
             })?
         }
+        (None, _) if has_own_names => (0, -1, released::changed(connection, repository, package)?),
+        (None, _) => (0, -1, None),
     };
-    let state = format!("{} {newest} {count}", head.timeline);
-    Ok(Some(if count == 0 { of_nothing } else { Digest::sha256(state.as_bytes()) }))
+    let mut state = String::new();
+    if let Some(head) = head
+        && count > 0
+    {
+        state = format!("{} {newest} {count}", head.timeline);
+    }
+    if has_own_names && let Some(changed) = released {
+        state = format!("{state} {changed}");
+    }
+    Ok(Some(Digest::sha256(state.as_bytes())))
 }
 
 pub(in crate::catalog::sql_catalog) fn unlisted(

@@ -25,7 +25,7 @@ fn writer_with(
     prepare: impl FnOnce(&mut rusqlite::Connection),
 ) -> (Writer, watch::Receiver<Sequence>) {
     let mut connection = connect(&directory.path().join("catalog.db")).unwrap();
-    migrate(&mut connection.connection).unwrap();
+    migrate(&mut connection).unwrap();
     prepare(&mut connection.connection);
     let (head, seen) = watch::channel(Sequence::ZERO);
     let index = Arc::new(Index::new(1 << 20));
