@@ -129,6 +129,32 @@ async fn neither_another_spelling_nor_a_deletion_gets_around_the_minimum_age() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_tag_that_appears_later_waits_for_the_minimum_age() {
+    let (mesh, upstream) = open_with_upstream().await;
+    run(&mesh, "repo set hub --minimum-age 3d");
+    let first = upstream.push("library/app", "1", &image("1")).await;
+    let second = upstream.push("library/app", "2", &image("2")).await;
+    assert_eq!(pulled(&mesh, "hub/library/app:1").await, first);
+    let third = upstream.push("library/app", "3", &image("3")).await;
+    upstream.push("library/app", "4", &image("4")).await;
+    tags(&mesh, "hub/library/app").await;
+    for name in ["hub/library/app:3", "hub/app:3", "all/app:3"] {
+        assert_eq!(pulled(&mesh, name).await, "403", "{name}");
+    }
+    assert_eq!(pulled(&mesh, "hub/library/app:2").await, second);
+
+    run(&mesh, "repo delete hub/library/app --yes");
+    upstream.push("library/app", "2", &image("moved")).await;
+    assert_eq!(pulled(&mesh, "hub/library/app:1").await, first);
+    assert_eq!(pulled(&mesh, "hub/library/app:2").await, "403", "a clean-up lets no new image in");
+
+    run(&mesh, "repo set hub --age-exception library/app:3");
+    assert_eq!(pulled(&mesh, "hub/app:3").await, third);
+    run(&mesh, "repo set hub --minimum-age 1s");
+    mesh.until("the new image is old enough", async || pulled(&mesh, "hub/app:4").await != "403").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_push_goes_to_one_member_which_alone_says_what_is_present() {
     let (mesh, upstream) = open_with_upstream().await;
     upstream.push("library/base", "1", &image("base")).await;

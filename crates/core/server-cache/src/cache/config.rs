@@ -54,7 +54,7 @@ pub struct Config {
     /// Serves only what is stored, evicts nothing, and never asks the upstream.
     #[serde(default)]
     pub(super) offline: bool,
-    /// When a tag moves, it stays at the stored image until the cache has known the new one for this long.
+    /// A new image is withheld until the cache has known it for this long. A stored tag stays at its image meanwhile.
     #[serde(default)]
     pub(super) minimum_age_seconds: u32,
     /// The images that follow their tags at once, without the prefix: `NAME` or `NAME:TAG`, each with `*`. Example:

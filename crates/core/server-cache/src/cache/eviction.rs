@@ -44,6 +44,8 @@ impl Cache {
 
     async fn evict(self: &Arc<Self>) -> Result<usize, Error> {
         let notes = self.notes().await?;
+        let repositories = notes.iter().map(|note| &note.repository).collect();
+        self.take_first_tags(repositories).await;
         let rules = self.registry.keep_rules().await?;
         let positions =
             notes.iter().enumerate().map(|(at, note)| ((&note.repository, note.digest), at)).collect();
@@ -75,7 +77,6 @@ impl Cache {
         }
         if let Some(oldest) = oldest {
             self.evict_lists(oldest).await?;
-            self.evict_sightings(oldest).await?;
         }
         let label = [("cache", self.config.prefix.to_string())];
         metrics::gauge!("gossamer_cache_stored_bytes", &label).set(plan.bytes as f64);

@@ -205,7 +205,13 @@ impl Proxied {
     }
 
     async fn note_tags(&self, tags: &BTreeSet<Tag>) -> Result<(), Error> {
-        let (cache, tag) = (&self.cache, hashed(TAGS_PREFIX, self.local.as_str())?);
+        self.keep_first_tags(tags).await?;
+        self.put_list(hashed(TAGS_PREFIX, self.local.as_str())?, tags).await
+    }
+
+    /// Replaces the list under this tag of the notes.
+    pub(super) async fn put_list(&self, tag: Tag, tags: &BTreeSet<Tag>) -> Result<(), Error> {
+        let cache = &self.cache;
         let content = json!(tags).to_string();
         let (digest, size) = (Digest::sha256(content.as_bytes()), content.len());
         if cache.registry.blob(&cache.pulls, &digest).await.is_err() {
@@ -215,7 +221,8 @@ impl Proxied {
         let note = json!({
             "schemaVersion": 2, "mediaType": media_type::IMAGE_MANIFEST, "layers": [],
             "config": { "mediaType": TAGS_TYPE, "digest": digest, "size": size },
-            "annotations": { "dev.gossamer.cache.v1.repository": self.local },
+            // With its tag, no two lists share a manifest, so deleting one leaves the other.
+            "annotations": { "dev.gossamer.cache.v1.repository": self.local, "dev.gossamer.cache.v1.list": tag },
         });
         let old = cache.registry.manifest(&cache.pulls, &tag.clone().into()).await;
         let new = cache.put_own(tag, media_type::IMAGE_MANIFEST, &note).await?;
@@ -225,10 +232,13 @@ impl Proxied {
         }
     }
 
-    async fn last_tags(&self) -> Option<BTreeSet<Tag>> {
+    pub(super) async fn last_tags(&self) -> Option<BTreeSet<Tag>> {
+        self.read_list(hashed(TAGS_PREFIX, self.local.as_str()).ok()?).await
+    }
+
+    pub(super) async fn read_list(&self, tag: Tag) -> Option<BTreeSet<Tag>> {
         let (registry, notes) = (&self.cache.registry, &self.cache.pulls);
-        let note =
-            registry.manifest(notes, &hashed(TAGS_PREFIX, self.local.as_str()).ok()?.into()).await.ok()?;
+        let note = registry.manifest(notes, &tag.into()).await.ok()?;
         read_json(registry.blob(notes, &note.manifest.config()?.digest).await.ok()?, u64::MAX).await
     }
 }

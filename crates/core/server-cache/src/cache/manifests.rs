@@ -67,6 +67,7 @@ impl Proxied {
             if let Some(reference) = asked {
                 match self.resolve(reference).await {
                     Err(miss) if miss.is_final() => {}
+                    Err(Miss::Withheld(_)) => return Ok(true),
                     found => return found.map(|_| true),
                 }
             }
@@ -209,7 +210,8 @@ impl Proxied {
             (Ok(new), None) if self.is_back_too_early(&reference, &new.digest).await => Err(Miss::Unknown(
                 format!("the upstream has deleted {reference}, and its new image lacks the minimum age"),
             )),
-            (Ok(manifest), _) => {
+            (Ok(new), None) => self.admit(&reference, &new).await,
+            (Ok(manifest), Some(_)) => {
                 self.note_sight(&reference, &manifest.digest).await;
                 self.store(&reference, &manifest).await
             }
@@ -233,6 +235,15 @@ impl Proxied {
                 self.look_for_outage().await;
             }
         }
+    }
+
+    /// Stores what is not stored under this name, or what the upstream had deleted.
+    async fn admit(&self, reference: &Reference, new: &StoredManifest) -> Outcome {
+        if self.stored(reference).await?.is_none() {
+            self.require_age(reference, &new.digest).await?;
+        }
+        self.note_sight(reference, &new.digest).await;
+        self.store(reference, new).await
     }
 
     /// What the upstream has. Sets `kind` to that of the last request.

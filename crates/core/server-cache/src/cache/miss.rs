@@ -34,6 +34,9 @@ pub enum Miss {
     Unknown(String),
     #[error("{0}")]
     Refused(String),
+    /// The upstream has it, but it lacks the minimum age.
+    #[error("{0}")]
+    Withheld(String),
     /// With the seconds for which that lasts.
     #[error("{0}")]
     Limited(String, Option<u32>),
@@ -46,7 +49,7 @@ pub enum Miss {
 impl Miss {
     /// For metrics.
     pub fn outcome(&self) -> &'static str {
-        if self.is_final() { "unknown" } else { "failed" }
+        if self.is_final() || matches!(self, Self::Withheld(_)) { "unknown" } else { "failed" }
     }
 
     /// Whether it is the upstream's answer, and no fault. Registries refuse what does not exist, to hide what does.
@@ -60,6 +63,7 @@ impl Proxied {
     pub(super) async fn record(&self, kind: &str, miss: Option<&Miss>) -> Duration {
         let (is_failure, validity) = match miss {
             None => (false, Duration::ZERO),
+            Some(Miss::Withheld(_)) => (false, FAILED_FOR),
             Some(Miss::Unknown(_)) => (false, UNKNOWN_FOR),
             Some(Miss::Refused(_)) => (self.is_locked_out().await, FAILED_FOR),
             Some(Miss::Limited(..) | Miss::Unavailable(_) | Miss::Registry(_)) => (true, FAILED_FOR),
@@ -78,7 +82,7 @@ impl Proxied {
     pub(super) fn record_contact(&self, failure: Option<&Miss>) {
         let reason = failure.map(|miss| match miss {
             Miss::Registry(_) => gossamer_egress::Contacts::NOT_STORED,
-            Miss::Unknown(why) | Miss::Refused(why) | Miss::Limited(why, _) | Miss::Unavailable(why) => {
+            Miss::Unknown(why) | Miss::Refused(why) | Miss::Withheld(why) | Miss::Limited(why, _) | Miss::Unavailable(why) => {
                 why.as_str()
             }
         });
@@ -113,7 +117,7 @@ impl Proxied {
         Ok(self.upstream.ensure_routed(&self.remote).await?)
     }
 
-    async fn ensure_alive(&self) -> Result<(), Miss> {
+    pub(super) async fn ensure_alive(&self) -> Result<(), Miss> {
         match self.ping().await? {
             status if status == StatusCode::NOT_FOUND || status.is_server_error() => {
                 Err(Miss::Unavailable(format!("the upstream {} answers {status} even for /v2/", self.host())))

@@ -49,7 +49,11 @@ pub(super) fn time(file: &File, upstream: &Upstream) -> Result<Option<OffsetDate
     let Some(answer) = upstream.find(shared(names::url(&path)))? else { return Ok(None) };
     // Go writes the year 1 for a time that it does not know.
     let commit = serde_json::from_slice::<Info>(&answer.content)?.time.filter(|time| time.year() > 1970);
-    Ok(commit.max(answer.last_modified.filter(|_| source == "upstream")))
+    if source == "commit" {
+        return Ok(commit);
+    }
+    // The author chooses the commit's date, so it can only make a version younger.
+    Ok(answer.last_modified.map(|modified| commit.map_or(modified, |commit| commit.max(modified))))
 }
 
 /// For what each file of a version needs.

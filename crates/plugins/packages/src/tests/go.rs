@@ -95,6 +95,17 @@ async fn young_and_backdated_versions_are_withheld() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_date_of_a_commit_alone_counts_only_on_request() {
+    let (go, upstream) = with_upstream().await;
+    go.set("team", json!({ "minimum_age_seconds": DAY.as_secs() })).await;
+    offer(&upstream, "example.com/a", "v1.0.0", OLD);
+    upstream.put("example.com/a/@v/v1.0.0.info", r#"{"Version":"v1.0.0","Time":"2020-01-01T00:00:00Z"}"#);
+    go.get("team/example.com/a/@v/v1.0.0.zip").await.is_refused(403, "--age-exception");
+    go.set("team", json!({ "options": { "time": "commit" } })).await;
+    go.get("team/example.com/a/@v/v1.0.0.zip").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
 async fn neither_the_proxy_nor_the_checksum_database_hears_of_private_names() {
     let (go, upstream) = with_upstream().await;
     offer(&upstream, "example.com/forked", "v1.9.0", OLD);

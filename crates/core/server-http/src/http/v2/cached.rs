@@ -162,6 +162,7 @@ pub(super) fn failure(miss: Miss, unknown: ErrorCode) -> Failure {
         Miss::Registry(error) => return Failure::shared(&error),
         // Registries refuse what does not exist, to hide what does.
         Miss::Unknown(reason) | Miss::Refused(reason) => (StatusCode::NOT_FOUND, unknown, reason, None),
+        Miss::Withheld(reason) => (StatusCode::FORBIDDEN, ErrorCode::Denied, reason, None),
         Miss::Limited(reason, seconds) => {
             (StatusCode::TOO_MANY_REQUESTS, ErrorCode::TooManyRequests, reason, seconds)
         }
