@@ -313,6 +313,26 @@ async fn neither_a_promotion_nor_an_import_makes_a_rule_delete_the_newest_images
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_import_from_another_gossamer_brings_untagged_images_and_guards() {
+    let source = crate::core().await;
+    let pinned = source.push("shop/web", "1", &image("pinned")).await;
+    source.push("shop/web", "1", &image("newer")).await;
+    run(&source, "block add image shop/web:bad --repo shop/web --reason own-ticket");
+    run(&source, "block add image shop/web:worse --reason wide-ticket");
+
+    let target = crate::core().await;
+    let import = format!("import {}", source.base());
+    run(&target, &format!("{import} shop/web --without-guards"));
+    assert!(has(&target, "shop/web", &pinned).await);
+    assert!(!run(&target, "block list").contains("ticket"));
+    refuses(&target, &format!("{import} shop/web"), "refuses less here than the source's guard **");
+    let blocks = run(&target, "block list");
+    assert!(blocks.contains("own-ticket") && !blocks.contains("wide-ticket"), "{blocks}");
+    run(&target, &import);
+    assert!(run(&target, "block list").contains("wide-ticket"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_configuration_deletes() {
     let rule = "registry.collection.rules = [{ repositories = 'shop/web', keep_newest = 1 }]\n";
     let mesh = TestMesh::start_private(crate::PROGRAMS, rule, "").await;

@@ -3,7 +3,9 @@
 mod beskar;
 mod copy;
 mod dates;
+mod gossamer;
 mod groups;
+mod guards;
 mod packages;
 mod report;
 mod retention;
@@ -12,10 +14,12 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use gossamer_egress::{Client, Guard, RemoteRegistry, SendError, Settings, authorization};
+use gossamer_oci::Digest;
 use gossamer_plugin_mirror::Record;
 use serde_json::json;
 
 use self::copy::Copier;
+use self::gossamer::Peer;
 use self::report::Report;
 use crate::api::{Api, is_loopback, scheme};
 use crate::cli::{Import, Output};
@@ -34,6 +38,8 @@ struct Work {
 
 enum Item {
     Tag(String),
+    /// An image to which no tag leads.
+    Untagged(Digest),
     /// Of a tree that Beskar mirrors.
     Entry(Box<Record>),
 }
@@ -43,11 +49,19 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
         return Box::pin(packages::run(kind, &options, api, output)).await;
     }
     let (copier, mut report) = (Copier::new(source(&options)?, api, options.overwrite), Report::default());
+    let mut peer = None;
+    let mut works = Vec::new();
     for pass in 1..=PASSES_MAX {
-        let works = works(&copier, &options, &mut report).await?;
+        works = self::works(&copier, &options, &mut report).await?;
         if options.dry_run {
             list(&works, output)?;
             return report.end();
+        }
+        if pass == 1 {
+            peer = Peer::of(&copier.source).await;
+        }
+        if let Some(peer) = &peer {
+            peer.add_untagged(&mut works, &mut report).await;
         }
         report.copy(&copier, &works, options.jobs.into()).await;
         // What is deleted before this is missed by the next pass.
@@ -67,6 +81,16 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
             Some(_) => {}
             None => break,
         }
+    }
+    match &peer {
+        Some(_) if options.without_guards => {}
+        Some(peer) => {
+            let brought = guards::bring(peer, api, &works, &options.repositories, &mut report).await;
+            if let Err(error) = brought {
+                report.fail("the guards", &error);
+            }
+        }
+        None => eprintln!("The source does not list images without a tag, so any that it has are left out."),
     }
     report.print(output)?;
     report.end()

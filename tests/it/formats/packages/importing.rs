@@ -228,6 +228,13 @@ fn nuget_packages_gems_and_charts_keep_their_dates_groups_and_urls() {
     world.write("old/repositories.json", json!(all.concat()).to_string());
     world.write("old/nuget/A.B/1.0.0", nupkg("A.B", "1.0.0", ""));
     world.write("old/nuget/anywhere/A.B.2.0.nupkg", nupkg("A.B", "2.0", ""));
+    let registrations =
+        json!({ "@id": format!("{SOURCE}/repository/nuget/entries"), "@type": "RegistrationsBaseUrl" });
+    world.write("old/nuget/index.json", json!({ "resources": [registrations] }).to_string());
+    let leaves = [("1.0.0", false), ("2.0.0", true)].map(|(version, listed)| {
+        json!({ "catalogEntry": { "id": "A.B", "version": version, "listed": listed }, "packageContent": version })
+    });
+    world.write("old/nuget/entries/a.b/index.json", json!({ "items": [{ "items": leaves }] }).to_string());
     world.write("old/rubygems/gems/a-1.0.gem", gem("a", "1.0", ""));
     world.write("old/helm/a/renamed.tgz", chart("a", "1.0.0", ""));
     for index in ["rubygems/specs.4.8.gz", "rubygems/info/a", "helm/index.yaml"] {
@@ -245,6 +252,12 @@ fn nuget_packages_gems_and_charts_keep_their_dates_groups_and_urls() {
     for index in ["nuget-all/v3/registration/a.b/index.json", "rubygems-all/info/a", "helm-all/index.yaml"] {
         assert!(world.get(&format!("/repository/{index}")).contains(OLD), "{index}");
     }
+    let entries = world.get("/repository/nuget/v3/registration/a.b/index.json");
+    assert_eq!(
+        [r#""listed":false"#, r#""listed":true"#].map(|state| entries.contains(state)),
+        [true; 2],
+        "{entries}"
+    );
     assert!(world.get("/repository/nuget-all/index.json").contains("/repository/nuget-all/v3/content/"));
 }
 

@@ -82,9 +82,11 @@ impl Proxied {
     pub(super) fn record_contact(&self, failure: Option<&Miss>) {
         let reason = failure.map(|miss| match miss {
             Miss::Registry(_) => gossamer_egress::Contacts::NOT_STORED,
-            Miss::Unknown(why) | Miss::Refused(why) | Miss::Withheld(why) | Miss::Limited(why, _) | Miss::Unavailable(why) => {
-                why.as_str()
-            }
+            Miss::Unknown(why)
+            | Miss::Refused(why)
+            | Miss::Withheld(why)
+            | Miss::Limited(why, _)
+            | Miss::Unavailable(why) => why.as_str(),
         });
         self.cache.contacts.record(self.local.as_str(), reason);
     }

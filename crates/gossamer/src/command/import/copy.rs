@@ -133,6 +133,15 @@ impl<'a> Copier<'a> {
         walk.related(tag).await.map(|()| (Outcome::Copied, there))
     }
 
+    /// Copies an image to which no tag leads.
+    pub(super) async fn untagged(&self, repository: &str, digest: Digest) -> anyhow::Result<Outcome> {
+        let is_here = self.digest_here(repository, &digest.to_string()).await?.is_some();
+        let mut walk = Walk { copier: self, repository, whole: HashSet::new(), open: Vec::new() };
+        walk.by_digest(digest, 0).await?;
+        walk.related("").await?;
+        Ok(if is_here { Outcome::Present } else { Outcome::Copied })
+    }
+
     /// Copies one manifest that a proxy has stored into a cache, with the blobs that the proxy can supply. Its
     /// platforms are left alone: the proxy lists those that it has.
     pub(super) async fn cached(&self, repository: &str, reference: &str) -> anyhow::Result<Outcome> {
@@ -358,6 +367,11 @@ fn found(copied: anyhow::Result<()>) -> anyhow::Result<bool> {
         }
         copied => copied.map(|()| true),
     }
+}
+
+/// Whether the source refuses to serve what was to be copied.
+pub(super) fn is_forbidden(error: &anyhow::Error) -> bool {
+    error.downcast_ref().is_some_and(|Refusal(status, _)| status.code() == StatusCode::FORBIDDEN)
 }
 
 pub(super) async fn succeeded(answer: Response) -> anyhow::Result<Response> {

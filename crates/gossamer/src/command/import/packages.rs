@@ -11,6 +11,7 @@ mod inventory;
 mod listing;
 mod nexus;
 mod npm;
+mod nuget;
 mod outcome;
 mod paths;
 mod plan;

@@ -7,7 +7,7 @@ use gossamer_oci::Digest;
 use gossamer_server::backup::Progress;
 use serde_json::json;
 
-use super::copy::{Copier, Outcome};
+use super::copy::{Copier, Outcome, is_forbidden};
 use super::{Item, Work, beskar, retention};
 use crate::cli::Output;
 use crate::command::stages;
@@ -38,6 +38,7 @@ impl Item {
     fn name(&self) -> String {
         match self {
             Self::Tag(tag) => format!(":{tag}"),
+            Self::Untagged(digest) => format!("@{digest}"),
             Self::Entry(record) => format!(": {}", record.name()),
         }
     }
@@ -51,6 +52,7 @@ impl Item {
     ) -> anyhow::Result<Handled> {
         let (outcome, digest) = match self {
             Self::Entry(record) => (beskar::entry(copier, repository, record).await?, None),
+            Self::Untagged(digest) => (copier.untagged(repository, *digest).await?, None),
             Self::Tag(tag) if beskar::is_state(repository, tag) => {
                 (state(copier, repository, tag).await?, None)
             }
@@ -64,6 +66,11 @@ impl Item {
             outcome == Outcome::Present && earlier.is_some_and(|earlier| earlier.outcome == Outcome::Copied);
         Ok(Handled { outcome: if was_copied { Outcome::Copied } else { outcome }, digest })
     }
+}
+
+/// For what [`Item::name`] returns.
+fn is_untagged(name: &str) -> bool {
+    name.starts_with('@')
 }
 
 /// Copies a tag that a plugin here writes, too, unless that is first.
@@ -113,6 +120,10 @@ impl Report {
                     Ok(handled) => {
                         self.handled.entry(repository.clone()).or_default().insert(name, handled);
                     }
+                    // No deployment can pull it there, such as an old image without a signature.
+                    Err(error) if is_untagged(&name) && is_forbidden(&error) => {
+                        self.warnings.push(format!("{repository}{name} is left out: {error:#}"));
+                    }
                     Err(error) => self.fail(&format!("{repository}{name}"), &error),
                 }
                 done += 1;
@@ -124,7 +135,7 @@ impl Report {
     pub(super) fn fail(&mut self, name: &str, error: &anyhow::Error) {
         eprintln!("Cannot import {}: {error:#}", names::shortened(name));
         self.failures.push(format!("{name}: {error:#}"));
-        let (repository, _tag) = name.split_once(':').unwrap_or((name, ""));
+        let (repository, _tag) = name.split_once([':', '@']).unwrap_or((name, ""));
         self.failed.insert(repository.to_owned());
     }
 
@@ -155,15 +166,21 @@ impl Report {
     pub(super) fn print(&mut self, output: Output) -> anyhow::Result<()> {
         self.warnings.sort();
         self.warnings.dedup();
-        let [copied, present] = [Outcome::Copied, Outcome::Present].map(|outcome| self.with(outcome).count());
+        let [copied, present] = [Outcome::Copied, Outcome::Present]
+            .map(|outcome| self.with(outcome).filter(|(_, name)| !is_untagged(name)).count());
+        let untagged = self.with(Outcome::Copied).count() - copied;
         match output {
             Output::Json => print::json(&json!({
-                "copied": copied, "present": present, "kept": self.kept(), "failures": self.failures, "warnings": self.warnings,
+                "copied": copied, "present": present, "untagged": untagged, "kept": self.kept(),
+                "failures": self.failures, "warnings": self.warnings,
             }))?,
             Output::Text => println!(
                 "Copied {copied} tags into {} repositories, which had {present} already.",
                 self.handled.len()
             ),
+        }
+        if output == Output::Text && untagged > 0 {
+            println!("Copied {untagged} images without a tag.");
         }
         Ok(())
     }

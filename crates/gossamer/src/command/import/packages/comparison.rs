@@ -3,7 +3,7 @@
 //! It reads only indexes, so no package is fetched. A dry run compares what it can, and only warns.
 
 mod groups;
-mod indexes;
+pub(super) mod indexes;
 
 use anyhow::Context as _;
 use gossamer_egress::{RemoteRegistry, Trial};

@@ -8,7 +8,7 @@ use futures::{StreamExt as _, stream};
 use gossamer_format::embedded::PUBLISHED;
 use gossamer_oci::escape;
 use gossamer_oci::files::{FACTS, Naming};
-use gossamer_plugin_packages::{Apt, Gems, Helm, Nuget};
+use gossamer_plugin_packages::{Apt, Gems, Helm};
 use gossamer_plugin_pypi::import::Listed;
 use gossamer_sdk::Checksum;
 use reqwest::header::CONTENT_LENGTH;
@@ -18,10 +18,11 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio_util::io::ReaderStream;
 
+use super::comparison::indexes::Indexes;
 use super::inventory::Asset;
 use super::plan::{Format, Repository};
 use super::source::{Download, Recent, Source};
-use super::{Importer, artifactory, npm, paths};
+use super::{Importer, artifactory, npm};
 use crate::api::Api;
 use crate::command::answer::text;
 use crate::command::import::copy::{Copier, Outcome};
@@ -37,6 +38,7 @@ pub(super) struct Uploader<'a> {
     pub(super) pass: Pass,
     pub(super) packuments: Recent<npm::Packument>,
     pub(super) pages: Recent<Vec<Listed>>,
+    pub(super) indexes: Indexes<'a>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,7 +58,16 @@ impl<'a> Uploader<'a> {
     pub(super) fn new(importer: &'a Importer<'a>, repository: &'a Repository, pass: Pass) -> Self {
         let Importer { source, api, options, .. } = importer;
         let overwrite = options.overwrite;
-        Self { source, repository, api, overwrite, pass, packuments: Recent::new(), pages: Recent::new() }
+        Self {
+            source,
+            repository,
+            api,
+            overwrite,
+            pass,
+            packuments: Recent::new(),
+            pages: Recent::new(),
+            indexes: Indexes::new(importer),
+        }
     }
 
     pub(super) fn is_copying(&self) -> bool {
@@ -89,10 +100,7 @@ impl<'a> Uploader<'a> {
                 let route = (Method::POST, if path.ends_with(".prov") { "api/prov" } else { "api/charts" });
                 Box::pin(self.inspected(asset, &Helm, route, asset.name())).await
             }
-            Format::Nuget => {
-                let usual = paths::nuget_name(path);
-                Box::pin(self.inspected(asset, &Nuget, (Method::PUT, "v3/package"), &usual)).await
-            }
+            Format::Nuget => Box::pin(self.nupkg(asset)).await,
             Format::Apt => Box::pin(self.deb(asset)).await,
             Format::Cargo => Box::pin(self.crate_file(asset)).await,
             Format::Images => Box::pin(self.image(asset)).await,
@@ -111,7 +119,7 @@ impl<'a> Uploader<'a> {
     }
 
     /// For a file whose content decides its name here. It is downloaded unless it is here under its `usual` name.
-    async fn inspected(
+    pub(super) async fn inspected(
         &self,
         asset: &Asset,
         format: &dyn gossamer_format::Format,

@@ -20,20 +20,20 @@ const ROUNDS_MAX: usize = 17;
 const TAG_PAGES_MAX: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
+pub(in crate::command::import::packages) enum Side {
     Source,
     Here,
 }
 
 /// What an index has of one package. Empty also if there is no such index, or none that can be parsed.
 #[derive(Default)]
-pub(super) struct Listed {
+pub(in crate::command::import::packages) struct Listed {
     pub(super) versions: BTreeSet<String>,
     /// By their names.
     files: BTreeMap<String, File>,
 }
 
-pub(super) struct Indexes<'a> {
+pub(in crate::command::import::packages) struct Indexes<'a> {
     importer: &'a Importer<'a>,
     /// Helm has one for all packages.
     recent: Recent<Vec<File>>,
@@ -42,6 +42,12 @@ pub(super) struct Indexes<'a> {
 impl Listed {
     pub(super) fn has(&self, file: &Located) -> bool {
         self.files.contains_key(&file.name) || self.versions.contains(&file.version)
+    }
+
+    /// None if the index lacks the file.
+    pub(in crate::command::import::packages) fn is_yanked(&self, file: &Located) -> Option<bool> {
+        let facts: Value = self.files.get(&file.name)?.facts.parse().ok()?;
+        Some(facts.get("yanked") == Some(&Value::Bool(true)))
     }
 
     pub(super) fn extend(&mut self, other: Self) {
@@ -60,12 +66,12 @@ impl Listed {
 }
 
 impl<'a> Indexes<'a> {
-    pub(super) fn new(importer: &'a Importer<'a>) -> Self {
+    pub(in crate::command::import::packages) fn new(importer: &'a Importer<'a>) -> Self {
         Self { importer, recent: Recent::new() }
     }
 
     /// Reads the index that would list this file.
-    pub(super) async fn read(
+    pub(in crate::command::import::packages) async fn read(
         &self,
         side: Side,
         repository: &Repository,

@@ -1,0 +1,209 @@
+//! Brings the guards of another Gossamer, and checks that the imported repositories refuse here what they did there.
+//!
+//! A guard here loses nothing. One that would also cover what is not imported is left to the user.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, anyhow, ensure};
+use gossamer_guards::{Block, Guard, Scope, Severity};
+use reqwest::Method;
+use serde_json::Value;
+
+use super::Work;
+use super::gossamer::Peer;
+use super::report::Report;
+use crate::api::Api;
+use crate::command::answer::items;
+use crate::command::guard;
+use crate::names;
+
+const WITHOUT: &str = "or import with --without-guards";
+
+/// `named` are the repositories to which the import is limited.
+pub(super) async fn bring(
+    source: &Peer<'_>,
+    target: &Api,
+    works: &[Work],
+    named: &[String],
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    let Some(listed) = source.ask("guards", &[]).await? else {
+        report
+            .warnings
+            .push("the source does not show its guards to this login, so none is copied".to_owned());
+        return Ok(());
+    };
+    let repositories: BTreeSet<_> = works.iter().map(|work| owner(&work.repository)).collect();
+    let mut covering = BTreeMap::new();
+    for repository in &repositories {
+        match source.ask("covering-guards", &[("repository", *repository)]).await? {
+            Some(answer) => drop(covering.insert(*repository, guards_in(&answer)?)),
+            None => report.warnings.push(format!("the source does not show the guards of {repository}")),
+        }
+    }
+    let mut listed = guards_in(&listed)?;
+    listed.retain(|there| named.is_empty() || is_within(there, &repositories, named));
+    // The others may rely on the scanners of `**`.
+    listed.sort_by_key(|there| there.name != "**");
+    for there in &listed {
+        let copied = guard::change(target, &there.name, |here| {
+            tighten(here, there);
+            Ok(())
+        });
+        // Whether that is a loss shows below: another guard may do its work, or it may cover nothing.
+        match copied.await {
+            Ok(copied) => report.warnings.extend(copied.warnings),
+            Err(error) => report.warnings.push(format!("the guard {} is not copied: {error:#}", there.name)),
+        }
+    }
+    for (repository, guards) in covering.iter().filter(|(_, guards)| !guards.is_empty()) {
+        let here = guard::covering(target, repository).await?;
+        if let Some(there) = guards.iter().find(|there| !is_enforced(there, &here, repository)) {
+            let error = anyhow!(
+                "it refuses less here than the source's guard {} does: compare `gossamer guards` and \
+                 `gossamer block list` of both and add what is missing, {WITHOUT}",
+                there.name
+            );
+            report.fail(repository, &error);
+        }
+    }
+    let judges_packages = |(repository, guards): (&&str, &Vec<Guard>)| {
+        repository.starts_with("artifacts/") && guards.iter().any(|guard| !guard.refuse.is_empty())
+    };
+    if covering.iter().any(judges_packages) {
+        require_advisories(source, target, report).await?;
+    }
+    Ok(())
+}
+
+/// A guard refuses only what its sources of advisories know. They are not copied, since they hold for all repositories.
+async fn require_advisories(source: &Peer<'_>, target: &Api, report: &mut Report) -> anyhow::Result<()> {
+    let Some(there) = source.ask("advisories", &[]).await? else {
+        report.warnings.push("the source does not show its sources of advisories to this login".to_owned());
+        return Ok(());
+    };
+    let names = |answer: &Value| -> BTreeSet<String> {
+        answer
+            .get("sources")
+            .and_then(Value::as_object)
+            .into_iter()
+            .flat_map(|all| all.keys().cloned())
+            .collect()
+    };
+    let wanted = names(&there);
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let here = target.call::<Value>(target.request(Method::GET, "/api/v1/advisories")).await?.json;
+    let missing = Vec::from_iter(&wanted - &names(&here));
+    ensure!(
+        missing.is_empty(),
+        "these sources of advisories are missing here: {}; add them with `gossamer advisories add`, {WITHOUT}",
+        missing.join(", ")
+    );
+    Ok(())
+}
+
+fn guards_in(answer: &Value) -> anyhow::Result<Vec<Guard>> {
+    let guards = items(answer, "guards").map(|guard| serde_json::from_value(guard.clone()));
+    guards.collect::<Result<_, _>>().context("the source is newer than this program")
+}
+
+/// The repository, as guards name it, of which this is a part.
+fn owner(stored: &str) -> &str {
+    match stored.rsplit_once('/') {
+        Some((owner, part)) if stored.starts_with("artifacts/") || part.starts_with("gossamer.") => owner,
+        Some(_) | None => stored,
+    }
+}
+
+/// Whether the guard covers only what the user has named.
+fn is_within(guard: &Guard, repositories: &BTreeSet<&str>, named: &[String]) -> bool {
+    let is_below = |named: &String| {
+        names::short(&guard.name).starts_with(&format!("{}/", names::short(named.trim_matches('/'))))
+    };
+    match guard.scope() {
+        Scope::Repository(name) => repositories.contains(name),
+        Scope::Pattern(_) => named.iter().any(is_below),
+        Scope::Team(_) => false,
+    }
+}
+
+/// What a guard demands, apart from single packages.
+fn demands(guard: &Guard) -> Guard {
+    Guard { blocks: Vec::new(), waivers: Vec::new(), revision: None, warnings: Vec::new(), ..guard.clone() }
+}
+
+/// Adds the source's blocks. Its demands and waivers come only if this guard demands nothing else.
+fn tighten(here: &mut Guard, there: &Guard) {
+    let own = demands(here);
+    let mut blocks = std::mem::take(&mut here.blocks);
+    for block in &there.blocks {
+        match blocks.iter_mut().find(|own| is_same(own, block)) {
+            Some(own) => own.digests.extend(&block.digests),
+            None => blocks.push(block.clone()),
+        }
+    }
+    if own == Guard::empty(&here.name) {
+        let missing = there.waivers.iter().filter(|waiver| !here.waivers.contains(waiver));
+        let waivers = here.waivers.iter().chain(missing).cloned().collect();
+        *here = Guard { waivers, revision: here.revision.take(), ..demands(there) };
+    }
+    here.blocks = blocks;
+}
+
+fn is_same(one: &Block, other: &Block) -> bool {
+    (&one.format, &one.package, &one.versions) == (&other.format, &other.package, &other.versions)
+}
+
+/// Whether these guards together refuse all that one of the source does in a repository.
+fn is_enforced(there: &Guard, here: &[Guard], repository: &str) -> bool {
+    // A block whose package the source hides cannot be compared, and so counts as missing.
+    let has_block = |block: &Block| {
+        let mut own = here.iter().flat_map(|guard| &guard.blocks);
+        !block.package.is_empty()
+            && own.any(|own| is_same(own, block) && own.digests.is_superset(&block.digests))
+    };
+    let judges = |guard: &Guard| !guard.only_packages || repository.starts_with("artifacts/");
+    let refuses = |severity: &Severity| {
+        here.iter().any(|guard| {
+            judges(guard)
+                && guard.refuse.iter().any(|own| own.includes(*severity))
+                && (there.only_fixed || !guard.only_fixed || *severity == Severity::Malware)
+        })
+    };
+    let has_signers = |guard: &Guard| {
+        !guard.report_unsigned && !guard.signers.is_empty() && guard.signers.is_subset(&there.signers)
+    };
+    there.blocks.iter().all(has_block)
+        && (!judges(there) || there.refuse.iter().all(refuses))
+        && (!there.also_published || here.iter().any(|guard| guard.also_published))
+        && there.named_ecosystems().all(|name| here.iter().any(|guard| guard.ecosystems.contains(name)))
+        && (there.signers.is_empty() || there.report_unsigned || here.iter().any(has_signers))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    fn guard(refused: &str, blocked: &str) -> Guard {
+        let block = json!({ "format": "npm", "package": blocked, "versions": "*", "reason": "ticket" });
+        from_value(json!({ "name": "**", "refuse": [refused], "blocks": [block] })).unwrap()
+    }
+
+    #[test]
+    fn a_guard_here_gets_the_blocks_and_loses_nothing() {
+        let there = guard("low", "a");
+        let mut new = Guard::empty("**");
+        tighten(&mut new, &there);
+        assert_eq!(new, there);
+        assert!(is_enforced(&there, &[new], "artifacts/npm/a"));
+
+        let mut other = guard("high", "b");
+        tighten(&mut other, &there);
+        assert_eq!((other.blocks.len(), &other.refuse), (2, &guard("high", "b").refuse));
+        assert!(!is_enforced(&there, &[other], "artifacts/npm/a"));
+    }
+}
