@@ -167,6 +167,21 @@ impl Registry {
         self.query(move |catalog| catalog.released(&repository, &query)).await
     }
 
+    /// Refuses copies that would give a released name other content.
+    pub async fn check_released(
+        &self,
+        repository: &RepositoryName,
+        copies: Vec<(Option<Tag>, Arc<StoredManifest>)>,
+    ) -> Result<(), Error> {
+        let repository = repository.clone();
+        self.query(move |catalog| {
+            let puts: Vec<_> =
+                copies.iter().filter_map(|(tag, stored)| Some((tag.as_ref()?, &**stored))).collect();
+            catalog.check_released(&repository, &puts)
+        })
+        .await
+    }
+
     /// Frees released names, except those of own files that are stored. Returns their number.
     pub async fn forget_released(&self, repository: &RepositoryName, keys: Vec<Tag>) -> Result<u64, Error> {
         let change =

@@ -18,7 +18,7 @@ pub struct Released {
     pub digest: Option<Digest>,
 }
 
-/// Which records to list. Those of own files that are still stored are always left out.
+/// Which records to list. Those of own files that are still stored are left out, except by `Binding`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Selection {
@@ -26,6 +26,8 @@ pub enum Selection {
     All,
     Package(Package),
     Key(Tag),
+    /// All that would refuse other content now.
+    Binding,
 }
 
 /// What a plugin asks.

@@ -8,9 +8,9 @@ use time::OffsetDateTime;
 
 use super::Stamp;
 use super::identities::{Identities, Pushed};
-use crate::Error;
 use crate::model::{Precondition, Write};
 use crate::retention::Removal;
+use crate::{Error, StoredManifest};
 
 /// The name of the repository whose rows are being removed. Every release lists the names after the empty one, so no
 /// core sees it, and a push to its former name creates another repository.
@@ -30,6 +30,13 @@ pub(crate) trait FileCatalog {
 
     /// One page of released names, also of a repository that is gone.
     fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error>;
+
+    /// Refuses as a push of these tags would, if one is a released name with other content.
+    fn check_released(
+        &self,
+        repository: &RepositoryName,
+        puts: &[(&Tag, &StoredManifest)],
+    ) -> Result<(), Error>;
 
     /// At most `limit` repositories after `after` in which some tags lack their rows.
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error>;

@@ -124,21 +124,31 @@ pub(super) fn list(
     let select = |condition: &str| {
         format!(
             "SELECT key, name, package, version, digest FROM released n
-            WHERE repository = ?1 AND key > ?2 {condition} AND NOT {IS_STORED} ORDER BY key LIMIT ?3"
+            WHERE repository = ?1 AND key > ?2 AND {condition} ORDER BY key LIMIT ?3"
         )
     };
+    let gone = |condition: &str| select(&format!("{condition} NOT {IS_STORED}"));
+    if query.selection == Selection::Binding
+        && let Some(holder) = Holder::of(part)
+        && mode(connection, part, holder)? != Mode::Keeps
+    {
+        return Ok(Vec::new());
+    }
     let (part, most) = (part.as_str(), limit(Query::RECORDS_MAX));
     let after = query.after.as_ref().map_or(WHOLE, Tag::as_str);
     let found = match &query.selection {
         Selection::All => {
-            connection.prepare_cached(&select(""))?.query_map(params![part, after, most], record)?
+            connection.prepare_cached(&gone(""))?.query_map(params![part, after, most], record)?
         }
         Selection::Package(package) => connection
-            .prepare_cached(&select("AND package = ?4"))?
+            .prepare_cached(&gone("package = ?4 AND"))?
             .query_map(params![part, after, most, package.as_str().as_bytes()], record)?,
         Selection::Key(key) => connection
-            .prepare_cached(&select("AND key = ?4"))?
+            .prepare_cached(&gone("key = ?4 AND"))?
             .query_map(params![part, after, most, key.as_str()], record)?,
+        Selection::Binding => connection
+            .prepare_cached(&select("digest IS NOT NULL"))?
+            .query_map(params![part, after, most], record)?,
     };
     found.collect()
 }

@@ -13,6 +13,7 @@ use tracing::info;
 use super::age::is_judged;
 use super::download::{Arriving, Received, Verified};
 use super::exchange::Exchange;
+use super::served::Pin;
 use super::status::Topic;
 use super::waiting::Fallback;
 use super::{Remote, misses, oci, vanished};
@@ -261,11 +262,12 @@ impl Pull<'_> {
             };
             remote.require_age(&file)?;
         }
+        let pin = if file.version.is_empty() { None } else { remote.pin(&file.package, &file.name).await? };
         if received.is_none() {
             received = remote.extract(&file).boxed().await;
         }
         if received.is_none() {
-            received = self.receive(&file).await?;
+            received = self.receive(&file, pin.as_ref()).await?;
         }
         let Some(received) = received else { return Ok(None) };
         if !needs_date && !file.version.is_empty() {
@@ -278,7 +280,7 @@ impl Pull<'_> {
         }
         let etag = received.etag.clone().filter(|_| file.may_change(&remote.settings));
         let arriving = received.arriving(Some(received.size()));
-        let verified = self.verify(file, received).await?;
+        let verified = self.verify(file, received, pin).await?;
         if let Some(etag) = etag {
             remote.host.scratch.put(&self.etag_key(&verified.file), Etag(etag));
         }
@@ -286,9 +288,8 @@ impl Pull<'_> {
     }
 
     /// A file that was served keeps its content, unless the upstream's signed index names another.
-    async fn verify(&self, file: File, received: Received) -> Result<Verified> {
+    async fn verify(&self, file: File, received: Received, pin: Option<Pin>) -> Result<Verified> {
         let remote = self.remote;
-        let pin = if file.version.is_empty() { None } else { remote.pin(&file.package, &file.name).await? };
         if self.listed.is_none() {
             return remote.verify_pinned(file, received, pin).await;
         }
@@ -302,7 +303,7 @@ impl Pull<'_> {
     }
 
     /// None if the upstream still has what is stored.
-    async fn receive(&self, file: &File) -> Result<Option<Received>> {
+    async fn receive(&self, file: &File, pin: Option<&Pin>) -> Result<Option<Received>> {
         let remote = self.remote;
         let stored = self.stored.as_ref().filter(|_| self.listed.is_none());
         let etag = stored.and_then(|row| remote.host.scratch.get::<Etag>(&self.etag_key(&row.file)));
@@ -318,7 +319,9 @@ impl Pull<'_> {
         }
         // The clients of pypi and static give up on silence, and do not all follow redirects.
         let streams = remote.host.is_embedded() || remote.host.description.streams_downloads;
-        let is_passed_on = streams && self.stored.is_none() && !self.is_held;
+        // Content that may differ from what was served is checked first, so that the client learns why it is refused.
+        let is_expected = pin.is_none_or(|pin| pin.check(file).is_ok());
+        let is_passed_on = streams && self.stored.is_none() && !self.is_held && is_expected;
         let pass_on = |arriving| {
             if is_passed_on {
                 self.reporter.report(Ok(Some(arriving)));

@@ -54,7 +54,7 @@ impl Remote {
 }
 
 impl Pin {
-    /// The file is measured.
+    /// Refuses a file that is not known to have this content.
     pub(super) fn check(&self, file: &File) -> Result<()> {
         if file.checksum("sha256") == self.digest.hex() {
             return Ok(());

@@ -53,7 +53,7 @@ struct Report {
     replaced: Vec<String>,
     kept: Vec<String>,
     conflicts: Vec<String>,
-    /// Versions to which the registry has given files of another build. They prevent the restore too.
+    /// Versions that the registry has released in another build. They prevent the restore too.
     other_builds: Vec<String>,
     failures: Vec<String>,
     /// The repositories whose resources were restored.
@@ -231,7 +231,7 @@ impl Restorer {
             let others = other_builds(&self.api, &self.snapshot, &part, &entries).await;
             for other in others.with_context(|| format!("cannot compare the versions in {part}"))? {
                 files.extend(other.tags.iter().map(|tag| format!("{part}:{tag}")));
-                if other.difference == Difference::Foreign && !self.options.only_missing {
+                if other.difference != Difference::Replaced && !self.options.only_missing {
                     report.other_builds.push(format!("{} {}", owner_key(&part), other.release));
                 }
             }
@@ -466,7 +466,7 @@ impl Report {
             Failure::new(
                 Class::Failed,
                 format!(
-                    "nothing was restored, because versions would have the files of two builds ({})",
+                    "nothing was restored, because versions would have two builds ({})",
                     self.other_builds.len()
                 )
             )

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
+use gossamer_oci::files::PATH;
+use gossamer_oci::files::released::{Query, Released, Selection};
 use gossamer_server::api::Artifacts;
 use gossamer_server::backup::{Snapshot, SnapshotEntry, VersionFile};
 use reqwest::Method;
@@ -19,6 +21,8 @@ pub(super) enum Difference {
     Replaced,
     /// It also has files that the old build lacks. They would stay, since a restore deletes nothing.
     Foreign,
+    /// One of its names was released with other content, and keeps that until it is forgotten.
+    Released,
 }
 
 /// A version that the registry has in another build.
@@ -38,7 +42,8 @@ pub(super) async fn other_builds(
     entries: &[&SnapshotEntry],
 ) -> anyhow::Result<Vec<OtherBuild>> {
     let present = present_builds(api, part).await?;
-    if present.is_empty() {
+    let released = released_names(api, part).await?;
+    if present.is_empty() && released.is_empty() {
         return Ok(Vec::new());
     }
     let mut saved = BTreeMap::<String, Build>::new();
@@ -52,7 +57,9 @@ pub(super) async fn other_builds(
         }
     }
     let others = saved.into_iter().filter_map(|(release, old)| {
-        let difference = difference(&old, present.get(&release)?)?;
+        let is_taken = old.iter().any(|(tag, content)| released.get(tag).is_some_and(|only| only != content));
+        let difference =
+            if is_taken { Difference::Released } else { difference(&old, present.get(&release)?)? };
         Some(OtherBuild { release, difference, tags: old.into_keys().collect() })
     });
     Ok(others.collect())
@@ -75,6 +82,23 @@ async fn present_builds(api: &Api, part: &RepositoryName) -> anyhow::Result<BTre
             return Ok(builds);
         }
         after = page.next;
+    }
+}
+
+/// The only content that each of these tags may have, also where the file is gone.
+async fn released_names(api: &Api, part: &RepositoryName) -> anyhow::Result<Build> {
+    let mut names = Build::new();
+    let mut query = Query { selection: Selection::Binding, after: None };
+    loop {
+        let request = api.request(Method::GET, &format!("{PATH}{part}?{}", query.encode()));
+        let page: Vec<Released> = api.send(request).await?.json().await?;
+        names.extend(
+            page.iter().filter_map(|record| Some((record.key.to_string(), record.digest?.to_string()))),
+        );
+        if page.len() < Query::RECORDS_MAX {
+            return Ok(names);
+        }
+        query.after = page.last().map(|record| record.key.clone());
     }
 }
 

@@ -7,9 +7,9 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 use time::OffsetDateTime;
 
 use super::{SqlCatalog, read};
-use crate::Error;
 use crate::catalog::FileCatalog;
 use crate::catalog::identities::{self, Identities, Pushed};
+use crate::{Error, StoredManifest};
 
 // === impl SqlCatalog ===
 
@@ -37,6 +37,18 @@ impl FileCatalog for SqlCatalog {
 
     fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error> {
         self.readers.with(|connection| crate::catalog::released::list(connection, repository, query))
+    }
+
+    fn check_released(
+        &self,
+        repository: &RepositoryName,
+        puts: &[(&Tag, &StoredManifest)],
+    ) -> Result<(), Error> {
+        let (identities, at) = (Identities::new(), OffsetDateTime::now_utc());
+        let admitted = self.readers.with(|connection| {
+            crate::catalog::released::admit(connection, repository, puts, &identities, at)
+        })?;
+        admitted.map(drop)
     }
 
     fn unlisted(&self, after: &str, limit: usize) -> Result<Vec<RepositoryName>, Error> {

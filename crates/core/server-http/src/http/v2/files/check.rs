@@ -1,4 +1,4 @@
-//! Checks copies by rights, admission and quotas, and makes none.
+//! Checks copies by rights, admission, released names and quotas, and makes none.
 
 use std::collections::BTreeSet;
 
@@ -67,6 +67,7 @@ pub(super) async fn answer(
         copies.push((tag.cloned(), manifest));
         tokio::task::consume_budget().await;
     }
+    call.registry().check_released(repository, copies.clone()).await?;
     Ok(Json(call.registry().check_quotas(repository, copies, check).await?).into_response())
 }
 
