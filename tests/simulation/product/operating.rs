@@ -33,9 +33,19 @@ impl Product {
             Operation::Outage(true) => self.upstream.go_down(),
             Operation::Outage(false) => self.upstream.recover(),
             Operation::Subscriber { is_late } => return self.compare_subscriber(model, is_late).await,
-            Operation::Collect { .. } | Operation::Apply | Operation::Backup | Operation::Offer(..) => {}
+            Operation::Backup => self.check_backups(),
+            Operation::Collect { .. } | Operation::Apply | Operation::Offer(..) => {}
         }
         Ok(())
+    }
+
+    /// No restore point so far has a key in clear.
+    fn check_backups(&self) {
+        for entry in std::fs::read_dir(self.mesh.path("backups/snapshots")).into_iter().flatten() {
+            let path = entry.unwrap().path();
+            let stored = std::fs::read(&path).unwrap();
+            assert!(!String::from_utf8_lossy(&stored).contains("PRIVATE KEY"), "{}", path.display());
+        }
     }
 
     fn wait(&mut self, hours: u64) {
@@ -46,6 +56,7 @@ impl Product {
     }
 
     async fn restore(&mut self) {
+        self.check_backups();
         self.stop_cores(true);
         if self.stores.is_shared() {
             let before = self.stores.settings();

@@ -94,7 +94,7 @@ const PULL: &str = "crane pull registry.example.org:5000/shop/app:1 pulled.tar";
 
 #[test]
 fn the_pages_on_backups_repairs_and_storage_work() {
-    let (Some(postgres), Some(world)) = (Postgres::shared(), World::of_operator(&["age-keygen"])) else {
+    let (Some(postgres), Some(world)) = (Postgres::shared(), World::of_operator(&[])) else {
         return;
     };
     let mut world = world.with_depot(&["npm"], "");
@@ -123,8 +123,8 @@ fn the_pages_on_backups_repairs_and_storage_work() {
     let serving = world.serve("gossamer serve depot");
     world.sh("ask artifacts/npm/shop/ui");
 
-    let [create_key, back_up, restore, serve] = lines(&encrypted);
-    world.prints(&format!("{create_key}\n{back_up}"), &["core.toml"]);
+    let [copy_key, verify, restore, serve] = lines(&encrypted);
+    world.prints(&format!("{copy_key}\n{verify}"), &[]);
     interrupt(serving);
     world.prints(&format!("rm -r depot\n{restore}"), &[]);
     let serving = world.serve(serve);

@@ -31,7 +31,7 @@ const LOGS: &str = "gossamer plugin logs";
 
 #[test]
 fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
-    let world = World::new(&["age-keygen", "cosign", "docker-registry", "nginx", "podman", "skopeo"]);
+    let world = World::new(&["cosign", "docker-registry", "nginx", "podman", "skopeo"]);
     let Some(world) = world.and_then(World::with_python).and_then(npm::with_clients) else { return };
     world.write("env", world.read("env") + SHELL);
     // A core that listens on every interface finds its address by this route.
