@@ -193,8 +193,11 @@ impl Shared {
             return self.rows(repository.content(), &upload.package, &upload.prefix).await;
         }
         let rows = self.rows_ever(repository, &upload.package).await?;
-        let is_compared =
-            |row: &&Row| !row.file.version.is_empty() && row.file.name.starts_with(&upload.prefix);
+        let is_compared = |row: &&Row| {
+            // The core judges the record of an uploaded name, and says how to free it.
+            let is_judged = row.tag.is_none() && upload.files.iter().any(|file| file.name == row.file.name);
+            !is_judged && !row.file.version.is_empty() && row.file.name.starts_with(&upload.prefix)
+        };
         Ok(Arc::new(Rows { all: rows.all.iter().filter(is_compared).cloned().collect(), ..*rows }))
     }
 

@@ -28,7 +28,7 @@ pub(crate) struct Import {
     /// File with user:password or a token for the source. Default: the entry in the file that `GOSSAMER_NETRC` names.
     #[arg(long, value_name = "FILE")]
     pub credentials_file: Option<PathBuf>,
-    /// Move tags that point at something else here, and replace plain files and RPMs. By default they stay, and the command lists them and fails.
+    /// Move tags that point at something else here, and replace plain files. By default they stay, and the command lists them and fails.
     #[arg(long)]
     pub overwrite: bool,
     /// Leave out the guards of a source that is a Gossamer.

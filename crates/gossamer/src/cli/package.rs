@@ -11,7 +11,7 @@ pub(crate) enum Package {
         /// Only packages that have all these words in their name or description.
         words: Vec<String>,
     },
-    /// Delete a package, one of its versions, a file or a tag. Except in yum, the names of deleted packages stay taken,
+    /// Delete a package, one of its versions, a file or a tag. The names of deleted packages stay taken,
     /// and still hide the same names at the upstream.
     Delete {
         /// The repository, with its format: `npm/shop`.
@@ -19,7 +19,7 @@ pub(crate) enum Package {
         /// The package. Without a version, all its versions are deleted. For static, a file's path; for images, a tag.
         #[arg(value_name = "NAME[@VERSION]")]
         package: String,
-        /// Also free the names for reuse, including those that were deleted earlier.
+        /// Also free the names for reuse, including those that were deleted earlier. The name of the package becomes free only without a version.
         #[arg(long)]
         forget: bool,
         /// Drop it at once, also if it is deleted already, so that nobody can bring it back.
@@ -40,7 +40,7 @@ pub(crate) enum Package {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Delete what was fetched from upstreams, so that it is fetched again.
+    /// Delete what was fetched from upstreams, so that it is fetched again, with whatever content the upstream has then.
     Purge {
         /// The repository, with its format: `npm/shop`.
         repository: String,

@@ -172,7 +172,7 @@ pub(super) fn forget(
             changed.extend(package?.map(|package| released::package_key(&package).to_string()));
         }
     }
-    let mut writes = Batch::default();
+    let mut writes = Batch::<()>::default();
     for key in changed {
         let sql = "UPDATE released SET changed = ?3 WHERE repository = ?1 AND key = ?2";
         writes.execute(sql, params![part.as_str(), key, microseconds(at)]);
