@@ -149,12 +149,14 @@ impl Recording {
     async fn compare_answers(&self, is_wanted: impl Fn(&&str) -> bool) -> usize {
         let file = format!("{RECORDINGS}/{}/{}.jsonl", self.release.directory, self.name);
         let answers = fs::read_to_string(file).unwrap().replace("@HOST@", &self.host.to_string());
-        // A warning for people, which has the field's word now.
-        let answers = answers.replace("no image for its flaws", "no image for its vulnerabilities");
         let answers: Vec<_> = answers.lines().filter(is_wanted).collect();
         let client = reqwest::Client::new();
         for line in &answers {
-            let recorded: Value = serde_json::from_str(line).unwrap();
+            let mut recorded: Value = serde_json::from_str(line).unwrap();
+            // A guard's warnings are not stored, and change as its advisories age.
+            if recorded["path"].as_str().unwrap().starts_with("/api/v1/guards/") {
+                recorded["json"].as_object_mut().unwrap().remove("warnings");
+            }
             let (path, hash) = (recorded["path"].as_str().unwrap(), recorded["sha256"].as_str());
             let accept = if hash.is_some() { "*/*" } else { "application/json" };
             let answer = client.get(self.url(path)).header("accept", accept).send().await.unwrap();

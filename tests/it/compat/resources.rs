@@ -109,6 +109,12 @@ async fn goes_on(mesh: &Recording) {
     let waived = get(mesh, "/artifacts/npm/shop/sample/-/sample-1.1.0.tgz").await;
     assert_eq!(waived.status(), 200);
 
+    // The team's guard has no scanner, which would be refused today.
+    let findings: serde_json::Value = get(mesh, "/api/v1/doctor").await.json().await.unwrap();
+    assert!(findings["faults"].to_string().contains("team set shop --only-packages"), "{findings}");
+    let guard = get(mesh, "/api/v1/guards/team:shop").await.text().await.unwrap();
+    assert!(guard.contains("cannot judge images"), "{guard}");
+
     // The file has every resource and every setting as the release saw them.
     let plan = mesh.json("apply -f registry.toml --prune --dry-run");
     assert_eq!(plan["changes"], json!([]), "{plan}");

@@ -94,7 +94,7 @@ impl Guards {
         let user = delegation.user();
         let mut result = objection.map_or(Ok(()), |it| enforce(&it, user, &package.part));
         if let Some(blob) = digest.filter(|_| result.is_ok() && coverage.can_refuse_in_any_part) {
-            let shared = Box::pin(self.against_bytes(&coverage, &package.part, &blob)).await?;
+            let shared = Box::pin(self.against_bytes(&coverage, &package, &blob)).await?;
             result = shared.map_or(Ok(()), |it| enforce(&it, user, &package.part));
         }
         if let Err(problem) = &result {

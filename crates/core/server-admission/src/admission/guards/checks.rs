@@ -67,10 +67,13 @@ impl Guards {
                 )
             }));
         }
+        let in_force = self.in_force();
         if guard.name == "**" && guard.scanners.is_empty() {
-            let in_force = self.in_force();
             warnings.extend(in_force.all().filter_map(|active| self.without_scanner(&active.guard)));
         }
+        // The owners of a team do not see what `doctor` finds.
+        let stored = in_force.all().filter(|active| active.guard.name == guard.name);
+        warnings.extend(stored.filter_map(|active| omissions::of_images(active)).map(|it| it.to_string()));
         warnings
     }
 

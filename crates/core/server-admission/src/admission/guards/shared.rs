@@ -74,7 +74,12 @@ impl Guards {
             // A manifest can name a layer before that is stored, and must not be remembered as its only one then.
             is_unshared &= others.contains(&own);
             others.retain(|other| !is_copy(other, &own));
-            others.extend(Box::pin(self.other_names(question, source, &blob)).await?);
+            let mut elsewhere = Box::pin(self.naming_elsewhere(repository, &blob)).await?;
+            elsewhere.retain(|other| !is_copy(other, &own));
+            if !elsewhere.is_empty() {
+                let package = Box::pin(self.inspector.package(question, source)).await?;
+                others.extend(Box::pin(self.under_other_names(package.as_ref(), elsewhere)).await?);
+            }
             is_unshared &= others.is_empty();
             let objection = match rank {
                 Some(rank) => Box::pin(self.against_layer(coverage, rank, &others)).await?,
@@ -92,42 +97,42 @@ impl Guards {
     pub(super) async fn against_bytes(
         &self,
         coverage: &Coverage,
-        part: &RepositoryName,
+        package: &Package,
         blob: &Digest,
     ) -> Result<Option<Objection>, Problem> {
-        self.against_file(coverage, blob, &self.naming(coverage, part, blob).await?).await
+        let mut others = self.naming(coverage, &package.part, blob).await?;
+        let elsewhere = self.naming_elsewhere(&package.part, blob).await?;
+        others.extend(self.under_other_names(Some(package), elsewhere).await?);
+        self.against_file(coverage, blob, &others).await
     }
 
-    /// The manifests of other repositories that have a package's file under another name or version. Another team's do
-    /// not count, or its members could have any file refused by uploading it under a blocked name.
-    async fn other_names(
-        &self,
-        question: Question<'_>,
-        source: Source<'_>,
-        blob: &Digest,
-    ) -> Result<Vec<Placed>, Problem> {
-        let Question { repository, manifest, .. } = question;
-        let Some(format) = repository.plugin() else { return Ok(Vec::new()) };
+    /// The manifests that name a blob in the format's other repositories. Another team's do not count, or its members
+    /// could have any file refused by uploading it under a blocked name.
+    async fn naming_elsewhere(&self, stored: &RepositoryName, blob: &Digest) -> Result<Vec<Placed>, Problem> {
+        let Some(format) = stored.plugin() else { return Ok(Vec::new()) };
         let top = format!("artifacts/{format}");
         let mut found = self.registry.parents_below(&top, blob, MANIFESTS_MAX).await.map_err(unread)?;
         let shares = self.registry.team_shares();
         let team_of = |part: &RepositoryName| shares.owner(owner_key(part)).map(|share| share.team.clone());
-        let team = team_of(repository);
-        let own = (repository.clone(), manifest.digest);
-        found.retain(|other| {
-            let is_trusted = team_of(&other.0).is_none_or(|its| Some(its) == team);
-            is_trusted && owner_key(&other.0) != owner_key(repository) && !is_copy(other, &own)
+        let team = team_of(stored);
+        found.retain(|(part, _)| {
+            let is_trusted = team_of(part).is_none_or(|its| Some(its) == team);
+            is_trusted && owner_key(part) != owner_key(stored)
         });
-        if found.is_empty() {
-            return Ok(found);
-        }
-        let release = |package: Package| (package.name, package.version);
-        let own = self.inspector.package(question, source).await?.map(release);
+        Ok(found)
+    }
+
+    /// Keeps the manifests of another package or version than `own`, which has a verdict of its own.
+    async fn under_other_names(
+        &self,
+        own: Option<&Package>,
+        found: Vec<Placed>,
+    ) -> Result<Vec<Placed>, Problem> {
         let mut others = Vec::new();
         for (part, digest) in found {
             let Some(other) = find(&self.registry, &part, digest.into()).await? else { continue };
-            let its = self.inspector.stored_package(&part, &part, &other).await?.map(release);
-            if its.is_some() && its != own {
+            let Some(its) = self.inspector.stored_package(&part, &part, &other).await? else { continue };
+            if own.is_none_or(|own| own.name != its.name || own.version != its.version) {
                 others.push((part, digest));
             }
         }
