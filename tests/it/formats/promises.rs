@@ -48,8 +48,6 @@ const DIFFERENCES: &[(Difference, &[&str])] = &[
     (Difference::RefusesTheSameFileAgain, &["cargo", "gems", "npm", "nuget"]),
     (Difference::AnswersOtherContentWith400, &["pypi"]),
     (Difference::Answers409OnlyToDuplicates, &["nuget"]),
-    (Difference::ReplacesFiles, &["yum"]),
-    (Difference::FreesDeletedNames, &["yum"]),
     (Difference::AcceptsWhatRetentionDeletes, &["yum"]),
     (Difference::ListsWithheldVersions, &["apt"]),
     (Difference::FollowsRebuiltPackages, &["apt"]),
@@ -66,10 +64,6 @@ enum Difference {
     AnswersOtherContentWith400,
     /// Its clients can take any 409 for success, so other conflicts get 422.
     Answers409OnlyToDuplicates,
-    /// An upload replaces a file, and so does a promotion with `force`.
-    ReplacesFiles,
-    /// The name of a deleted file can be given other content.
-    FreesDeletedNames,
     /// An upload of an old version is acknowledged, and deleted a moment later.
     AcceptsWhatRetentionDeletes,
     /// An upstream's index passes unchanged, because it is signed.
@@ -95,6 +89,7 @@ async fn check(format: &Format) {
     one_of_racing_uploads_wins(own.beside("raced")).await;
     a_damaged_upload_leaves_nothing(own.beside("damaged")).await;
     deleted::a_name_stays_taken(own.beside("deleted"), own).await;
+    deleted::a_name_outlasts_its_file_and_its_repository(own.beside("gone"), own).await;
     deleted::a_deletion_can_be_undone(own.beside("undone")).await;
     a_promotion_copies_what_is_named_and_replaces_nothing(own, own.beside("promoted")).await;
     a_snapshot_never_changes(own.beside("live"), own.beside("frozen")).await;
@@ -105,6 +100,7 @@ async fn check(format: &Format) {
         let copy = own.beside("copy");
         assert!(copy.follow(own, json!({ "minimum_age_seconds": 60 })).await.status.is_client_error());
         copy.follow(own, json!({})).await.ok();
+        an_option_lets_rpms_be_replaced(own.beside("replacing"), own).await;
     } else {
         a_search_finds_own_packages(own).await;
         a_first_download_does_not_return_to_the_plugin(own.beside("direct"), own).await;
@@ -113,6 +109,8 @@ async fn check(format: &Format) {
         a_young_version_is_withheld_even_if_it_was_fetched(own.beside("waiting"), own).await;
         a_fetched_file_stays_as_it_is_until_a_purge(own.beside("cache"), own.beside("public")).await;
         deleted::no_upstream_fills_the_gap(own.beside("merged"), own).await;
+        deleted::a_forgotten_version_leaves_its_package_taken(own.beside("forgetting"), own).await;
+        deleted::what_was_served_outlasts_a_clean_up(own.beside("emptied"), own.beside("changing")).await;
         groups::a_name_stays_with_the_member_that_has_served_it(own).await;
     }
     lost::content_comes_back(own.beside("lost")).await;
@@ -182,15 +180,26 @@ async fn a_published_file_never_changes(repository: Repository<'_>) {
         again.ok();
     }
 
-    let other = repository.upload(1, "other").await;
-    if repository.differs(Difference::ReplacesFiles) {
-        other.ok();
-        assert!(repository.serves(1, "other").await);
-    } else {
-        other.is_refused(conflict(repository), "already exists");
-        assert!(repository.serves(1, "first").await);
-    }
+    repository.upload(1, "other").await.is_refused(conflict(repository), "already exists");
+    assert!(repository.serves(1, "first").await);
     assert_eq!(repository.listed().await, [1]);
+}
+
+/// `source` has version 1 with other content.
+async fn an_option_lets_rpms_be_replaced(repository: Repository<'_>, source: Repository<'_>) {
+    let set = |value: bool| {
+        let command = format!("repo set {} --option replace_packages={value}", repository.full_name());
+        super::lifecycle::run(repository.mesh, &command);
+    };
+    repository.upload(1, "first").await.ok();
+    set(true);
+    repository.upload(1, "other").await.ok();
+    assert!(repository.serves(1, "other").await);
+    let from = json!({ "from": source.full_name(), "force": true });
+    repository.call(Method::POST, "/promote", from).await.ok();
+    set(false);
+    repository.upload(1, "first").await.is_refused(409, "already exists");
+    assert!(repository.serves(1, "own").await);
 }
 
 fn conflict(repository: Repository<'_>) -> u16 {
@@ -213,7 +222,7 @@ async fn one_of_racing_uploads_wins(repository: Repository<'_>) {
             answer.is_refused(conflict(repository), "");
         }
     }
-    assert_eq!(accepted.len(), if repository.differs(Difference::ReplacesFiles) { notes.len() } else { 1 });
+    assert_eq!(accepted.len(), 1);
     assert!(accepted.contains(&repository.download(1).await.body));
 }
 
@@ -248,14 +257,9 @@ async fn a_promotion_copies_what_is_named_and_replaces_nothing(
     target.upload(1, "other").await.ok();
     promote(&[], false).await.is_refused(409, "");
     assert_eq!(target.listed().await, [1, 9]);
-    let forced = promote(&[], true).await;
-    if target.differs(Difference::ReplacesFiles) {
-        forced.ok();
-        assert!(target.serves(1, "own").await);
-    } else {
-        forced.is_refused(409, "");
-        assert!(target.serves(1, "other").await);
-    }
+    promote(&[], true).await.is_refused(409, "");
+    assert_eq!(target.listed().await, [1, 9]);
+    assert!(target.serves(1, "other").await);
 }
 
 async fn a_snapshot_never_changes(source: Repository<'_>, snapshot: Repository<'_>) {
@@ -304,11 +308,7 @@ async fn retention_keeps_the_highest_versions(repository: Repository<'_>) {
 
     repository.keep(0).await.ok();
     let reused = repository.upload(7, "other").await;
-    if repository.differs(Difference::FreesDeletedNames) {
-        reused.ok();
-    } else {
-        reused.is_refused(other_conflict(repository, conflict(repository)), "was published and deleted");
-    }
+    reused.is_refused(other_conflict(repository, conflict(repository)), "was published and deleted");
 }
 
 async fn a_clean_up_spares_what_is_protected_and_can_be_undone(repository: Repository<'_>) {
@@ -329,10 +329,8 @@ async fn a_clean_up_spares_what_is_protected_and_can_be_undone(repository: Repos
     let restored = async || wait::equal(repository.listed().await, vec![1, 2, 3, 4]);
     repository.mesh.until("all versions are back", restored).await;
     assert!(repository.serves(1, "first").await);
-    if !repository.differs(Difference::FreesDeletedNames) {
-        repository.keep(0).await.ok();
-        repository.upload(3, "other").await.is_refused(conflict(repository), "already exists");
-    }
+    repository.keep(0).await.ok();
+    repository.upload(3, "other").await.is_refused(conflict(repository), "already exists");
 }
 
 async fn unused_fetched_files_go_while_nothing_is_pushed(cache: Repository<'_>, upstream: Repository<'_>) {
@@ -416,6 +414,7 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     upstream.delete_whole().await.ok();
     assert_eq!(repository.listed().await, [1]);
     assert!(repository.serves(1, "first").await);
+    upstream.forget(None).await.ok();
     upstream.upload(1, "changed").await.ok();
     assert_eq!(repository.listed().await, [1]);
     let follows = repository.differs(Difference::FollowsRebuiltPackages);

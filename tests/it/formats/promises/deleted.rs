@@ -18,20 +18,18 @@ pub(super) async fn a_name_stays_taken(repository: Repository<'_>, source: Repos
     assert_eq!(repository.listed().await, [2]);
     repository.download(1).await.is_refused(404, "");
 
-    if !repository.differs(Difference::FreesDeletedNames) {
-        let status = other_conflict(repository, conflict(repository));
-        repository.upload(1, "other").await.is_refused(status, TAKEN);
-        let same = repository.upload(1, "first").await;
-        if repository.differs(Difference::RefusesTheSameFileAgain) {
-            same.is_refused(status, TAKEN);
-        } else {
-            same.ok();
-            assert!(repository.serves(1, "first").await);
-        }
-        a_whole_package_keeps_its_names(repository, source).await;
-        repository.forget(Some(1)).await.ok();
-        repository.upload(2, "other").await.is_refused(status, TAKEN);
+    let status = other_conflict(repository, conflict(repository));
+    repository.upload(1, "other").await.is_refused(status, TAKEN);
+    let same = repository.upload(1, "first").await;
+    if repository.differs(Difference::RefusesTheSameFileAgain) {
+        same.is_refused(status, TAKEN);
+    } else {
+        same.ok();
+        assert!(repository.serves(1, "first").await);
     }
+    a_whole_package_keeps_its_names(repository, source).await;
+    repository.forget(Some(1)).await.ok();
+    repository.upload(2, "other").await.is_refused(status, TAKEN);
     repository.upload(1, "other").await.ok();
     assert!(repository.serves(1, "other").await);
 
@@ -43,12 +41,86 @@ pub(super) async fn a_name_stays_taken(repository: Repository<'_>, source: Repos
 }
 
 async fn a_whole_package_keeps_its_names(repository: Repository<'_>, source: Repository<'_>) {
-    let package = json!({ "package": repository.format.package });
-    repository.call(Method::DELETE, "/packages", package).await.ok();
-    let name = format!("{}@{}", source.format.package, source.version(2));
+    if repository.differs(Difference::HasBeskarsApi) {
+        for minor in [1, 2] {
+            repository.delete(minor).await.ok();
+        }
+    } else {
+        let package = json!({ "package": repository.format.package });
+        repository.call(Method::DELETE, "/packages", package).await.ok();
+    }
+    let release = if source.format.name == "yum" { "-1" } else { "" };
+    let name = format!("{}@{}{release}", source.format.package, source.version(2));
     let from = json!({ "from": source.full_name(), "names": [name], "force": true });
     repository.call(Method::POST, "/promote", from).await.is_refused(409, TAKEN);
     assert!(repository.listed().await.is_empty());
+}
+
+/// `source` has version 1 with other content, and further versions.
+pub(super) async fn a_name_outlasts_its_file_and_its_repository(repository: Repository<'_>, source: Repository<'_>) {
+    let status = other_conflict(repository, conflict(repository));
+    let command = format!("`gossamer package delete {}/{} ", repository.format.name, repository.name);
+    repository.upload(1, "first").await.ok();
+    repository.delete_whole().await.ok();
+    let refusal = repository.upload(1, "other").await;
+    refusal.is_refused(status, &command);
+    let from = json!({ "from": source.full_name(), "force": true });
+    repository.call(Method::POST, "/promote", from).await.is_refused(409, TAKEN);
+    assert!(repository.listed().await.is_empty());
+
+    repository.upload(1, "first").await.ok();
+    repository.delete_through_v2().await;
+    let is_gone = async || repository.listed().await.is_empty();
+    repository.mesh.until("the version is not listed", is_gone).await;
+    repository.upload(1, "other").await.is_refused(status, &command);
+
+    let refusal = String::from_utf8_lossy(&refusal.body);
+    let (_, advice) = refusal.split_once("`gossamer ").unwrap();
+    crate::formats::lifecycle::run(repository.mesh, advice.split('`').next().unwrap());
+    repository.upload(1, "other").await.ok();
+    assert!(repository.serves(1, "other").await);
+}
+
+/// `upstream` has the versions 1, 2, 9 and 10.
+pub(super) async fn a_forgotten_version_leaves_its_package_taken(repository: Repository<'_>, upstream: Repository<'_>) {
+    // An import states the date, and so reserves no Maven group.
+    let upload = (repository.format.upload)(&repository.version(1), repository.content(1, "local"));
+    let request = repository.request(upload.method, &upload.path).header("content-type", upload.content_type);
+    Answer::to(request.header("gossamer-published", "2024-05-01T12:00:00Z").body(upload.body)).await.ok();
+    repository.follow(upstream, json!({})).await.ok();
+    repository.forget(Some(1)).await.ok();
+    repository.download(1).await.is_refused(404, "");
+
+    repository.forget(None).await.ok();
+    repository.listed().await;
+    assert!(repository.serves(1, "own").await);
+}
+
+pub(super) async fn what_was_served_outlasts_a_clean_up(cache: Repository<'_>, upstream: Repository<'_>) {
+    upstream.upload(1, "first").await.ok();
+    cache.follow(upstream, json!({ "hiding_uploads": "refuse" })).await.ok();
+    assert_eq!(cache.listed().await, [1]);
+    cache.fetch(1).await;
+    let rule = json!({ "keep": { "older_than": "1s", "only": "fetched" } });
+    cache.call(Method::PUT, "/retention", rule.clone()).await.ok();
+    let path = format!("/api/v1/events?derived=false&name={}/{}", cache.format.name, cache.name);
+    let is_trimmed = async || {
+        cache.call(Method::PUT, "/retention", rule.clone()).await.ok();
+        cache.mesh.api(&path).await["events"].to_string().contains("-delete")
+    };
+    cache.mesh.until("the fetched file is deleted", is_trimmed).await;
+    cache.keep(0).await.ok();
+    cache.upload(2, "local").await.is_refused(other_conflict(cache, conflict(cache)), "upstream");
+
+    upstream.forget(Some(1)).await.ok();
+    upstream.upload(1, "changed").await.ok();
+    assert_eq!(cache.listed().await, [1]);
+    if !cache.differs(Difference::FollowsRebuiltPackages) {
+        cache.download(1).await.is_refused(502, "gossamer package purge");
+        cache.call(Method::DELETE, "/fetched", json!({ "package": cache.format.package })).await.ok();
+        assert_eq!(cache.listed().await, [1]);
+    }
+    assert!(cache.serves(1, "changed").await);
 }
 
 /// `upstream` has the versions 1, 2, 9 and 10.

@@ -130,11 +130,31 @@ impl<'a> Repository<'a> {
         self.call(Method::DELETE, "/packages", version).await
     }
 
-    /// Deletes a version and frees its name. Without one, the whole package.
+    /// Deletes a version and frees its name. Without one, the whole package. An RPM must be deleted before.
     pub(super) async fn forget(self, minor: Option<u8>) -> Answer {
         let version = minor.map(|minor| self.version(minor));
+        if self.differs(Difference::HasBeskarsApi) {
+            let version = version.map(|version| format!("{version}-1"));
+            let fields = json!({ "package": self.format.package, "version": version });
+            return self.call(Method::DELETE, "/released", fields).await;
+        }
         let fields = json!({ "package": self.format.package, "version": version, "forget": true });
         self.call(Method::DELETE, "/packages", fields).await
+    }
+
+    /// Deletes every own file, as a client of the registry API does.
+    pub(super) async fn delete_through_v2(self) {
+        let part = match self.format.name {
+            "pypi" => self.format.package,
+            "yum" => "packages",
+            _ => "files",
+        };
+        let part = format!("/v2/{}/{part}", self.full_name());
+        let tags = Answer::to(self.mesh.request(Method::GET, &format!("{part}/tags/list"))).await.json();
+        // The tag of a file is a hash, unlike that of a Python project's page.
+        for tag in tags["tags"].as_array().unwrap().iter().filter_map(Value::as_str).filter(|tag| tag.len() >= 32) {
+            Answer::to(self.mesh.request(Method::DELETE, &format!("{part}/manifests/{tag}"))).await.ok();
+        }
     }
 
     pub(super) async fn delete_whole(self) -> Answer {
