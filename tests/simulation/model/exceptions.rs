@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::repository::{Artifact, Repository};
 use super::rights::Right;
 use super::{Model, Verdict, quota};
-use crate::names::{Form, Item, Kind, Package, Place, Repo, Scope, Team, Who};
+use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
 use crate::step::{Change, Deleting, Operation, Setting, Step};
 
 const UNDO_HOURS: u64 = 7 * 24;

@@ -133,7 +133,7 @@ impl AnyLifecycle {
                 unmatched.retain(|pattern| !page.iter().any(|(entry, _)| self.is_named(entry, pattern)));
                 page.retain(|(entry, _)| !too_old.contains(&entry.tag));
                 let files: Vec<_> = page.iter().map(|(entry, _)| entry.digest).collect();
-                let due = self.due(page, &treatments, &mut present, fields.force, omissions).await?;
+                let due = self.due((page, &treatments), &mut present, fields.force, omissions).await?;
                 for (role, tags) in &mut roles {
                     let its = due.iter().filter(|(entry, ..)| self.role(from, entry) == *role);
                     let its = its.map(|(entry, ..)| entry.tag.clone());
@@ -163,13 +163,10 @@ impl AnyLifecycle {
             let nothing = || ApiError::NotFound(format!("anything to promote in {source}"));
             return Err(omissions.list().map_or_else(nothing, ApiError::Aborted));
         }
-        let is_whole = fields.names.is_empty();
-        if is_whole {
+        if fields.names.is_empty() {
             omissions.add(self.unowned(source, target, &pairs).await?);
         }
-        let has = |entry: &TagEntry| self.is_wanted(entry, &fields.names);
-        let trial = Promoted { is_whole, has: &has, force: fields.force, dry_run: true };
-        omissions.add(self.format.promote_metadata(source, target, &trial).await?);
+        omissions.add(self.promote_metadata((source, target), fields, true).await?);
         omissions.require_allowed(fields.allow_incomplete)?;
         for attachments in attached {
             attachments.copy(&mut brought, fields.dry_run).await?;
@@ -178,16 +175,29 @@ impl AnyLifecycle {
             return Ok((counts, brought));
         }
         self.carry_out_all(steps, fields, selection).await?;
-        let missing =
-            self.format.promote_metadata(source, target, &Promoted { dry_run: false, ..trial }).await?;
-        brought.omissions.add(missing);
-        if !fields.allow_incomplete && brought.omissions.list().is_some() {
-            let changed = "metadata was changed during the promotion; repeat the command";
-            return Err(ApiError::Aborted(changed.to_owned()));
-        }
+        brought.omissions.add(self.promote_metadata((source, target), fields, false).await?);
         // With nothing to copy, an earlier attempt may have ended before clients saw its files.
         let parts = if promoted.is_empty() { complete } else { promoted };
         self.format.settle(target, &parts).await.map(|()| (counts, brought))
+    }
+
+    /// Returns what the target does not get.
+    async fn promote_metadata(
+        &self,
+        (source, target): (&AnyRepository, &AnyRepository),
+        fields: &Fields,
+        dry_run: bool,
+    ) -> Result<Vec<String>, ApiError> {
+        let has = |entry: &TagEntry| self.is_wanted(entry, &fields.names);
+        let is_whole = fields.names.is_empty();
+        let promoted = Promoted { is_whole, has: &has, force: fields.force, dry_run };
+        let missing = self.format.promote_metadata(source, target, &promoted).await?;
+        // The dry run has found none, or the promotion would have ended there.
+        if !dry_run && !fields.allow_incomplete && !missing.is_empty() {
+            let changed = "metadata was changed during the promotion; repeat the command";
+            return Err(ApiError::Aborted(changed.to_owned()));
+        }
+        Ok(missing)
     }
 
     /// The omission of what the source serves without owning it. A target with a supply of its own needs none of that.
@@ -306,7 +316,8 @@ impl AnyLifecycle {
         let mut omissions = Omissions::default();
         while let Some(mut page) = pages.next().await? {
             page.retain(|(entry, _)| tags.remove(&entry.tag));
-            let due = self.due(page, &Treatments::new(), &mut present, fields.force, &mut omissions).await?;
+            let due =
+                self.due((page, &Treatments::new()), &mut present, fields.force, &mut omissions).await?;
             copier.add(due).await?;
         }
         if !tags.is_empty() {
@@ -321,8 +332,7 @@ impl AnyLifecycle {
     /// Those of the entries that the target lacks. One that it has in another state is among the omissions.
     async fn due(
         &self,
-        page: Vec<(TagEntry, Bytes)>,
-        treatments: &Treatments,
+        (page, treatments): (Vec<(TagEntry, Bytes)>, &Treatments),
         present: &mut Tags<'_>,
         force: bool,
         omissions: &mut Omissions,

@@ -57,7 +57,10 @@ async fn a_whole_package_keeps_its_names(repository: Repository<'_>, source: Rep
 }
 
 /// `source` has version 1 with other content, and further versions.
-pub(super) async fn a_name_outlasts_its_file_and_its_repository(repository: Repository<'_>, source: Repository<'_>) {
+pub(super) async fn a_name_outlasts_its_file_and_its_repository(
+    repository: Repository<'_>,
+    source: Repository<'_>,
+) {
     let status = other_conflict(repository, conflict(repository));
     let command = format!("`gossamer package delete {}/{} ", repository.format.name, repository.name);
     repository.upload(1, "first").await.ok();
@@ -82,7 +85,10 @@ pub(super) async fn a_name_outlasts_its_file_and_its_repository(repository: Repo
 }
 
 /// `upstream` has the versions 1, 2, 9 and 10.
-pub(super) async fn a_forgotten_version_leaves_its_package_taken(repository: Repository<'_>, upstream: Repository<'_>) {
+pub(super) async fn a_forgotten_version_leaves_its_package_taken(
+    repository: Repository<'_>,
+    upstream: Repository<'_>,
+) {
     // An import states the date, and so reserves no Maven group.
     let upload = (repository.format.upload)(&repository.version(1), repository.content(1, "local"));
     let request = repository.request(upload.method, &upload.path).header("content-type", upload.content_type);

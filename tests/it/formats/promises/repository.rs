@@ -152,7 +152,9 @@ impl<'a> Repository<'a> {
         let part = format!("/v2/{}/{part}", self.full_name());
         let tags = Answer::to(self.mesh.request(Method::GET, &format!("{part}/tags/list"))).await.json();
         // The tag of a file is a hash, unlike that of a Python project's page.
-        for tag in tags["tags"].as_array().unwrap().iter().filter_map(Value::as_str).filter(|tag| tag.len() >= 32) {
+        for tag in
+            tags["tags"].as_array().unwrap().iter().filter_map(Value::as_str).filter(|tag| tag.len() >= 32)
+        {
             Answer::to(self.mesh.request(Method::DELETE, &format!("{part}/manifests/{tag}"))).await.ok();
         }
     }

@@ -32,7 +32,7 @@ fn hosted(part: &str, file: &str, content: &str, mut facts: Value) -> Write {
     Write {
         tag: Naming::Sha256.tag(file),
         expected: None,
-        put: Some(Put { manifest, from: None, may_replace: true }),
+        put: Some(Put { manifest, from: None, may_replace: true, is_upkeep: false }),
     }
 }
 
