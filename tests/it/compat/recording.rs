@@ -86,7 +86,9 @@ impl Recording {
     fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(PROGRAMS.gossamer);
         command.args(arguments.split(' ')).current_dir(&self.directory).env("GOSSAMER_ADDRESS", self.url(""));
-        command.env("GOSSAMER_APT_SIGNING_KEY", self.path("apt.asc"));
+        if self.path("apt.asc").exists() {
+            command.env("GOSSAMER_APT_SIGNING_KEY", self.path("apt.asc"));
+        }
         command
     }
 
@@ -164,11 +166,26 @@ impl Recording {
             assert_eq!(status, 200, "{path}: {body:?}");
             match hash {
                 Some(hash) => assert_eq!(oci::digest(&body), format!("sha256:{hash}"), "{path}"),
-                None => assert_extends(&serde_json::from_slice(&body).unwrap(), &recorded["json"], path),
+                None => {
+                    let mut now = serde_json::from_slice(&body).unwrap();
+                    if path == "/v2/_catalog" {
+                        leave_out_new_records(&mut now, &recorded["json"]);
+                    }
+                    assert_extends(&now, &recorded["json"], path);
+                }
             }
         }
         answers.len()
     }
+}
+
+/// The groups have recorded the sources of the names that the earlier requests have asked for.
+fn leave_out_new_records(catalog: &mut Value, then: &Value) {
+    let is_new_record = |name: &Value| {
+        name.as_str().unwrap().ends_with("/all/upstream.index")
+            && !then["repositories"].as_array().unwrap().contains(name)
+    };
+    catalog["repositories"].as_array_mut().unwrap().retain(|name| !is_new_record(name));
 }
 
 /// Equal, except that objects may have gained keys.

@@ -93,12 +93,21 @@ impl<'a> Holders<'a> {
                 "a member of the group has published {name}, and nobody has given it that name: serve it with \
                  `gossamer repo set {group} --reserve {name}`, or delete it in the member"
             )),
-            Choice::Gone => Some(format!(
-                "{group}/{name} came from a repository that the group no longer includes for it: include that again, or \
-                 name the new source with `gossamer repo set {group} --assign MEMBER={name}`"
-            )),
+            Choice::Gone => self.refusal_of_lost_source(),
             Choice::Member(_) | Choice::Oldest(_) | Choice::FirstUpstream(_) => None,
         }
+    }
+
+    /// Not even a push through the group takes a name whose source has left.
+    pub(crate) fn refusal_of_lost_source(&self) -> Option<String> {
+        let Candidates { group, name, is_assigned, .. } = self.candidates;
+        let is_open = matches!(self.choice(), Choice::Gone | Choice::Unconfirmed(_));
+        (self.source == Source::Gone && is_open && !is_assigned).then(|| {
+            format!(
+                "{group}/{name} came from a repository that the group no longer includes for it: include that again, or \
+                 name the new source with `gossamer repo set {group} --assign MEMBER={name}`"
+            )
+        })
     }
 
     /// Whether the name belongs to a member other than this repository, which has published it.
@@ -247,6 +256,27 @@ pub(crate) async fn record_publisher(
         let holders = Holders::read(registry, &candidates).await?;
         if let Some(publisher) = holders.publisher().await? {
             holders.try_to_record(publisher).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Before a member leaves a group or gets other patterns, for those of its names that nobody has pulled yet.
+pub(crate) async fn record_names_of(registry: &Registry, layout: &Layout, member: &str) -> Result<(), Error> {
+    for prefix in layout.stored_below(member) {
+        for name in names_below(registry, &prefix).await? {
+            let Ok(repository) = format!("{prefix}/{name}").parse::<RepositoryName>() else { continue };
+            if layout.is_in_cache(repository.as_str()) {
+                break;
+            }
+            for candidates in layout.in_groups(&repository) {
+                let holders = Holders::read(registry, &candidates).await?;
+                if holders.source == Source::Unused
+                    && let Some(publisher) = holders.publisher().await?
+                {
+                    holders.try_to_record(publisher).await?;
+                }
+            }
         }
     }
     Ok(())

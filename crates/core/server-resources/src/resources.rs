@@ -60,6 +60,7 @@ pub use applying::Recorder;
 pub use defaults::record_defaults;
 use draft::{Caller, Draft, Now, Outcome};
 pub use formats::{Client, FormatCall};
+pub use guards::RecordedGuards;
 pub use in_force::InForce;
 use repositories::Rights;
 pub use repositories::repository_of_record;

@@ -7,8 +7,8 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::routing::post;
 use axum::{Json, Router};
 use gossamer_guards::calls::{
-    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, ORIGIN_PATH, OriginQuery, VERDICTS_PATH, VerdictQuery,
-    Verdicts,
+    ADVISORIES_PATH, AdvisoryQuery, BYTES_MAX, NAME_PATH, NameQuery, ORIGIN_PATH, OriginQuery, VERDICTS_PATH,
+    VerdictQuery, Verdicts,
 };
 use gossamer_guards::{Advisory, ecosystems};
 
@@ -22,6 +22,16 @@ pub(super) fn router() -> Router<Arc<Shared>> {
     Router::new()
         .route(VERDICTS_PATH, post(verdicts).layer(DefaultBodyLimit::max(BYTES_MAX)))
         .route(ORIGIN_PATH, post(origin))
+        .route(NAME_PATH, post(name))
+}
+
+async fn name(
+    State(host): State<Arc<Shared>>,
+    Json(NameQuery { repository, package, version }): Json<NameQuery>,
+) -> Result<Json<Option<String>>, Failure> {
+    // Such a name has neither an upstream nor a group.
+    let Ok(repository) = host.repository(&repository) else { return Ok(Json(None)) };
+    Ok(Json(host.refusal_of_copy(&repository, &host.spelled(&package), version).await?))
 }
 
 async fn origin(

@@ -18,7 +18,7 @@ pub struct Released {
     pub digest: Option<Digest>,
 }
 
-/// Which records to list. Those of own files that are still stored are left out, except by `Binding`.
+/// Which records to list. Those of own files that are still stored are left out, except by the binding ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Selection {
@@ -28,6 +28,8 @@ pub enum Selection {
     Key(Tag),
     /// All that would refuse other content now.
     Binding,
+    /// The same for one key.
+    BindingKey(Tag),
 }
 
 /// What a plugin asks.

@@ -114,8 +114,7 @@ impl AnyLifecycle {
         let mut unmatched = fields.names.iter().collect::<BTreeSet<_>>();
         unmatched.retain(|pattern| !selection.is_some_and(|selection| selection.matches(pattern)));
         let mut steps = Vec::new();
-        let mut promoted = Vec::new();
-        let mut complete = Vec::new();
+        let [mut promoted, mut complete] = [Vec::new(), Vec::new()];
         let mut attached = Vec::new();
         let mut checked = Checked::with_attachments();
         let mut brought = Brought::default();

@@ -1,5 +1,7 @@
 //! `gossamer guards`, and what `repo set`, `team set`, `block` and `waiver` share: finding, changing and showing a guard.
 
+pub(super) mod comparison;
+
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 

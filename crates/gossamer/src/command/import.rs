@@ -58,7 +58,10 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
             return report.end();
         }
         if pass == 1 {
-            peer = Peer::of(&copier.source).await;
+            peer = Peer::of(&copier.source).await.unwrap_or_else(|error| {
+                report.fail("the source", &error);
+                None
+            });
         }
         if let Some(peer) = &peer {
             peer.add_untagged(&mut works, &mut report).await;
@@ -90,7 +93,9 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
                 report.fail("the guards", &error);
             }
         }
-        None => eprintln!("The source does not list images without a tag, so any that it has are left out."),
+        None => eprintln!(
+            "The source lists neither guards nor images without a tag, so any that it has are left out."
+        ),
     }
     report.print(output)?;
     report.end()

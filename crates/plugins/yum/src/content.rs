@@ -13,9 +13,10 @@ use futures::StreamExt as _;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::Dated;
 use gossamer_sdk::files::calls::PUBLISHED;
+use gossamer_sdk::files::calls::released::Selection;
 use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::layout::InvalidRepository;
-use gossamer_sdk::{Conditions, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
+use gossamer_sdk::{Conditions, Digest, Manifest, Precondition, RepositoryName, StoredBody, Tag, Tagged};
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -81,6 +82,7 @@ async fn put_package(
         }
         None => plugin.receive(packages, body, keys).await?,
     };
+    plugin.require_no_other_build(&repository, (&file, id), &about).await?;
     let tagged = plugin.set_tag((packages, &tag), (&file, (id, size)), (facts, &dated), present).await?;
     let tagged = tagged.ok_or(ApiError::PreconditionFailed)?;
     let is_listed = plugin.until_listed(&repository, Part::Packages, &tag, tagged).await?;
@@ -110,6 +112,30 @@ async fn delete_package(
 }
 
 impl Yum {
+    /// The cores keep a file's name for its content. dnf goes by the headers, so another name must not get around that.
+    async fn require_no_other_build(
+        &self,
+        repository: &Repository,
+        (file, content): (&FileName, Digest),
+        About { name, version, release, architecture, .. }: &About,
+    ) -> Result<(), ApiError> {
+        let usual = format!("{name}-{version}-{release}.{architecture}.rpm");
+        if file.as_str() == usual || file.as_str().ends_with("src.rpm") {
+            return Ok(());
+        }
+        let Some(tag) = usual.parse::<FileName>().ok().and_then(|usual| usual.tag()) else { return Ok(()) };
+        let records =
+            self.context.registry.released(repository.content(), Selection::BindingKey(tag)).await?;
+        if records.iter().any(|record| record.digest != Some(content)) {
+            let short = repository.as_str().trim_start_matches("artifacts/");
+            return Err(ApiError::Aborted(format!(
+                "{file} is another build of {usual}, which is released; choose a new version, or run \
+                 `gossamer package delete {short} {usual} --forget`"
+            )));
+        }
+        Ok(())
+    }
+
     /// Stores a body that the core has not, and describes the package before it becomes visible.
     async fn receive(
         &self,

@@ -59,24 +59,26 @@ pub(crate) fn merge(
     output.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<updates>\n")?;
     if let Some(target) = target {
         let mut settled = Vec::new();
+        let mut replacing = BTreeSet::new();
         each(target, |present| {
             let id = hashed(&present.id);
-            if let Some(editions) = due.get_mut(&id) {
-                let content = hashed(&present.xml);
-                if editions.iter().any(|offered| offered.content == content) {
-                    settled.push((id, Some(content)));
-                } else if force || present.is_covered_by(editions) {
-                    return Ok(());
-                } else {
-                    settled.push((id, None));
-                    merged.conflicts.push(present.id);
-                }
+            let content = hashed(&present.xml);
+            let editions = due.get(&id).map(Vec::as_slice).unwrap_or_default();
+            let rivals: Vec<_> = editions.iter().filter(|offered| present.is_edition_of(offered)).collect();
+            if editions.iter().any(|offered| offered.content == content) {
+                settled.push((id, content));
+            } else if !rivals.is_empty() && (force || present.is_covered_by(&rivals)) {
+                replacing.extend(rivals.iter().map(|offered| offered.content));
+                return Ok(());
+            } else if !rivals.is_empty() {
+                settled.extend(rivals.iter().map(|offered| (id, offered.content)));
+                merged.conflicts.push(present.id);
             }
             Ok(writeln!(output, "{}", present.xml)?)
         })?;
         for (id, content) in settled {
             if let Some(editions) = due.get_mut(&id) {
-                editions.retain(|offered| content.is_some_and(|content| content != offered.content));
+                editions.retain(|offered| offered.content != content || replacing.contains(&content));
             }
         }
     }
@@ -143,7 +145,7 @@ fn each(
             Event::End(_) => depth = depth.saturating_sub(1),
             Event::Eof if depth == 0 => return Ok(()),
             Event::Eof => return Err(Unreadable::Content("an erratum is cut off or too long".to_owned())),
-            _ => {}
+            Event::Empty(_) | Event::Text(_) | Event::CData(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) | Event::DocType(_) | Event::GeneralRef(_) => {}
         }
         if was_inside || depth > 1 {
             element.write_event(event)?;
@@ -178,7 +180,13 @@ impl Erratum {
         Ok(Self { id, files, xml })
     }
 
-    fn is_covered_by(&self, editions: &[Offered]) -> bool {
+    /// With the same id, errata that share no package stand side by side, such as those of two architectures.
+    fn is_edition_of(&self, offered: &Offered) -> bool {
+        let files: BTreeSet<_> = self.files.iter().map(|file| hashed(file)).collect();
+        files.is_empty() || offered.files.iter().any(|file| files.contains(file))
+    }
+
+    fn is_covered_by(&self, editions: &[&Offered]) -> bool {
         let named: BTreeSet<_> = editions.iter().flat_map(|offered| &offered.files).collect();
         self.files.iter().all(|file| named.contains(&hashed(file)))
     }
@@ -245,6 +253,16 @@ mod tests {
         let (result, errata) = merged(&[&narrow], &[&wide], &Wanted::All, false);
         assert_eq!((result.conflicts, errata), (vec!["1".to_owned()], vec![wide.clone()]));
         assert_eq!(merged(&[&narrow], &[&wide], &Wanted::All, true).1, [narrow]);
+    }
+
+    #[test]
+    fn the_editions_of_an_erratum_for_other_packages_stand_side_by_side() {
+        let [of_a, of_b] = [erratum("1", &["a"]), erratum("1", &["b"])];
+        let wanted = Wanted::Of(["b-1-1.noarch.rpm".to_owned()].into());
+        for force in [false, true] {
+            let (result, errata) = merged(&[&of_a, &of_b], &[&of_a], &wanted, force);
+            assert_eq!((result.conflicts.len(), errata), (0, vec![of_a.clone(), of_b.clone()]));
+        }
     }
 
     #[test]

@@ -72,7 +72,7 @@ impl Promotion<'_> {
                 omissions.extend(self.merge_errata(offered, present, wanted).await?);
             } else if self.promoted.is_whole {
                 omissions.extend(self.copy(&tag, offered, present).await?);
-            } else if tag.as_str() == MODULES && is_modular {
+            } else if tag.as_str() == MODULES && is_modular && present.is_none() {
                 // The source's default streams could hide packages of the target.
                 omissions.push("dnf installs a module's packages only with its metadata: promote everything, or push the modules to the target".to_owned());
             }

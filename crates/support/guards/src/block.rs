@@ -34,6 +34,11 @@ pub struct Block {
 }
 
 impl Block {
+    /// Whether both are about the same versions, for whatever reason.
+    pub fn is_same(&self, other: &Self) -> bool {
+        (&self.format, &self.package, &self.versions) == (&other.format, &other.package, &other.versions)
+    }
+
     /// Whether it names a digest, or a tag of one repository. Any other block of images goes by their names.
     pub fn is_for_one_image(&self) -> bool {
         let is_one_tag = self.format == IMAGE && self.versions != "*" && !self.package.contains('*');

@@ -11,6 +11,9 @@ pub const VERDICTS_PATH: &str = "/gossamer/v1/verdicts";
 /// At a format: from an [`OriginQuery`] to whether an upstream has the same bytes.
 pub const ORIGIN_PATH: &str = "/gossamer/v1/origin";
 
+/// At a format: from a [`NameQuery`] to the reason why the repository must not get that version, or null.
+pub const NAME_PATH: &str = "/gossamer/v1/name";
+
 /// At a core: from an [`AdvisoryQuery`] to a list of advisories, or null if no source covers the ecosystem.
 pub const ADVISORIES_PATH: &str = "/gossamer/v1/advisories";
 
@@ -41,6 +44,14 @@ pub struct Verdicts {
     /// One for each set.
     pub verdicts: Vec<Verdict>,
     pub mistake: Option<String>,
+}
+
+/// About a version that arrives without passing its format.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NameQuery {
+    pub repository: String,
+    pub package: String,
+    pub version: String,
 }
 
 /// About a file that was published, imported or copied here.

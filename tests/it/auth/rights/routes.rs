@@ -57,6 +57,10 @@ async fn every_route_of_static_needs_the_rights_that_v2_needs() {
     }
 }
 
+fn lets_replace_rpms() -> Call {
+    api("yum", "POST /repository", json!({ "properties": { "replace_packages": true } }))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_of_yum_needs_the_rights_that_v2_needs() {
     let mesh = Mesh::bundled("yum", "").await;
@@ -69,7 +73,6 @@ async fn every_route_of_yum_needs_the_rights_that_v2_needs() {
         (call("GET /{r}/repo/repodata/repomd.xml", ""), "pull"),
         (call("GET /{r}/repo/Packages/o/ours-1-1.noarch.rpm", ""), "pull"),
         (put(&Rpm::new("ours", "2")), "create"),
-        (put(&Rpm::with("ours", "1", b"other".to_vec())), "update"),
         (put(&ours), "write"),
         (call("DELETE /{r}/repo/ours-1-1.noarch.rpm", ""), "delete"),
         (api("GET /repository", json!({})), "pull"),
@@ -82,6 +85,8 @@ async fn every_route_of_yum_needs_the_rights_that_v2_needs() {
         (api("DELETE /repository", json!({ "delete_packages": true })), "delete"),
     ];
     mesh.check("yum", &[put(&ours)], &routes).await;
+    let other = put(&Rpm::with("ours", "1", b"other".to_vec()));
+    mesh.check("yum", &[lets_replace_rpms(), put(&ours)], &[(other, "update")]).await;
     mesh.check("yum", &[], &[(api("POST /repository", zstd.clone()), "create")]).await;
     let created = api("POST /repository", json!({ "properties": {} }));
     let served_at_once = call("GET /{r}/repo/repodata/repomd.xml", "");
@@ -122,7 +127,7 @@ async fn a_mirror_needs_every_right_that_its_syncs_use() {
 async fn yum_obeys_conditions_and_writes_only_to_the_authorised_repository() {
     let mesh = Mesh::bundled("yum", "").await;
     let (old, new) = (Rpm::new("ours", "1"), Rpm::with("ours", "1", b"new".to_vec()));
-    let repository = mesh.repository("yum", &[put(&old)]).await;
+    let repository = mesh.repository("yum", &[lets_replace_rpms(), put(&old)]).await;
     let before = mesh.tags(&repository).await;
 
     let long = format!("{repository}/repo/{}", "x".repeat(250 - repository.len() - "/repo//testing".len()));

@@ -51,18 +51,11 @@ impl Snapshot {
         Ok(entries.collect::<sql::Result<_>>()?)
     }
 
-    /// The names and records of the resources of one `kind` that belong to a repository, or to those below it.
-    pub fn records(
-        &self,
-        kind: &str,
-        repository: &RepositoryName,
-    ) -> Result<Vec<(String, String)>, BackupError> {
-        let sql = "SELECT name, record FROM resources
-            WHERE kind = ?2 AND substr(name || '/', 1, length(?1)) = ?1 ORDER BY name";
+    /// The names and records of all resources of one `kind`.
+    pub fn records(&self, kind: &str) -> Result<Vec<(String, String)>, BackupError> {
+        let sql = "SELECT name, record FROM resources WHERE kind = ?1 ORDER BY name";
         let select = self.catalog.database.prepare_cached(sql)?;
-        let records = select.query_map(params![format!("{repository}/"), kind], |row| {
-            Ok((row.get("name")?, row.get("record")?))
-        })?;
+        let records = select.query_map(params![kind], |row| Ok((row.get("name")?, row.get("record")?)))?;
         Ok(records.collect::<sql::Result<_>>()?)
     }
 

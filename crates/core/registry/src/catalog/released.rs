@@ -128,7 +128,7 @@ pub(super) fn list(
         )
     };
     let gone = |condition: &str| select(&format!("{condition} NOT {IS_STORED}"));
-    if query.selection == Selection::Binding
+    if matches!(query.selection, Selection::Binding | Selection::BindingKey(_))
         && let Some(holder) = Holder::of(part)
         && mode(connection, part, holder)? != Mode::Keeps
     {
@@ -145,6 +145,9 @@ pub(super) fn list(
             .query_map(params![part, after, most, package.as_str().as_bytes()], record)?,
         Selection::Key(key) => connection
             .prepare_cached(&gone("key = ?4 AND"))?
+            .query_map(params![part, after, most, key.as_str()], record)?,
+        Selection::BindingKey(key) => connection
+            .prepare_cached(&select("key = ?4"))?
             .query_map(params![part, after, most, key.as_str()], record)?,
         Selection::Binding => connection
             .prepare_cached(&select("digest IS NOT NULL"))?

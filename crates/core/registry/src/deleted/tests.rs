@@ -314,7 +314,7 @@ async fn after_any_pushes_deletions_and_undos_only_what_is_live_counts() {
                     for deleted in fixture.deleted(PART).await.iter().take(1) {
                         assert_eq!(
                             fixture.undo(PART, deleted).await.is_err(),
-                            deleted.is_taken,
+                            deleted.is_taken && deleted.by != super::DeletedBy::Overwrite,
                             "seed {seed}"
                         );
                     }

@@ -10,6 +10,7 @@ mod groups;
 mod images;
 mod inventory;
 mod memo;
+mod names;
 mod origins;
 mod overdue;
 mod packages;

@@ -1384,7 +1384,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Checks that the next blobs exist */
+        /** Checks that the next blobs exist, or hashes them */
         post: operations["post_scrub_check"];
         delete?: never;
         options?: never;
@@ -1899,6 +1899,11 @@ export interface components {
             partial_records: string[];
             /**
              * Format: uint64
+             * @description The end of the last sync that read it without a failure, if that is later than the source's `synced`.
+             */
+            synced?: number | null;
+            /**
+             * Format: uint64
              * @description Those for which no alias has a severity either.
              * @default 0
              */
@@ -2221,6 +2226,8 @@ export interface components {
              * @default 0
              */
             bytes: number;
+            /** @description The digest of such a file. */
+            content?: string | null;
             /** @default  */
             digest: string;
             /** @default null */
@@ -2230,6 +2237,8 @@ export interface components {
              * @default []
              */
             referrers: components["schemas"]["Referrer"][];
+            /** @description For a published file that never changes, its package and version, as in `demo@1.0`. */
+            release?: string | null;
             /** @default  */
             tag: string;
             /**
@@ -2560,6 +2569,11 @@ export interface components {
             verifier: string;
         };
         Block: {
+            /**
+             * @description For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+             *     refused in all repositories of the guard.
+             */
+            digests?: string[];
             /** @description Such as `npm`, or `image`. */
             format: string;
             /** @description A `*` in it matches any text, as in `@evil/*`. */
@@ -3117,7 +3131,7 @@ export interface components {
              */
             bytes: number;
             /**
-             * @description The digest, if this is an image.
+             * @description The digest of an image or an overwritten file, by which an undo can name it.
              * @default null
              */
             digest: string | null;
@@ -3125,6 +3139,11 @@ export interface components {
             is_by_rule: boolean;
             /** @default false */
             is_fetched: boolean;
+            /**
+             * @description Whether `principal` has given the file other content. An undo puts it in the place of that.
+             * @default false
+             */
+            is_overwritten: boolean;
             /**
              * @description Whether something newer has the name.
              * @default false
@@ -3668,7 +3687,10 @@ export interface components {
             /** @description Whether advisories also apply to what was published or imported here. */
             also_published?: boolean;
             blocks?: components["schemas"]["Block"][];
-            /** @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. */
+            /**
+             * @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+             *     advisories here.
+             */
             ecosystems?: string[];
             /** @description Whether indexes leave out the upstream's versions that any guard refuses. */
             hide_refused?: boolean;
@@ -3679,7 +3701,9 @@ export interface components {
             name: string;
             /** @description Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared. */
             only_fixed?: boolean;
-            /** @description Each includes the higher ones, except for `unrated`. */
+            /** @description Whether `refuse` and `report` leave images out, which otherwise need a scanner. */
+            only_packages?: boolean;
+            /** @description Each includes the higher ones, and `low` also `unrated`, which includes no other. */
             refuse?: components["schemas"]["Severity"][];
             /** @description Like `refuse`, but downloads pass and are only reported. */
             report?: components["schemas"]["Severity"][];
@@ -4507,7 +4531,7 @@ export interface components {
             /** @default null */
             before: unknown;
             /**
-             * @description `user`, `team`, `rule`, `repository`, `webhook`, `guard` or `plugin`.
+             * @description `user`, `team`, `rule`, `repository`, `webhook`, `guard`, `plugin`, or `source` for one of advisories.
              * @default
              */
             kind: string;
@@ -4527,6 +4551,10 @@ export interface components {
             undone?: string[];
         };
         Resources: {
+            /** @description The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none. */
+            advisories?: {
+                [key: string]: components["schemas"]["AdvisorySourceSettings"];
+            };
             guards?: components["schemas"]["GuardResource"][];
             /** @description An export has them only together with a stamp. */
             plugins?: components["schemas"]["PluginResource"][];
@@ -5231,6 +5259,11 @@ export interface components {
              * @default []
              */
             failures: string[];
+            /**
+             * @description Whether the settings of a deleted repository are back. They come with the name `*`, and without their readers.
+             * @default false
+             */
+            has_restored_settings: boolean;
             /** @default [] */
             restored: components["schemas"]["Deletion"][];
             /**
@@ -6061,10 +6094,45 @@ export interface operations {
                     prune?: boolean;
                     /** @default {} */
                     resources?: {
+                        /** @description The sources of advisories, by name. An administrator's export has them together with a stamp. `apply` removes none. */
+                        advisories?: {
+                            [key: string]: {
+                                /**
+                                 * @description The private networks in which the URL may be.
+                                 * @default []
+                                 */
+                                allow?: string[];
+                                /**
+                                 * @description Those that are read besides the usual ones, such as `Debian`.
+                                 * @default []
+                                 */
+                                ecosystems?: string[];
+                                /**
+                                 * Format: uint64
+                                 * @default 0
+                                 */
+                                every_seconds?: number;
+                                /**
+                                 * @description A URL, or a directory on the plugin's machine.
+                                 * @default
+                                 */
+                                location?: string;
+                                /**
+                                 * @description Whether its records only add to those of other sources. Alone, it satisfies no guard and answers no audit.
+                                 * @default false
+                                 */
+                                supplement?: boolean;
+                            };
+                        };
                         guards?: {
                             /** @description Whether advisories also apply to what was published or imported here. */
                             also_published?: boolean;
                             blocks?: {
+                                /**
+                                 * @description For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+                                 *     refused in all repositories of the guard.
+                                 */
+                                digests?: string[];
                                 /** @description Such as `npm`, or `image`. */
                                 format: string;
                                 /** @description A `*` in it matches any text, as in `@evil/*`. */
@@ -6074,7 +6142,10 @@ export interface operations {
                                 /** @description Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all. For images a tag, a digest or `*`. */
                                 versions: string;
                             }[];
-                            /** @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. */
+                            /**
+                             * @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+                             *     advisories here.
+                             */
                             ecosystems?: string[];
                             /** @description Whether indexes leave out the upstream's versions that any guard refuses. */
                             hide_refused?: boolean;
@@ -6085,7 +6156,9 @@ export interface operations {
                             name?: string;
                             /** @description Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared. */
                             only_fixed?: boolean;
-                            /** @description Each includes the higher ones, except for `unrated`. */
+                            /** @description Whether `refuse` and `report` leave images out, which otherwise need a scanner. */
+                            only_packages?: boolean;
+                            /** @description Each includes the higher ones, and `low` also `unrated`, which includes no other. */
                             refuse?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
                             /** @description Like `refuse`, but downloads pass and are only reported. */
                             report?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
@@ -6380,7 +6453,7 @@ export interface operations {
                             url?: string;
                         }[];
                     };
-                    /** @description The lines of a dry run's `undone` to which the caller agrees. With a stamp, the call undoes nothing else. */
+                    /** @description The lines of a dry run's `undone` to which the caller agrees. The call undoes nothing else. */
                     undo?: string[];
                 };
             };
@@ -8037,6 +8110,11 @@ export interface operations {
                     /** @description Whether advisories also apply to what was published or imported here. */
                     also_published?: boolean;
                     blocks?: {
+                        /**
+                         * @description For one image, its digest and those of its platforms. The core adds them as soon as it has the image. They are
+                         *     refused in all repositories of the guard.
+                         */
+                        digests?: string[];
                         /** @description Such as `npm`, or `image`. */
                         format: string;
                         /** @description A `*` in it matches any text, as in `@evil/*`. */
@@ -8046,7 +8124,10 @@ export interface operations {
                         /** @description Such as `1.2.3`, `>=1.0.0 <1.3.0 || 2.0.0`, or `*` for all. For images a tag, a digest or `*`. */
                         versions: string;
                     }[];
-                    /** @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. */
+                    /**
+                     * @description OSV's ecosystems for a format that has no fixed one, such as `Debian:12`. With `none`, wider guards apply no
+                     *     advisories here.
+                     */
                     ecosystems?: string[];
                     /** @description Whether indexes leave out the upstream's versions that any guard refuses. */
                     hide_refused?: boolean;
@@ -8057,7 +8138,9 @@ export interface operations {
                     name?: string;
                     /** @description Whether `refuse` and `report` spare a vulnerability for which no fix is known. Malware is never spared. */
                     only_fixed?: boolean;
-                    /** @description Each includes the higher ones, except for `unrated`. */
+                    /** @description Whether `refuse` and `report` leave images out, which otherwise need a scanner. */
+                    only_packages?: boolean;
+                    /** @description Each includes the higher ones, and `low` also `unrated`, which includes no other. */
                     refuse?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
                     /** @description Like `refuse`, but downloads pass and are only reported. */
                     report?: ("unrated" | "low" | "medium" | "high" | "critical" | "malware")[];
@@ -9665,8 +9748,10 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    /** @description The last digest of the previous page. */
+                    /** @description The `next` of the previous answer. */
                     after?: string | null;
+                    /** @description Whether to hash the blobs. Otherwise only their sizes are compared. */
+                    hash?: boolean;
                 };
             };
         };

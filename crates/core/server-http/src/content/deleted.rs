@@ -93,6 +93,12 @@ pub(crate) fn to_undo(mut matching: Vec<Named>, names: &[String]) -> Vec<Named> 
 }
 
 impl Named {
+    /// The package and its version, unless it has come from an upstream.
+    pub(crate) fn own_release(&self) -> Option<(&str, &str)> {
+        let (package, version) = self.release.as_ref()?;
+        (!self.is_fetched).then_some((package, version))
+    }
+
     fn is_overwritten(&self) -> bool {
         self.rows.iter().any(|row| row.by == DeletedBy::Overwrite)
     }

@@ -38,7 +38,7 @@ impl Resources {
             let Guard { name, blocks, .. } = &mut **guard;
             let stored = state.guard(name).map(|stored| stored.blocks.as_slice()).unwrap_or_default();
             for block in blocks.iter_mut().filter(|block| block.lacks_digests()) {
-                let same = stored.iter().find(|other| is_same(other, block));
+                let same = stored.iter().find(|other| other.is_same(block));
                 block.digests = same.map(|same| same.digests.clone()).unwrap_or_default();
                 if same.is_none() || !matches!(writing, Writing::Apply(_)) {
                     let found = self.find_digests(&state, name, block).await?;
@@ -85,7 +85,7 @@ impl Resources {
         self.change(Request::of(&Principal::Core), &|draft, _| {
             let Some(mut guard) = draft.view().state.guard(name).cloned() else { return Ok(()) };
             for block in guard.blocks.iter_mut().filter(|block| block.lacks_digests()) {
-                if let Some(same) = found.iter().find(|other| is_same(other, block)) {
+                if let Some(same) = found.iter().find(|other| other.is_same(block)) {
                     block.digests.clone_from(&same.digests);
                 }
             }
@@ -183,8 +183,4 @@ fn places(state: &State, name: &str) -> Vec<RepositoryName> {
     let spellings =
         names.into_iter().flat_map(|name| [Some(name.clone()), state.layout.other_spelling(&name)]);
     spellings.flatten().filter_map(|name| name.parse().ok()).collect()
-}
-
-fn is_same(one: &Block, other: &Block) -> bool {
-    (&one.format, &one.package, &one.versions) == (&other.format, &other.package, &other.versions)
 }

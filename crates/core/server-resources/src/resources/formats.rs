@@ -10,6 +10,7 @@ use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
 use gossamer_settings::calls::Shown;
+use gossamer_settings::images::Layout;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -37,6 +38,10 @@ pub trait Client: Sync {
 
     /// The full names of the caches and mirrors to which advisories apply only if a guard names their ecosystem.
     fn caches_without_fixed_ecosystem(&self) -> BoxFuture<'_, Result<BTreeSet<String>, Error>>;
+
+    /// Has the groups of images record the names that they get from this member.
+    fn record_names_of<'a>(&'a self, layout: &'a Layout, member: &'a str)
+    -> BoxFuture<'a, Result<(), Error>>;
 
     fn guard_warnings<'a>(&'a self, guard: &'a api::GuardResource) -> BoxFuture<'a, Vec<String>>;
 }

@@ -3,14 +3,41 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_guards::{Guard, GuardSet, IMAGE, NO_ECOSYSTEM, Reach, Scope, Waiver};
+use gossamer_registry::management::TeamShares;
 use serde_json::Value;
 
 use super::Error;
 use super::draft::{Caller, Draft};
 use super::state::{Kind, Record, State};
+use super::teams::Team;
 
 /// Some eight thousand blocks.
 const BYTES_MAX: usize = 1 << 20;
+
+/// The guards in the catalog of a backup.
+pub struct RecordedGuards {
+    guards: GuardSet,
+    shares: TeamShares,
+}
+
+impl RecordedGuards {
+    /// Takes the names and the records of all guards and all teams.
+    pub fn read(guards: &[(String, String)], teams: &[(String, String)]) -> serde_json::Result<Self> {
+        let guards: Vec<Guard> =
+            guards.iter().map(|(_, record)| serde_json::from_str(record)).collect::<Result<_, _>>()?;
+        let mut shares = Vec::new();
+        for (name, record) in teams {
+            shares.extend(serde_json::from_str::<Team>(record)?.share(name));
+        }
+        let by_name = guards.iter().map(|guard| (guard.name.as_str(), Some(guard))).collect();
+        Ok(Self { guards: GuardSet::new(&by_name), shares: TeamShares::new(shares) })
+    }
+
+    pub fn covering(&self, repository: &str) -> Vec<Guard> {
+        let team = self.shares.owner(repository).map(|share| share.team.as_str());
+        self.guards.covering(repository, team).iter().map(|active| active.guard.clone()).collect()
+    }
+}
 
 impl State {
     pub(super) fn guard(&self, name: &str) -> Option<&Guard> {

@@ -8,9 +8,10 @@ use gossamer_settings::images::{ImageSettings, Layout, NOTES};
 use serde_json::Value;
 
 use super::draft::{Caller, Draft};
+use super::formats::Client;
 use super::repositories::{is_of_format, parse_name};
 use super::state::State;
-use super::{Document, Error, Resources};
+use super::{Document, Error, Kind, Resources};
 
 /// Each push of a new name looks through all of them.
 const GROUPS_MAX: usize = 256;
@@ -145,6 +146,25 @@ impl Resources {
             ));
         }
         Ok(notes)
+    }
+
+    /// Comes before these changes, or an upstream would get the names that a group has not served yet.
+    pub(super) async fn record_names_of_leaving_members(
+        &self,
+        client: &dyn Client,
+        planned: &api::ResourceChanges,
+    ) -> Result<(), Error> {
+        let layout = self.in_force().layout();
+        for change in planned.changes.iter().filter(|change| change.kind == Kind::Repository.word()) {
+            let Some(old) = layout.group(&change.name) else { continue };
+            let after = change.after.clone().map(serde_json::from_value::<api::RepositoryResource>);
+            let settings = after.and_then(Result::ok).unwrap_or_default().settings;
+            let new = ImageSettings::read(&settings).unwrap_or_default();
+            for member in old.includes.iter().filter(|member| !new.includes.contains(member)) {
+                client.record_names_of(&layout, &member.repository).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn require_member(&self, by: &Principal, member: &str) -> Result<(), Error> {

@@ -37,7 +37,8 @@ impl Resources {
         let mut after = before.clone();
         for repository in wanted.iter().filter_map(Document::as_repository) {
             let Reach::Format(format) = Scope::of(&repository.name).reach() else { continue };
-            if repository.upstream.is_some() && ecosystems::must_be_named(format) {
+            let is_cache = repository.upstream.is_some() && !self.is_snapshot(&repository.name).await?;
+            if is_cache && ecosystems::must_be_named(format) {
                 after.insert(repository.name.clone());
             } else {
                 after.remove(&repository.name);

@@ -68,6 +68,9 @@ impl Resources {
                 Some(self.check_undoing(applying, wanted, &whole.changes, &client.principal().name()).await?);
             request.planned = Some(&tried.changes);
         }
+        if !is_dry_run {
+            self.record_names_of_leaving_members(client, &tried).await?;
+        }
         // The catalog comes first, because a format needs the leave to reach its upstream.
         let mut report = self.change(request, &edit).await?;
         report.notes.extend(notes);

@@ -85,6 +85,35 @@ impl Shared {
         Ok(warning)
     }
 
+    /// Why a version that is pushed to `/v2`, restored or undone would replace what builds get from an upstream. The
+    /// answer names no group, since it is not known who asks.
+    pub(in crate::host) async fn refusal_of_copy(
+        self: &Arc<Self>,
+        repository: &Repository,
+        package: &str,
+        version: String,
+    ) -> Result<Option<String>> {
+        as_plugin(async {
+            let groups = self.groups_with(repository, package).await?;
+            match self.admit_versions(repository, package, &[version].into(), &groups).await {
+                Err(refusal) if refusal.status() == 409 => return Ok(Some(refusal.to_string())),
+                admitted => drop(admitted?),
+            }
+            if self.is_local(repository, package).await? {
+                return Ok(None);
+            }
+            let losses = self.losses(repository, package, &groups).await?;
+            let own = short(repository);
+            Ok(losses.iter().any(|loss| loss.rule == HidingUploads::Refuse).then(|| {
+                format!(
+                    "{package} would hide the upstream's versions, which builds have used; to allow that, run \
+                     `gossamer repo set {own} --reserve {package}`"
+                )
+            }))
+        })
+        .await
+    }
+
     /// Of a merged name, a published version takes the place of the upstream's, whose checksum lock files have.
     async fn admit_versions(
         self: &Arc<Self>,

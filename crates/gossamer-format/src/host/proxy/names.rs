@@ -53,13 +53,13 @@ impl Remote {
         if !package.is_empty() && self.is_merged(package) {
             let own = self.host.own_rows(&self.repository, package).await?;
             if own.all.iter().any(|row| self.host.is_same_version(&row.file.version, version)) {
-                return Err(hidden(package));
+                return Err(self.hidden(package));
             }
         }
-        if self.is_public(package).await? { Ok(()) } else { Err(hidden(package)) }
+        if self.is_public(package).await? { Ok(()) } else { Err(self.hidden(package)) }
     }
 
-    /// The packages of which a version is stored.
+    /// The packages of which a client has got a version.
     pub(in crate::host) async fn served_names(&self) -> Result<BTreeSet<String>> {
         let Some(storage) = self.host.storage() else { return self.served_names_below("").await };
         let mut names = BTreeSet::new();
@@ -80,6 +80,12 @@ impl Remote {
             }
         })
         .await?;
+        // A clean-up has deleted the files of these.
+        for record in self.host.released(&self.fetched_part("")?, "").await? {
+            if record.digest.is_none() || record.name.as_str().starts_with(beginning) {
+                names.extend(record.package.map(|package| package.to_string()));
+            }
+        }
         Ok(names)
     }
 
@@ -87,14 +93,19 @@ impl Remote {
     pub(super) fn is_checked(&self, asked: &str, found: &str) -> bool {
         asked == found && !self.is_merged(found)
     }
-}
 
-pub(super) fn hidden(package: &str) -> Error {
-    Error::new(
-        404,
-        format!(
+    /// The answer for a name that the upstream may not hear of.
+    pub(super) fn hidden(&self, package: &str) -> Error {
+        let repository = self.repository.as_str().trim_start_matches("artifacts/");
+        let command = if rules::is_reserved(&self.settings.reserved, package) {
+            format!("repo set {repository} --remove --reserve PATTERN")
+        } else {
+            format!("package delete {repository} {package} --forget")
+        };
+        let reason = format!(
             "not found here, and the upstream is not asked, since {package} is local or reserved; \
-             `gossamer repo set --remove --reserve PATTERN` ends a reservation"
-        ),
-    )
+             `gossamer {command}` leaves it to the upstream"
+        );
+        Error::new(404, reason)
+    }
 }

@@ -11,7 +11,7 @@ use super::dating::{self, Age};
 use super::status::Topic;
 use super::stored_index::UpstreamIndex;
 use super::waiting::{FAILED_FOR, Fallback};
-use super::{Remote, age, names};
+use super::{Remote, age};
 use crate::host::memory::Memory;
 use crate::host::store::Rows;
 use crate::{Error, File, Kind, Lookup, Result};
@@ -95,7 +95,7 @@ impl Remote {
             self.is_public_among(package, |_| !own.all.is_empty())
         };
         if !is_public {
-            return Ok(Supply::Nothing(Some(names::hidden(package))));
+            return Ok(Supply::Nothing(Some(self.hidden(package))));
         }
         let name = self.index_name(name, package);
         let mut fetched = Vec::new();

@@ -1,9 +1,12 @@
 //! Brings back what the catalog had of restored repositories: how to reach the upstream, the settings of images, readers.
 
+use std::collections::BTreeSet;
+
 use anyhow::Context as _;
+use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::RepositoryResource;
-use gossamer_server::backup::{Snapshot, repository_of_record};
+use gossamer_server::backup::{RecordedGuards, Snapshot, repository_of_record};
 use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode};
 use serde::Serialize;
@@ -11,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::cli::Restore;
+use crate::command::guard::comparison;
 use crate::command::repo::resource::{is_same_origin, is_stored};
 use crate::command::repo::writing::{self, Intent};
 use crate::command::resource::{Fields, Resource};
@@ -26,6 +30,31 @@ pub(super) struct Remarks {
     pub(super) left_out: Vec<String>,
 }
 
+/// A guard outlasts its repository, so it is missing only in another registry, or because somebody has lifted it.
+pub(super) async fn compare_guards(
+    api: &Api,
+    snapshot: &Snapshot,
+    parts: &BTreeSet<String>,
+    remarks: &mut Remarks,
+) -> anyhow::Result<()> {
+    let recorded = RecordedGuards::read(&snapshot.records("guard")?, &snapshot.records("team")?)
+        .context("cannot read the guards in the backup")?;
+    let mut repositories = BTreeSet::new();
+    for part in parts {
+        repositories.insert(owner_key(&part.parse()?).to_owned());
+    }
+    for repository in repositories {
+        let covering = recorded.covering(&repository);
+        if let Some(guard) = comparison::first_unmatched(api, &repository, &covering).await? {
+            let short = names::short(&repository);
+            remarks
+                .left_out
+                .push(format!("{short} refuses less than its guard {} did", names::short(&guard)));
+        }
+    }
+    Ok(())
+}
+
 /// The resources to restore. This must precede the pushes.
 pub(super) async fn plan(
     api: &Api,
@@ -34,16 +63,10 @@ pub(super) async fn plan(
     options: &Restore,
     Remarks { notes, left_out }: &mut Remarks,
 ) -> anyhow::Result<Vec<RepositoryResource>> {
-    // A guard outlasts its repository, so it is missing only in another registry, or because somebody has lifted it.
-    for (name, _) in snapshot.records("guard", name)? {
-        let present = Resource::new(api, "guard", &name).read::<Fields>().await;
-        if !present.is_ok_and(|present| is_stored(&present.typed)) {
-            let short = names::short(&name);
-            left_out.push(format!("{short} had a guard or blocks of its own, and none are found now"));
-        }
-    }
     let mut planned = Vec::new();
-    for (name, record) in snapshot.records("repository", name)? {
+    let mut records = snapshot.records("repository")?;
+    records.retain(|(other, _)| format!("{other}/").starts_with(&format!("{name}/")));
+    for (name, record) in records {
         let short = names::short(&name);
         let mut old = repository_of_record(&name, &record)
             .with_context(|| format!("cannot read the settings of {short} in the backup"))?;

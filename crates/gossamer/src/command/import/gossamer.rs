@@ -23,14 +23,21 @@ pub(super) struct Peer<'a>(&'a RemoteRegistry);
 
 impl<'a> Peer<'a> {
     /// None for another registry, which may answer anything at a path that it does not know.
-    pub(super) async fn of(source: &'a RemoteRegistry) -> Option<Self> {
-        let answer = source.fetch(Method::GET, "/api/v1/content/formats", |request| request).await.ok()?;
+    pub(super) async fn of(source: &'a RemoteRegistry) -> anyhow::Result<Option<Self>> {
+        let unknown = "cannot tell whether the source is a Gossamer, whose guards would come along";
+        let answer = match source.fetch(Method::GET, "/api/v1/content/formats", |request| request).await {
+            Err(error @ SendError::Connection { .. }) => return Err(error).context(unknown),
+            Err(_) => return Ok(None),
+            Ok(answer) => answer,
+        };
         if answer.headers().contains_key(Code::HEADER) {
-            return Some(Self(source));
+            return Ok(Some(Self(source)));
         }
-        let content = read(succeeded(answer).await.ok()?, 1 << 20).await.ok()?;
-        let formats: Value = serde_json::from_slice(&content).ok()?;
-        formats.get("formats").is_some().then_some(Self(source))
+        let status = answer.status();
+        ensure!(!matches!(status.as_u16(), 429 | 502..=504), "{unknown}: it has answered {status}");
+        let Ok(content) = read(answer, 1 << 20).await else { return Ok(None) };
+        let formats: Value = serde_json::from_slice(&content).unwrap_or_default();
+        Ok(formats.get("formats").is_some().then_some(Self(source)))
     }
 
     /// None if the source does not show that to this login, or has no such thing.

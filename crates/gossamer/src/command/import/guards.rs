@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, anyhow, ensure};
-use gossamer_guards::{Block, Guard, Scope, Severity};
+use gossamer_guards::{Guard, Scope};
 use reqwest::Method;
 use serde_json::Value;
 
@@ -14,7 +14,8 @@ use super::gossamer::Peer;
 use super::report::Report;
 use crate::api::Api;
 use crate::command::answer::items;
-use crate::command::guard;
+use crate::command::content;
+use crate::command::guard::{self, comparison};
 use crate::names;
 
 const WITHOUT: &str = "or import with --without-guards";
@@ -45,6 +46,10 @@ pub(super) async fn bring(
     listed.retain(|there| named.is_empty() || is_within(there, &repositories, named));
     // The others may rely on the scanners of `**`.
     listed.sort_by_key(|there| there.name != "**");
+    let present = content::repositories(target, "").await?;
+    if present.iter().any(|present| !repositories.contains(present.repository.as_str())) {
+        listed.iter_mut().for_each(spare_other_repositories);
+    }
     for there in &listed {
         let copied = guard::change(target, &there.name, |here| {
             tighten(here, there);
@@ -56,13 +61,11 @@ pub(super) async fn bring(
             Err(error) => report.warnings.push(format!("the guard {} is not copied: {error:#}", there.name)),
         }
     }
-    for (repository, guards) in covering.iter().filter(|(_, guards)| !guards.is_empty()) {
-        let here = guard::covering(target, repository).await?;
-        if let Some(there) = guards.iter().find(|there| !is_enforced(there, &here, repository)) {
+    for (repository, guards) in &covering {
+        if let Some(there) = comparison::first_unmatched(target, repository, guards).await? {
             let error = anyhow!(
-                "it refuses less here than the source's guard {} does: compare `gossamer guards` and \
-                 `gossamer block list` of both and add what is missing, {WITHOUT}",
-                there.name
+                "it refuses less here than the source's guard {there} does: compare `gossamer guards` and \
+                 `gossamer block list` of both and add what is missing, {WITHOUT}"
             );
             report.fail(repository, &error);
         }
@@ -129,6 +132,14 @@ fn is_within(guard: &Guard, repositories: &BTreeSet<&str>, named: &[String]) -> 
     }
 }
 
+/// The target has repositories of its own, which an import must neither close nor open.
+fn spare_other_repositories(guard: &mut Guard) {
+    if !matches!(guard.scope(), Scope::Repository(_)) {
+        *guard = Guard { blocks: std::mem::take(&mut guard.blocks), ..Guard::empty(&guard.name) };
+    }
+    guard.waivers.iter_mut().for_each(|waiver| waiver.overrides = Some(false));
+}
+
 /// What a guard demands, apart from single packages.
 fn demands(guard: &Guard) -> Guard {
     Guard { blocks: Vec::new(), waivers: Vec::new(), revision: None, warnings: Vec::new(), ..guard.clone() }
@@ -139,7 +150,7 @@ fn tighten(here: &mut Guard, there: &Guard) {
     let own = demands(here);
     let mut blocks = std::mem::take(&mut here.blocks);
     for block in &there.blocks {
-        match blocks.iter_mut().find(|own| is_same(own, block)) {
+        match blocks.iter_mut().find(|own| own.is_same(block)) {
             Some(own) => own.digests.extend(&block.digests),
             None => blocks.push(block.clone()),
         }
@@ -150,36 +161,6 @@ fn tighten(here: &mut Guard, there: &Guard) {
         *here = Guard { waivers, revision: here.revision.take(), ..demands(there) };
     }
     here.blocks = blocks;
-}
-
-fn is_same(one: &Block, other: &Block) -> bool {
-    (&one.format, &one.package, &one.versions) == (&other.format, &other.package, &other.versions)
-}
-
-/// Whether these guards together refuse all that one of the source does in a repository.
-fn is_enforced(there: &Guard, here: &[Guard], repository: &str) -> bool {
-    // A block whose package the source hides cannot be compared, and so counts as missing.
-    let has_block = |block: &Block| {
-        let mut own = here.iter().flat_map(|guard| &guard.blocks);
-        !block.package.is_empty()
-            && own.any(|own| is_same(own, block) && own.digests.is_superset(&block.digests))
-    };
-    let judges = |guard: &Guard| !guard.only_packages || repository.starts_with("artifacts/");
-    let refuses = |severity: &Severity| {
-        here.iter().any(|guard| {
-            judges(guard)
-                && guard.refuse.iter().any(|own| own.includes(*severity))
-                && (there.only_fixed || !guard.only_fixed || *severity == Severity::Malware)
-        })
-    };
-    let has_signers = |guard: &Guard| {
-        !guard.report_unsigned && !guard.signers.is_empty() && guard.signers.is_subset(&there.signers)
-    };
-    there.blocks.iter().all(has_block)
-        && (!judges(there) || there.refuse.iter().all(refuses))
-        && (!there.also_published || here.iter().any(|guard| guard.also_published))
-        && there.named_ecosystems().all(|name| here.iter().any(|guard| guard.ecosystems.contains(name)))
-        && (there.signers.is_empty() || there.report_unsigned || here.iter().any(has_signers))
 }
 
 #[cfg(test)]
@@ -199,11 +180,16 @@ mod tests {
         let mut new = Guard::empty("**");
         tighten(&mut new, &there);
         assert_eq!(new, there);
-        assert!(is_enforced(&there, &[new], "artifacts/npm/a"));
 
         let mut other = guard("high", "b");
         tighten(&mut other, &there);
         assert_eq!((other.blocks.len(), &other.refuse), (2, &guard("high", "b").refuse));
-        assert!(!is_enforced(&there, &[other], "artifacts/npm/a"));
+    }
+
+    #[test]
+    fn a_target_with_other_repositories_gets_only_the_blocks_of_a_wide_guard() {
+        let mut there = guard("low", "a");
+        spare_other_repositories(&mut there);
+        assert_eq!((there.blocks.len(), demands(&there)), (1, Guard::empty("**")));
     }
 }

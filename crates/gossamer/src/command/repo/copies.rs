@@ -32,6 +32,10 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
         }
         None => {
             ensure!(!allow_deletions, to.refusal("has no refs", "leave out --allow-deletions"));
+            ensure!(
+                !allow_incomplete,
+                to.refusal("gets all that you name or nothing", "leave out --allow-incomplete")
+            );
             let answer = post(api, "/api/v1/images/promote", &fields).await;
             (answer.map_err(|error| if names.is_empty() { advise_tags(error) } else { error })?, "tags")
         }

@@ -156,11 +156,11 @@ async fn retention_keeps_a_whole_release_and_the_last_build_of_each_classifier()
 #[tokio::test(start_paused = true)]
 async fn a_file_of_the_upstream_is_verified_and_no_own_or_reserved_name_is_asked_for() {
     let (maven, upstream) = with_upstream().await;
-    maven.put("team/g/own/1/own-1.jar", jar()).await.ok();
     for (artifact, version) in [("a", "1"), ("own", "2"), ("bad", "1"), ("bad", "2")] {
         offer(&upstream, artifact, version, Some(OLD));
     }
     assert_eq!(maven.get("team/g/a/1/a-1.pom").await.text(), pom("g", "a", "1", ""));
+    maven.put("team/g/own/1/own-1.jar", jar()).await.ok();
     upstream.put("g/bad/1/bad-1.pom", pom("g", "bad", "1", "<name/>"));
     for path in ["2/bad-2.pom.sha1", "3/bad-3.jar", "maven-metadata.xml"] {
         upstream.put(&format!("g/bad/{path}"), "<html>Log in</html>");
@@ -205,6 +205,8 @@ async fn metadata_of_the_upstream_is_filtered_joined_with_ours_and_outlives_it()
         b"<plugin><groupId>g</groupId><artifactId>own</artifactId><goalPrefix>ours</goalPrefix></plugin>";
     maven.put("team/g/own/1/own-1.jar", zip(&[("META-INF/maven/plugin.xml", ours)])).await.ok();
     maven.put("team/h/a/7/a-7.pom", pom("h", "a", "7", "")).await.ok();
+    // The uploads have reserved their groups.
+    maven.set("team", json!({ "reserved": [] })).await;
     assert_eq!(listed(&maven, "team/g/a", "version").await, "1 2");
     maven.get("team/g/a/2/a-2.pom").await.ok();
     maven.get(&format!("team/{snapshot}")).await.ok();

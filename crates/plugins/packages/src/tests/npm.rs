@@ -53,7 +53,8 @@ pub(super) fn offer(upstream: &Upstream, name: &str, versions: &[(&str, Duration
         upstream.put(&file, public(name, version));
     }
     let text = packument.to_string();
-    upstream.put_reply(name, Reply::ok(&text).header("etag", &format!("\"{}\"", checksum("md5", &text))));
+    let path = name.replace('/', "%2F");
+    upstream.put_reply(&path, Reply::ok(&text).header("etag", &format!("\"{}\"", checksum("md5", &text))));
     packument
 }
 
@@ -142,7 +143,7 @@ async fn an_audit_without_any_source_fails_unless_all_packages_are_ours() {
     let (npm, _upstream) = with_upstream().await;
     publish(&npm, "alone/own", "1.0.0", "").await.ok();
     npm.set("alone", json!({ "reserved": ["@ours/*"] })).await;
-    npm.set("all", json!({ "includes": [{ "repository": "artifacts/npm/alone" }] })).await;
+    npm.set("all", json!({ "includes": ["npm/alone"] })).await;
     for repository in ["alone", "all"] {
         let path = format!("{repository}/-/npm/v1/security/advisories/bulk");
         npm.send("POST", &path, &[], r#"{"own": ["1.0.0"], "@ours/new": ["1.0.0"]}"#).await.ok();

@@ -11,6 +11,8 @@ pub struct Candidate {
     pub is_cache: bool,
     /// An inclusion on the way has a pattern for the name.
     pub is_named: bool,
+    /// A group on the way assigns the name to it.
+    pub is_assigned: bool,
     /// What the nested groups on the way call it.
     pub through: Vec<RepositoryName>,
 }
@@ -68,7 +70,7 @@ impl Candidates {
     /// member could replace everybody's base image.
     pub fn needs_confirmation(&self, source: Source<'_>) -> bool {
         let has_other_source = source == Source::Gone || self.all.iter().any(|it| it.is_cache);
-        has_other_source && !self.is_reserved && !self.is_assigned && !self.allows_hiding
+        has_other_source && !self.is_reserved && !self.allows_hiding
     }
 
     pub fn choose<'a>(&'a self, holding: impl Fn(&Candidate) -> Holding, source: Source<'a>) -> Choice<'a> {
@@ -80,18 +82,20 @@ impl Candidates {
             return Choice::Member(member);
         }
         let (caches, hosted): (Vec<_>, Vec<_>) = self.all.iter().partition(|it| it.is_cache);
-        let must_wait =
-            |it: &Candidate| holding(it) == Holding::Unconfirmed && self.needs_confirmation(source);
+        let must_wait = |it: &Candidate| {
+            holding(it) == Holding::Unconfirmed && !it.is_assigned && self.needs_confirmation(source)
+        };
         let publishers = hosted.into_iter().filter(|it| holding(it) != Holding::Nothing);
         let (unconfirmed, published): (Vec<_>, Vec<_>) = publishers.partition(|it| must_wait(it));
         match (published.as_slice(), unconfirmed.first(), source) {
             ([only], ..) => Choice::Member(only),
             ([_, ..], ..) => Choice::Oldest(published),
-            ([], Some(member), _) => Choice::Unconfirmed(member),
-            ([], None, _) if self.is_reserved => Choice::FirstUpstream(Vec::new()),
-            ([], None, Source::Member(cache)) if cache.is_cache => Choice::Member(cache),
-            ([], None, Source::Gone) if !self.is_assigned => Choice::Gone,
-            ([], None, _) => Choice::FirstUpstream(caches),
+            // An assignment to a cache is the owner's decision against that member.
+            ([], Some(member), _) if !self.is_assigned => Choice::Unconfirmed(member),
+            ([], _, _) if self.is_reserved => Choice::FirstUpstream(Vec::new()),
+            ([], _, Source::Member(cache)) if cache.is_cache => Choice::Member(cache),
+            ([], _, Source::Gone) if !self.is_assigned => Choice::Gone,
+            ([], _, _) => Choice::FirstUpstream(caches),
         }
     }
 }

@@ -133,8 +133,10 @@ impl Layout {
             if is_assigned_to(&member.repository) {
                 assigned.extend(of_member.all.iter().map(|it| it.repository.clone()));
             }
+            // A member for all names has no more claim to them than one without patterns.
+            let has_patterns = !member.names.is_empty() && member.names.iter().all(|pattern| pattern != "*");
             for mut candidate in of_member.all {
-                candidate.is_named |= !member.names.is_empty();
+                candidate.is_named |= has_patterns;
                 match found.all.iter_mut().find(|known| known.repository == candidate.repository) {
                     Some(known) => known.is_named |= candidate.is_named,
                     None => found.all.push(candidate),
@@ -145,6 +147,9 @@ impl Layout {
             // What another member has published still comes before an upstream.
             let is_for_cache = found.all.iter().any(|it| it.is_cache && assigned.contains(&it.repository));
             found.all.retain(|it| assigned.contains(&it.repository) || (is_for_cache && !it.is_cache));
+            for candidate in &mut found.all {
+                candidate.is_assigned |= assigned.contains(&candidate.repository);
+            }
             found.is_reserved |= !is_for_cache;
             found.is_assigned = true;
         } else if found.all.iter().any(|it| it.is_named) {
@@ -168,6 +173,7 @@ impl Layout {
             prefix: member.to_owned(),
             is_cache,
             is_named: false,
+            is_assigned: false,
             through: Vec::new(),
         };
         Candidates { all: vec![candidate], ..Candidates::default() }

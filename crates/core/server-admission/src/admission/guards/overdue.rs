@@ -16,14 +16,22 @@ use crate::problem::Problem;
 
 /// The ready job scans each image every week, so it has missed two runs by then.
 const AGE_MAX: time::Duration = time::Duration::days(15);
-/// A scanner that has stopped leaves all its scans to age, so the first images of a large registry show it.
+/// The next search continues where this has ended one.
 const SEARCH_MAX: Duration = Duration::from_secs(2);
 /// A result is reused for this many times as long as its search took.
 const REUSE_FACTOR: u32 = 20;
 const REPOSITORIES_MAX: usize = 20;
 
-/// The last result, and until when it is reused.
-pub(super) type Overdue = Mutex<Option<(Vec<String>, Instant)>>;
+pub(super) type Overdue = Mutex<Searches>;
+
+/// What the searches have found so far.
+#[derive(Default)]
+pub(super) struct Searches {
+    found: BTreeMap<RepositoryName, String>,
+    /// The repository in which the last search ran out of time.
+    position: Option<RepositoryName>,
+    next: Option<Instant>,
+}
 
 impl Guards {
     /// One sentence for each repository that has such an image.
@@ -31,30 +39,33 @@ impl Guards {
         if !self.in_force().all().any(|active| active.enforces_scans()) {
             return Vec::new();
         }
-        let mut last = self.overdue.lock().await;
+        let mut searches = self.overdue.lock().await;
         let began = Instant::now();
-        if let Some((found, until)) = &*last
-            && began < *until
-        {
-            return found.clone();
+        if searches.next.is_none_or(|next| next <= began) {
+            if let Ok(Err(problem)) = timeout(SEARCH_MAX, self.search_overdue(&mut searches)).await {
+                return vec![format!("cannot tell the age of all scans: {}", problem.detail())];
+            }
+            searches.next = Some(began + REUSE_FACTOR * began.elapsed());
         }
-        let mut found = Vec::new();
-        if let Ok(Err(problem)) = timeout(SEARCH_MAX, self.search_overdue(&mut found)).await {
-            found.push(format!("cannot tell the age of all scans: {}", problem.detail()));
-        }
-        *last = Some((found.clone(), began + REUSE_FACTOR * began.elapsed()));
-        found
+        searches.found.values().take(REPOSITORIES_MAX).cloned().collect()
     }
 
-    async fn search_overdue(&self, found: &mut Vec<String>) -> Result<(), Problem> {
+    async fn search_overdue(&self, searches: &mut Searches) -> Result<(), Problem> {
         let parts = self.parts().await?.into_values().flatten();
-        for repository in parts.filter(|part| part.plugin().is_none()).collect::<Vec<_>>() {
+        let repositories: BTreeSet<_> = parts.filter(|part| part.plugin().is_none()).collect();
+        searches.found.retain(|repository, _| repositories.contains(repository));
+        let start = searches.position.clone();
+        for repository in repositories.into_iter().filter(|name| Some(name) > start.as_ref()) {
+            searches.position = Some(repository.clone());
             let coverage = self.coverage(&repository, None).await?;
-            if found.len() < REPOSITORIES_MAX && coverage.guards.iter().any(|active| active.enforces_scans())
-            {
-                found.extend(self.first_overdue(&coverage, &repository).await?);
+            let mut overdue = None;
+            if coverage.guards.iter().any(|active| active.enforces_scans()) {
+                overdue = self.first_overdue(&coverage, &repository).await?;
             }
+            searches.found.remove(&repository);
+            searches.found.extend(overdue.map(|sentence| (repository, sentence)));
         }
+        searches.position = None;
         Ok(())
     }
 

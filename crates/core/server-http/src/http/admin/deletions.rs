@@ -85,7 +85,11 @@ pub(super) async fn undo(
             answer.restored.extend(named.shown());
             continue;
         }
-        match repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await {
+        let undone = match repositories::require_undo(admin.v2(), &parts, &named).await {
+            Ok(()) => repositories::undo(admin.v2(), &parts, &named.stored, references.clone()).await,
+            Err(refusal) => Err(refusal),
+        };
+        match undone {
             Ok(missing) => {
                 let taken = named.companions.iter().filter(|row| row.is_taken).count() as u64;
                 restored.extend(references.into_iter().flatten().filter(|_| taken == 0));

@@ -13,6 +13,7 @@ use gossamer_server_api::api::ResourceChanges;
 use gossamer_server_gateway::admission::guards::Guards;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_resources::resources::{Client, Error, FormatCall};
+use gossamer_settings::images::Layout;
 use http::{Request, StatusCode, header};
 use serde_json::Value;
 use tokio::time::timeout;
@@ -20,6 +21,7 @@ use url::form_urlencoded::Serializer;
 
 use super::detours::Detours;
 use crate::http::caches::LiveCaches;
+use crate::image_groups;
 
 /// A clean-up lists all that it deletes.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -127,6 +129,16 @@ impl Client for ResourceClient {
         Box::pin(async {
             let caches = self.guards.caches_without_fixed_ecosystem().await;
             caches.map_err(|problem| failure(problem.status(), problem.detail()))
+        })
+    }
+
+    fn record_names_of<'a>(
+        &'a self,
+        layout: &'a Layout,
+        member: &'a str,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            Ok(image_groups::record_names_of(&self.caller.gateway.registry, layout, member).await?)
         })
     }
 

@@ -136,7 +136,11 @@ async fn write(
         ));
     }
     if !matches!(route, Route::Upload(..)) {
-        let publisher = Holders::read(call.registry(), candidates).await?.publisher().await?;
+        let holders = Holders::read(call.registry(), candidates).await?;
+        if let Some(reason) = holders.refusal_of_lost_source() {
+            return Err(Failure::Conflict(reason));
+        }
+        let publisher = holders.publisher().await?;
         let is_its = candidates.all.iter().any(|candidate| candidate.repository == target);
         if !is_its || publisher.is_some_and(|publisher| publisher.repository != target) {
             return Err(Failure::Conflict(format!(

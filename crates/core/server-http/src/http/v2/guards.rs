@@ -6,7 +6,7 @@
 
 pub(super) mod copies;
 pub(super) mod deletes;
-mod hiding;
+pub(super) mod hiding;
 mod immutable;
 pub(super) mod parts;
 pub(super) mod pulls;

@@ -5,14 +5,16 @@ pub(in crate::http) mod images;
 
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
-use gossamer_registry::deleted::Keepers;
+use gossamer_registry::deleted::{DeletedBy, Keepers};
+use gossamer_server_access::access::Action;
 use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
 
 use super::error::Failure;
-use super::guards::deletes;
+use super::guards::{deletes, hiding};
 use super::query::Query;
 use super::{Call, Shared, V2, manifests};
+use crate::content::deleted::Named;
 use crate::http::image_names;
 use crate::image_groups;
 
@@ -44,6 +46,20 @@ async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<
 
 /// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.
 type References = [Vec<(Digest, Option<Tag>)>; 2];
+
+/// Checks what an undo needs besides the right to delete.
+pub(in crate::http) async fn require_undo(state: V2, parts: &Parts, named: &Named) -> Result<(), Failure> {
+    let state = Shared::from(state);
+    let call = call_of(&state, parts)?;
+    let replacing = named.rows.iter().filter(|row| row.by == DeletedBy::Overwrite && row.is_taken);
+    for tag in replacing.filter_map(|row| row.tag.as_ref()) {
+        call.refuse(call.check(Action::Update, &named.stored, Some(tag)).await).await?;
+    }
+    match named.own_release() {
+        Some(release) => hiding::require_no_package_hidden(&call, &named.stored, release).await,
+        None => Ok(()),
+    }
+}
 
 /// Returns how many tags and manifests have not come back with the named ones.
 pub(in crate::http) async fn undo(

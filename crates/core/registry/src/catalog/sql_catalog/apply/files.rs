@@ -9,7 +9,7 @@ use gossamer_oci::{Digest, Tag};
 use super::deletion::Deletion;
 use super::edit::Edit;
 use super::known::{Known, Questions};
-use super::replaced::Replacement;
+use super::replaced::{Moved, Replacement};
 use super::{Effects, blobs, make_repository, owners, repository_id};
 use crate::catalog::fault::Fault;
 use crate::catalog::sql::{self, Batch, Connection, params};
@@ -67,13 +67,12 @@ pub(super) fn commit(
         edit.link(empty, stored);
     }
     let mut replacement = Replacement::new(connection, (&new.repository, id), &new.stamp);
+    let moved = writes().filter(|(_, planned)| planned.is_change()).filter_map(|(write, planned)| {
+        let put = write.put.as_ref().filter(|put| !put.is_upkeep)?;
+        Some(Moved { tag: &write.tag, before: planned.before?, after: &put.manifest })
+    });
+    replacement.record(&moved.collect::<Vec<_>>())?;
     for (number, (write, planned)) in (1..).zip(writes()) {
-        if let (Some(put), Some(before)) = (&write.put, planned.before)
-            && planned.is_change()
-            && !put.is_upkeep
-        {
-            replacement.record(&write.tag, before, &put.manifest)?;
-        }
         carry_out(&mut edit, new, write, planned)?;
         if let Some(began) = began.filter(|_| number % WRITES_PER_BATCH == 0) {
             edit.flush(connection)?;

@@ -4,7 +4,7 @@ use gossamer_oci::{Digest, Reference, Tag};
 
 use super::edit::Edit;
 use super::known::{Known, Questions};
-use super::replaced::Replacement;
+use super::replaced::{Moved, Replacement};
 use super::{Effects, make_repository, owners};
 use crate::catalog::column::parsed;
 use crate::catalog::fault::Fault;
@@ -39,9 +39,8 @@ pub(super) fn put(
     edit.check(manifest, kept, *sparse)?;
     admitted?.finish(connection)?;
     let mut replacement = Replacement::new(connection, (repository, id), stamp);
-    for (tag, before) in &replaced {
-        replacement.record(tag, *before, manifest)?;
-    }
+    let moved = replaced.iter().map(|&(tag, before)| Moved { tag, before, after: manifest });
+    replacement.record(&moved.collect::<Vec<_>>())?;
     let replaced: Vec<_> = replaced.into_iter().map(|(_, before)| before).collect();
     edit.put(manifest, tags)?;
     if let Some(dated) = dated {

@@ -1,5 +1,7 @@
 //! Removes the manifests whose tags a write has moved, and records the files that a user has overwritten.
 
+use std::collections::{HashMap, HashSet};
+
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
@@ -14,13 +16,20 @@ use crate::catalog::sql::{self, Batch, Connection, params};
 use crate::model::deleted::DeletedBy;
 use crate::retention::cascade::Occasion;
 
+/// A tag that a write gives another manifest.
+pub(super) struct Moved<'a> {
+    pub(super) tag: &'a Tag,
+    pub(super) before: Digest,
+    pub(super) after: &'a StoredManifest,
+}
+
 /// What one write replaces in one repository.
 pub(super) struct Replacement<'a> {
     connection: &'a Connection,
     repository: &'a RepositoryName,
     id: i64,
     stamp: &'a Stamp,
-    overwritten: Vec<Digest>,
+    overwritten: HashSet<Digest>,
 }
 
 impl<'a> Replacement<'a> {
@@ -29,17 +38,23 @@ impl<'a> Replacement<'a> {
         (repository, id): (&'a RepositoryName, i64),
         stamp: &'a Stamp,
     ) -> Self {
-        Self { connection, repository, id, stamp, overwritten: Vec::new() }
+        Self { connection, repository, id, stamp, overwritten: HashSet::new() }
     }
 
-    /// Comes before the tag moves. A yank, which keeps the content, and a plugin's own work need no undo.
-    pub(super) fn record(&mut self, tag: &Tag, before: Digest, after: &StoredManifest) -> sql::Result<()> {
-        if self.stamp.deleter().by != DeletedBy::User || !self.loses_content(before, after)? {
+    /// Comes before the tags move. A yank, which keeps the content, and a plugin's own work need no undo.
+    pub(super) fn record(&mut self, moves: &[Moved<'_>]) -> sql::Result<()> {
+        if self.stamp.deleter().by != DeletedBy::User || moves.is_empty() {
             return Ok(());
         }
+        let blobs = self.blobs_before(moves)?;
         let mut writes = Batch::default();
-        self.recorder().tag(&mut writes, tag, false);
-        self.overwritten.push(before);
+        for Moved { tag, before, after } in moves {
+            let is_lost = |blob: &Digest| after.manifest.blobs().all(|kept| kept.digest != *blob);
+            if blobs.get(before).is_some_and(|blobs| blobs.iter().any(is_lost)) {
+                self.recorder().tag(&mut writes, tag, false);
+                self.overwritten.insert(*before);
+            }
+        }
         writes.run(self.connection)
     }
 
@@ -55,14 +70,16 @@ impl<'a> Replacement<'a> {
         Ok(last.sequence.or(first.sequence))
     }
 
-    fn loses_content(&self, before: Digest, after: &StoredManifest) -> sql::Result<bool> {
-        let sql = "SELECT target FROM manifest_references WHERE repository = ?1 AND manifest = ?2";
-        let blobs: Vec<Digest> = self
-            .connection
-            .prepare_cached(sql)?
-            .query_map(params![self.id, before.to_string()], |row| parsed(row, "target"))?
-            .collect::<sql::Result<_>>()?;
-        Ok(blobs.iter().any(|blob| after.manifest.blobs().all(|kept| kept.digest != *blob)))
+    fn blobs_before(&self, moves: &[Moved<'_>]) -> sql::Result<HashMap<Digest, Vec<Digest>>> {
+        let sql = "SELECT manifest, target FROM manifest_references WHERE repository = ?1 AND manifest = ?2";
+        let mut reads = Batch::<HashMap<Digest, Vec<Digest>>>::default();
+        for moved in moves {
+            reads.query(sql, params![self.id, moved.before.to_string()], |blobs, row| {
+                blobs.entry(parsed(row, "manifest")?).or_default().push(parsed(row, "target")?);
+                Ok(())
+            });
+        }
+        reads.run(self.connection)
     }
 
     fn recorder(&self) -> Recorder<'a> {

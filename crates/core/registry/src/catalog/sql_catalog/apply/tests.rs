@@ -106,7 +106,7 @@ async fn a_commit_takes_few_round_trips_however_many_changes_it_has() {
     for (repository, writes, trips_max, statements_each) in [
         ("r", each(|file| Write { expected: Some(Expected::AbsentOrSame), ..put(file, "x") }), 11, 9),
         ("copies", each(|file| copy(file, "x", "r")), 11, 9),
-        ("r", each(|file| put(file, "")), 14, 20),
+        ("r", each(|file| put(file, "")), 16, 23),
         ("r", each(delete), 14, 15),
     ] {
         let (trips, statements) = cost(&fixture, repository, writes);

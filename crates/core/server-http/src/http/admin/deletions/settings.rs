@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{Deleted, DeletedBy};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
@@ -19,11 +19,16 @@ use crate::http::admin::input::bad;
 use crate::http::problem::Problem;
 use crate::http::v2::repositories;
 
+/// What the host of package formats puts before the names of a group's records.
+const SOURCES: &str = "owners/";
+
 /// The settings that went with a repository, and have not been set again since.
 pub(super) struct DeletedSettings {
     repository: String,
     of_format: BTreeMap<(RepositoryName, Tag), Deleted>,
     of_catalog: Option<api::RepositoryResource>,
+    /// A group's records of the sources of its names.
+    sources: BTreeMap<(RepositoryName, Tag), Digest>,
 }
 
 impl DeletedSettings {
@@ -36,6 +41,7 @@ impl DeletedSettings {
     ) -> Result<Self, Problem> {
         let gateway = &admin.gateway;
         let mut of_format = BTreeMap::new();
+        let mut sources = BTreeMap::new();
         let name = repository.parse().map_err(bad)?;
         for stored in gateway.registry.with_deletions(name).await.map_err(|error| failed(&error))? {
             let place = Place::of(gateway, stored.clone());
@@ -47,8 +53,13 @@ impl DeletedSettings {
             rows.retain(|row| row.by == DeletedBy::User && !row.is_taken && !row.is_lost);
             rows.sort_by_key(|row| row.at);
             for row in rows {
-                if let Some(tag) = row.tag.clone().filter(|tag| gateway.access.is_settings(&stored, tag)) {
+                let Some(tag) = row.tag.clone() else { continue };
+                if gateway.access.is_settings(&stored, &tag) {
                     of_format.insert((stored.clone(), tag), row);
+                } else if !place.is_content()
+                    && row.file.as_ref().is_some_and(|file| file.starts_with(SOURCES))
+                {
+                    sources.insert((stored.clone(), tag), row.digest);
                 }
             }
         }
@@ -61,7 +72,7 @@ impl DeletedSettings {
         }
         // Readers do not come back.
         of_catalog.take_if(|it| it.upstream.is_none() && it.keep.is_none() && it.settings.is_empty());
-        Ok(Self { repository: repository.to_owned(), of_format, of_catalog })
+        Ok(Self { repository: repository.to_owned(), of_format, of_catalog, sources })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -77,6 +88,14 @@ impl DeletedSettings {
         answer: &mut api::UndoneDeletions,
     ) -> Result<(), Problem> {
         let failures_before = answer.failures.len();
+        // First, or an upstream could get a name whose source has left the group.
+        for ((stored, tag), digest) in self.sources {
+            let references = [vec![(digest, Some(tag))], Vec::new()];
+            if let Err(failure) = repositories::undo(admin.v2(), parts, &stored, references).await {
+                answer.failures.push(format!("its settings: {}", reason(failure, by)?));
+                return Ok(());
+            }
+        }
         for ((stored, tag), row) in self.of_format {
             if let Err(missing) =
                 admin.gateway.access.require_settings(by, Action::Create, &stored, &tag).await

@@ -45,6 +45,18 @@ pub(in crate::http::v2) async fn manifest(
     Err(not_admitted(call, admission, refusal, tag.zip(Some(manifest))))
 }
 
+/// Whether the repository refuses a pull of this image by its digest, and does not only wait for a verdict.
+pub(in crate::http::v2) async fn is_denied(
+    call: &Call<'_>,
+    repository: &RepositoryName,
+    manifest: &StoredManifest,
+) -> bool {
+    let principal = call.user();
+    let Some(admission) = Admission::for_pulls(call.parts, principal) else { return false };
+    let question = Question { principal, action: Action::Pull, repository, tags: &[], manifest };
+    admission.check(call.parts, question).await.is_err_and(|refusal| refusal.is_denial())
+}
+
 /// Checks the push that copies a manifest to `to`, and returns it. The caller has checked that anything may be pushed.
 pub(in crate::http::v2) async fn push(
     call: &Call<'_>,

@@ -1,7 +1,8 @@
-//! The guard of a new repository of images, which groups would serve in place of another source.
+//! The guards of a new image or package, which would be served in place of another source.
 
 use gossamer_oci::RepositoryName;
 use gossamer_server_base::warn;
+use gossamer_server_gateway::admission::Admission;
 use gossamer_settings::images::{Candidates, Layout};
 
 use crate::http::image_names;
@@ -49,6 +50,24 @@ pub(super) async fn require_nothing_hidden(
         holders.note_new(repository).await?;
     }
     Ok(())
+}
+
+/// For an own package that does not pass its format, which checks uploads and promotions itself.
+pub(in crate::http::v2) async fn require_no_package_hidden(
+    call: &Call<'_>,
+    part: &RepositoryName,
+    (package, version): (&str, &str),
+) -> Result<(), Failure> {
+    let declared = call.state.guard.access().and_then(|access| access.part(part));
+    if !declared.is_some_and(|declared| declared.is_immutable()) {
+        return Ok(());
+    }
+    let Some(admission) = Admission::of(call.parts) else { return Ok(()) };
+    match Box::pin(admission.guards().refusal_of_name(part, package, version)).await {
+        Ok(None) => Ok(()),
+        Ok(Some(reason)) => Err(Failure::Conflict(reason)),
+        Err(problem) => Err(Failure::NotYet(problem.detail().to_owned())),
+    }
 }
 
 async fn require_no_cache_hidden(

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use gossamer_oci::{Digest, Manifest, Reference, RepositoryName, Tag};
 use gossamer_policy::parts::Part;
+use gossamer_registry::identity::{Identity, Origin};
 use gossamer_registry::{Error, PutManifest, StoredManifest};
 use gossamer_server_access::access::{Action, Missing, Principal, Purpose};
 use gossamer_server_gateway::groups::Grouping;
 use gossamer_server_gateway::withholding::Withholding;
 use http::Method;
 
+use super::hiding;
 use crate::http::v2::error::Failure;
 use crate::http::v2::{Call, Target};
 
@@ -28,6 +30,16 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
     // The registry refuses what cannot be parsed.
     let manifest = Manifest::parse(&put.content, put.content_type.as_ref()).ok();
     let tags: Vec<Tag> = put.reference.tag().into_iter().chain(&put.tags).cloned().collect();
+    if let Some(manifest) = manifest.clone() {
+        let stored =
+            StoredManifest { digest: super::pushes::digest(put), content: put.content.clone(), manifest };
+        if let (Identity { package: Some(release), origin: Origin::Own, .. }, _) =
+            Identity::of_manifest(&put.repository, &stored)
+        {
+            hiding::require_no_package_hidden(call, &put.repository, (&release.name, &release.version))
+                .await?;
+        }
+    }
     for tag in tags {
         if part.is_settings(&tag) {
             let checked = require_of_holder(call, Action::Update, &put.repository, &tag).await;

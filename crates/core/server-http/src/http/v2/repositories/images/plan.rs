@@ -84,7 +84,9 @@ async fn select_untagged(
         let Some(last) = rows.last() else { return Ok(()) };
         after = last.digest.to_string();
         for row in rows.iter().filter(|row| !row.is_reachable) {
-            if let Some(stored) = find(call, from, Reference::Digest(row.digest)).await? {
+            let Some(stored) = find(call, from, Reference::Digest(row.digest)).await? else { continue };
+            // No deployment can have pinned what the source refuses, such as the blocked image that a fix has replaced.
+            if !copies::is_denied(call, from, &stored).await {
                 selection.add_untagged(&stored, row.pushed)?;
             }
         }

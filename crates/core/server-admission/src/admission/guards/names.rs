@@ -1,0 +1,40 @@
+//! Asks a format whether a package may have its name, if that arrives in another way than through the format.
+
+use gossamer_events::owner_key;
+use gossamer_guards::calls::{NAME_PATH, NameQuery};
+use gossamer_oci::RepositoryName;
+use http::StatusCode;
+use serde_json::json;
+
+use super::Guards;
+use crate::problem::Problem;
+
+impl Guards {
+    /// Why the part must not get this version, which would take the place of an upstream's.
+    pub async fn refusal_of_name(
+        &self,
+        part: &RepositoryName,
+        package: &str,
+        version: &str,
+    ) -> Result<Option<String>, Problem> {
+        let Some(format) = part.plugin() else { return Ok(None) };
+        let query = NameQuery {
+            repository: owner_key(part).to_owned(),
+            package: package.to_owned(),
+            version: version.to_owned(),
+        };
+        let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
+        let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {
+            Ok(Ok(refusal)) => return Ok(refusal),
+            Ok(Err(_)) => "it has no such call".to_owned(),
+            Err(cause) => cause,
+        };
+        // Without an upstream, nothing can be hidden.
+        if self.caches_of(format.as_str()).await?.is_empty() {
+            return Ok(None);
+        }
+        let detail =
+            format!("the plugin {format} must tell whether {package} is an upstream's name, and {cause}");
+        Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail))
+    }
+}
