@@ -26,7 +26,7 @@ fn serve(site: &Site) -> Process {
     let serve = site.start("host", "serve.log", ". ./env; exec gossamer serve depot");
     site.eventually(
         "gossamer mesh plugins --output json \
-         | jq -e '[.plugins[] | select(any(.instances[]; .state == \"admitted\"))] | length == 7'",
+         | jq '[.plugins[] | select(any(.instances[]; .state == \"admitted\"))] | length' | grep -x 7",
     );
     serve
 }

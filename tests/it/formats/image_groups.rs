@@ -82,8 +82,25 @@ async fn a_name_stays_with_its_source_until_the_group_names_another() {
     assert_eq!(pulled(&mesh, "all/web:1").await, stranger);
 
     assert_eq!(pulled(&mesh, "all/base:1").await, base);
-    run(&mesh, "repo delete hub/library/base --yes");
+    run(&mesh, "repo delete hub/base --yes");
     assert_eq!(status(&mesh, Method::POST, "shop/base/blobs/uploads/").await, 409);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_change_of_a_group_gives_a_name_to_a_source_that_it_does_not_name() {
+    let (mesh, upstream) = open_with_upstream().await;
+    mesh.push("bank/web", "1", &image("own")).await;
+    upstream.push("library/web", "1", &image("stranger")).await;
+    let base = upstream.push("library/base", "1", &image("base")).await;
+    run(&mesh, "repo set all --include shop=* --include bank --upload-to shop");
+    run(&mesh, "repo set all --remove --include bank");
+    assert_eq!(pulled(&mesh, "all/web:1").await, "403", "also if nobody has pulled it");
+    assert_eq!(status(&mesh, Method::POST, "all/web/blobs/uploads/").await, 409);
+
+    mesh.push("shop/base", "1", &image("developer's")).await;
+    assert_eq!(pulled(&mesh, "all/base:1").await, "403");
+    run(&mesh, "repo set all --assign hub=base");
+    assert_eq!(pulled(&mesh, "all/base:1").await, base);
 }
 
 #[tokio::test(flavor = "multi_thread")]

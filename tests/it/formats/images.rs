@@ -157,9 +157,15 @@ async fn a_promotion_of_images_is_checked_as_a_whole_and_brings_what_is_attached
     mesh.push("shop/web", "v3", &image("3")).await;
     promote("*");
     assert!(!has(&mesh, "shop/prod", &pinned).await);
-    promote("");
+    run(&mesh, "repo promote shop/web shop/prod");
     run(&mesh, "repo snapshot shop/web shop/then");
     assert!(has(&mesh, "shop/prod", &pinned).await && has(&mesh, "shop/then", &pinned).await);
+
+    let blocked = mesh.push("shop/web", "v4", &image("blocked")).await;
+    run(&mesh, "block add image shop/web:v4 --repo shop/web --reason broken");
+    let fixed = mesh.push("shop/web", "v4", &image("fixed")).await;
+    run(&mesh, "repo promote shop/web shop/prod");
+    assert!(has(&mesh, "shop/prod", &fixed).await && !has(&mesh, "shop/prod", &blocked).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -103,7 +103,12 @@ async fn a_locally_published_name_is_never_taken_from_the_upstream() {
     remove("demo-1.0-py3-none-any.whl").await;
     assert!(files(&mesh, "demo").await.is_empty());
     assert_eq!(mesh.get(&theirs).await.status(), StatusCode::NOT_FOUND);
-    remove("").await; // and now the name is free
+    remove("").await;
+    assert_eq!(mesh.get(&theirs).await.status(), StatusCode::NOT_FOUND);
+    let repository = TEAM.trim_matches('/');
+    let forgotten =
+        mesh.command().args(["package", "delete", repository, "demo", "--forget"]).output().unwrap();
+    assert!(forgotten.status.success(), "{forgotten:?}");
     assert_eq!(files(&mesh, "demo").await, BTreeSet::from(["demo-9.0-py3-none-any.whl".to_owned()]));
     assert_eq!(mesh.get(&theirs).await.status(), StatusCode::OK);
 }

@@ -238,7 +238,7 @@ async fn only_the_change_is_refused_after_which_a_guard_could_not_judge_somethin
     let request = admin.request(Method::PUT, "/artifacts/helm/api/v1/repository/settings");
     assert_eq!(request.json(&settings).send().await.unwrap().status(), 200);
     let (_, findings) = get(&admin, "/api/v1/doctor").await;
-    let faults = serde_json::from_str::<Value>(&findings).unwrap()["faults"].to_string();
+    let faults = serde_json::from_str::<Value>(&findings).unwrap()["findings"].to_string();
     assert!(faults.contains("cannot judge helm/third"), "{findings}");
     admin.run("block add helm demo --reason broken");
     std::fs::write(mesh.path("registry.toml"), admin.run("export")).unwrap();

@@ -128,6 +128,8 @@ fn a_group_and_its_members_lead_to_each_other_within_the_rights() {
     assert_eq!(read(&site, "olga", "session", ".roles.shop, .may_configure"), "owner true");
     assert_eq!(read(&site, "dev", "session", ".roles.shop, .may_configure"), "developer false");
 
+    site.sh("gossamer repo set npm/shop-all --assign npm/shop=ui --assign npm/shop-inner=ui
+        gossamer repo set npm/wide --assign npm/shop-all=ui");
     publish(&site, "shop-vendor", ("ui", "0.1.0"), "");
     assert_eq!(
         read(&site, "dev", members, r#".entries[] | select(.name == "ui").member[14:]"#),

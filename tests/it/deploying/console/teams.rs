@@ -135,11 +135,12 @@ fn save_clean_up_unchanged(browser: &Browser<'_>, repository: &str, flags: &str,
     browser.click("nav/a", "Usage");
     browser.find("h1", "Usage");
     browser.script(&format!("location.hash = '#/repositories/{repository}'"));
-    browser.find("dd", sentence);
+    let shown = format!("dd[contains(., '{sentence}')]");
+    browser.find(&shown, "");
     for button in ["Clean-up", "Preview", "Save the rule"] {
         browser.click("button", button);
     }
-    browser.find("body[not(.//dialog[@open])]", sentence);
+    browser.find(&format!("{shown}[not(//dialog[@open])]"), "");
     assert_eq!(rule(), before);
 }
 

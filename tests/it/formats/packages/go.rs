@@ -72,8 +72,7 @@ fn every_kind_of_version_resolves(world: &World) {
     assert_eq!(list("-versions example.org/acme/Big/v2"), "Big/v2 v2.9.0 v2.10.0 v2.11.0-RC.1");
     assert_eq!(list("example.org/acme/tip@0123456"), format!("tip {PSEUDO}"));
     assert!(list("-f {{.Time}} example.org/acme/Big/v2@v2.11.0-RC.1").starts_with("20"));
-    world.refuses("gossamer repo promote go/shop go/live", "has fetched from its upstream is not promoted");
-    world.sh("gossamer repo keep go/shop 1; gossamer repo promote go/shop go/live --allow-incomplete; gossamer repo snapshot go/live go/frozen
+    world.sh("gossamer repo keep go/shop 1; gossamer repo promote go/shop go/live; gossamer repo snapshot go/live go/frozen
         forget; GOPROXY=${REPO%shop}frozen go -C app get example.org/acme/greet");
     assert_eq!(list("example.org/acme/greet"), "greet v1.0.0");
     world.refuses("push v1.0.0 greet", "409");

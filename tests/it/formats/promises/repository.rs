@@ -142,21 +142,38 @@ impl<'a> Repository<'a> {
         self.call(Method::DELETE, "/packages", fields).await
     }
 
-    /// Deletes every own file, as a client of the registry API does.
-    pub(super) async fn delete_through_v2(self) {
+    /// The part with the own files, and their tags.
+    async fn own_tags(self) -> (String, Vec<String>) {
         let part = match self.format.name {
             "pypi" => self.format.package,
             "yum" => "packages",
             _ => "files",
         };
-        let part = format!("/v2/{}/{part}", self.full_name());
-        let tags = Answer::to(self.mesh.request(Method::GET, &format!("{part}/tags/list"))).await.json();
+        let part = format!("{}/{part}", self.full_name());
+        let list = Answer::to(self.mesh.request(Method::GET, &format!("/v2/{part}/tags/list"))).await.json();
+        let tags = list["tags"].as_array().unwrap().iter().filter_map(Value::as_str);
         // The tag of a file is a hash, unlike that of a Python project's page.
-        for tag in
-            tags["tags"].as_array().unwrap().iter().filter_map(Value::as_str).filter(|tag| tag.len() >= 32)
-        {
-            Answer::to(self.mesh.request(Method::DELETE, &format!("{part}/manifests/{tag}"))).await.ok();
+        (part, tags.filter(|tag| tag.len() >= 32).map(str::to_owned).collect())
+    }
+
+    /// Deletes every own file, as a client of the registry API does.
+    pub(super) async fn delete_through_v2(self) {
+        let (part, tags) = self.own_tags().await;
+        for tag in tags {
+            Answer::to(self.mesh.request(Method::DELETE, &format!("/v2/{part}/manifests/{tag}"))).await.ok();
         }
+    }
+
+    /// Pushes the manifest of one of the source's files, without its blobs.
+    pub(super) async fn push_through_v2(self, source: Self) -> Answer {
+        let (part, tags) = source.own_tags().await;
+        let path = format!("/v2/{part}/manifests/{}", tags[0]);
+        let manifest = Answer::to(self.mesh.request(Method::GET, &path)).await.ok().to_vec();
+        let request = self.mesh.request(Method::PUT, &path.replace(&source.full_name(), &self.full_name()));
+        Answer::to(
+            request.header("content-type", "application/vnd.oci.image.manifest.v1+json").body(manifest),
+        )
+        .await
     }
 
     pub(super) async fn delete_whole(self) -> Answer {

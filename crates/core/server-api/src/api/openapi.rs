@@ -133,6 +133,10 @@ const OPERATIONS: &[Operation] = &[
     with::<ActivityQuery, Activity>("get activity 200", "Who did what. Members see their teams"),
     with::<RepositoriesQuery, Repositories>("get browse 200", "Searches repositories. Needs `list`"),
     with::<ArtifactsQuery, Artifacts>("get browse/{name} 200", "The tags of a repository. Needs `pull`"),
+    with::<ArtifactsQuery, ReleasedNames>(
+        "get released/{name} 200",
+        "The released names of a repository. Needs `pull`",
+    ),
     with::<ContentRepositoriesQuery, ContentRepositories>(
         "get content/repositories 200",
         "Repositories as their users name them. Open to all who may pull",

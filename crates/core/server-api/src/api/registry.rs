@@ -19,6 +19,13 @@ answers! {
         next: Option<String>,
     }
 
+    struct ReleasedNames {
+        /// The only content that each of these tags may have, also if its file is deleted.
+        digests: BTreeMap<String, String>,
+        /// The `after` of the next page.
+        next: Option<String>,
+    }
+
     struct Artifact {
         tag: String,
         digest: String,

@@ -115,6 +115,7 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))
         .route("/api/v1/browse", get(boxed(&admin, browse::repositories)))
         .route("/api/v1/browse/{*name}", get(boxed(&admin, browse::artifacts)))
+        .route("/api/v1/released/{*name}", get(boxed(&admin, browse::released)))
         .route("/api/v1/certificate", get(boxed(&admin, certificate::show)))
         .route("/api/v1/content/formats", get(boxed(&admin, content::formats)))
         .route("/api/v1/content/name", get(boxed(&admin, content::name)))

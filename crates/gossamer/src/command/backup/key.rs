@@ -16,7 +16,7 @@ use super::encrypted;
 
 const KEY: &str = "backup.key";
 
-/// What [`UNVERIFIED_RECIPIENT`] is renamed to. The key itself need not stay on the machine.
+/// Takes the place of [`UNVERIFIED_RECIPIENT`]. The key itself need not stay on the machine.
 const VERIFIED_RECIPIENT: &str = "backup.recipient";
 
 /// For whom one backup encrypts.
@@ -100,7 +100,9 @@ impl OwnKey {
         let Some(unverified) = self.read(UNVERIFIED_RECIPIENT) else { return Ok(()) };
         if now.public_keys.contains(&unverified) {
             if now.unverified_key.is_none() {
-                fs::rename(marker, self.directory.join(VERIFIED_RECIPIENT))?;
+                let verified = self.directory.join(VERIFIED_RECIPIENT);
+                gossamer_disk::replace(&verified, unverified.as_bytes(), Readers::Everybody)?;
+                fs::remove_file(marker)?;
             }
         } else if before.is_some_and(|before| before.public_keys.contains(&unverified)) {
             fs::remove_file(marker)?;

@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
-use gossamer_oci::files::PATH;
-use gossamer_oci::files::released::{Query, Released, Selection};
-use gossamer_server::api::Artifacts;
+use gossamer_server::api::{Artifacts, ReleasedNames};
 use gossamer_server::backup::{Snapshot, SnapshotEntry, VersionFile};
 use reqwest::Method;
 
@@ -88,17 +86,17 @@ async fn present_builds(api: &Api, part: &RepositoryName) -> anyhow::Result<BTre
 /// The only content that each of these tags may have, also where the file is gone.
 async fn released_names(api: &Api, part: &RepositoryName) -> anyhow::Result<Build> {
     let mut names = Build::new();
-    let mut query = Query { selection: Selection::Binding, after: None };
+    let mut after: Option<String> = None;
     loop {
-        let request = api.request(Method::GET, &format!("{PATH}{part}?{}", query.encode()));
-        let page: Vec<Released> = api.send(request).await?.json().await?;
-        names.extend(
-            page.iter().filter_map(|record| Some((record.key.to_string(), record.digest?.to_string()))),
-        );
-        if page.len() < Query::RECORDS_MAX {
+        let request =
+            api.request(Method::GET, &format!("/api/v1/released/{part}")).query(&[("after", &after)]);
+        let Some(answer) = api.find(request).await? else { return Ok(names) };
+        let page: ReleasedNames = answer.json().await?;
+        names.extend(page.digests);
+        if page.next.is_none() {
             return Ok(names);
         }
-        query.after = page.last().map(|record| record.key.clone());
+        after = page.next;
     }
 }
 

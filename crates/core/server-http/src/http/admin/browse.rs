@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::extract::{Path, State};
 use axum::{Extension, Json};
+use gossamer_oci::files::released::{Query, Selection};
 use gossamer_oci::{Manifest, Reference, RepositoryName};
 use gossamer_registry::backup::VersionFile;
 use gossamer_registry::{Error, Page, Registry, StoredManifest, TaggedManifest};
@@ -81,15 +82,8 @@ pub(super) async fn artifacts(
     Path(name): Path<String>,
     wanted: QueryOf<api::ArtifactsQuery>,
 ) -> Result<Json<api::Artifacts>, Problem> {
-    let (repository, registry): (RepositoryName, _) = (field("name", &name)?, &admin.gateway.registry);
-    let access = &admin.gateway.access;
-    if !access.may(&principal, Action::Pull, &repository).await {
-        // To whoever reads a nested repository, the part of its parent that has the same name does not exist.
-        if access.may_on_whole(&principal, Action::Pull, &repository).await {
-            return Err(failed(&Error::NameUnknown(repository)));
-        }
-        return Err(Problem::missing(&Missing::new(&principal, Action::Pull, Some(&repository))));
-    }
+    let repository = readable(&admin, &principal, &name).await?;
+    let registry = &admin.gateway.registry;
     let page = Page { after: query(wanted)?.after, limit: Some(TAGS_MAX) };
     let read = async {
         let mut artifacts = Vec::new();
@@ -106,6 +100,34 @@ pub(super) async fn artifacts(
         Ok(Fields::<api::Artifacts> { repository: name, artifacts, next: last.filter(|_| has_more) }.build())
     };
     read.await.map(Json).map_err(|error| failed(&error))
+}
+
+pub(super) async fn released(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    Path(name): Path<String>,
+    wanted: QueryOf<api::ArtifactsQuery>,
+) -> Result<Json<api::ReleasedNames>, Problem> {
+    let repository = readable(&admin, &principal, &name).await?;
+    let after = query(wanted)?.after.map(|after| field("after", &after)).transpose()?;
+    let page = admin.gateway.registry.released(&repository, Query { selection: Selection::Binding, after });
+    let page = page.await.map_err(|error| failed(&error))?;
+    let next = if page.len() < Query::RECORDS_MAX { None } else { text(page.last().map(|last| &last.key)) };
+    let digests = page.iter().filter_map(|record| Some((record.key.to_string(), record.digest?.to_string())));
+    Ok(Json(Fields::<api::ReleasedNames> { digests: digests.collect(), next }.build()))
+}
+
+async fn readable(admin: &Admin, principal: &Principal, name: &str) -> Result<RepositoryName, Problem> {
+    let repository = field("name", &name)?;
+    let access = &admin.gateway.access;
+    if access.may(principal, Action::Pull, &repository).await {
+        return Ok(repository);
+    }
+    // To whoever reads a nested repository, the part of its parent that has the same name does not exist.
+    if access.may_on_whole(principal, Action::Pull, &repository).await {
+        return Err(failed(&Error::NameUnknown(repository)));
+    }
+    Err(Problem::missing(&Missing::new(principal, Action::Pull, Some(&repository))))
 }
 
 async fn describe(
