@@ -111,7 +111,7 @@ async fn goes_on(mesh: &Recording) {
 
     // The team's guard has no scanner, which would be refused today.
     let findings: serde_json::Value = get(mesh, "/api/v1/doctor").await.json().await.unwrap();
-    assert!(findings["faults"].to_string().contains("team set shop --only-packages"), "{findings}");
+    assert!(findings["findings"].to_string().contains("team set shop --only-packages"), "{findings}");
     let guard = get(mesh, "/api/v1/guards/team:shop").await.text().await.unwrap();
     assert!(guard.contains("cannot judge images"), "{guard}");
 

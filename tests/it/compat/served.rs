@@ -32,7 +32,8 @@ fn serve(site: &Site) -> Process {
 }
 
 fn status(site: &Site, options: &str, path: &str) -> u16 {
-    site.curl(&format!("{options} http://127.0.0.1:5000{path}")).0
+    let curl = format!("curl -sS -o /dev/null -w '%{{http_code}}' {options} http://127.0.0.1:5000{path}");
+    site.sh(&curl).parse().unwrap()
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn a_lost_key_loses_only_the_secrets() {
     site.sh(&format!(
         "{login}; gossamer user add bob --password-file password; gossamer team create shop; gossamer team add shop user/bob --role developer
         gossamer push static --repo shop password; gossamer repo create npm/shop
-        gossamer repo set npm/vendor --upstream http://127.0.0.1:9 --upstream-user us --upstream-password-file password
+        gossamer repo set npm/vendor --upstream http://127.0.0.1:9 --upstream-allow 127.0.0.1 --upstream-user us --upstream-password-file password
         gossamer export | grep -v ^stamp >before; gossamer backup saved --config depot/core.toml"
     ));
     site.refuses("gossamer doctor", "backup-key-unverified");

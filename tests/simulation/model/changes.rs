@@ -162,6 +162,10 @@ impl Model {
     /// Builds would break if a package hid the one that an upstream has served, here or through the group.
     pub(super) fn check_not_hiding(&self, repo: Repo, item: Item) -> Result<(), Verdict> {
         self.check_one_source(repo, item.0)?;
+        refuse_if(self.would_hide(repo, item), "it would hide what the upstream has served")
+    }
+
+    pub(super) fn would_hide(&self, repo: Repo, item: Item) -> bool {
         let cache = repo.beside(Place::Shop);
         let is_beside =
             repo == cache || (self.is_bound_by_group(repo) && self.settings.members.contains(&cache));
@@ -169,8 +173,7 @@ impl Model {
         // Through the group, another member's package may hide it already.
         let mut members = self.settings.members.iter().filter(|member| member.0 == repo.0);
         let is_hidden = repo != cache && members.any(|member| self.at(*member).claims(item.0));
-        let hides = is_beside && has_served && !is_hidden && !self.at(repo).claims(item.0);
-        refuse_if(hides, "it would hide what the upstream has served")
+        is_beside && has_served && !is_hidden && !self.at(repo).claims(item.0)
     }
 
     fn publish(&mut self, repo: Repo, item: Item, build: Build) {

@@ -150,13 +150,13 @@ impl Model {
             let had_immutable = settings.immutable.iter().any(|(other, _)| *other == repo);
             skip_if(had_immutable && !self.settings.immutable.iter().any(|(other, _)| *other == repo))?;
             // Such a restore brings the content, and fails because it leaves the guard out.
-            let is_own = |(scope, ..): &(Scope, Kind, Item)| *scope == Scope::Repo(repo);
-            skip_if(
-                overwrites && settings.blocks.iter().any(is_own) && !self.settings.blocks.iter().any(is_own),
-            )?;
+            let mut lifted = settings.blocks.difference(&self.settings.blocks);
+            skip_if(overwrites && lifted.any(|(scope, ..)| scope.covers(repo)))?;
             let (then, now) = (&repositories[&repo], self.at(repo));
             skip_if(repo.0.items().into_iter().any(|item| exceptions::is_reused_name(then, now, item)))?;
             skip_if(exceptions::has_package_without_files(then))?;
+            // Such a restore fails for that package, and brings the rest.
+            skip_if(then.live.iter().any(|file| !file.is_fetched && self.would_hide(repo, file.item())))?;
             let would_move = |tag: Item| {
                 then.own(tag).zip(now.own(tag)).is_some_and(|(then, now)| then.build != now.build)
             };

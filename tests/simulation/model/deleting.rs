@@ -133,11 +133,16 @@ impl Model {
         skip_if(!is_kept && exceptions::may_undo_otherwise(repository, item, artifact))?;
         if let Some(present) = repository.find(item, artifact.is_fetched) {
             if *is_overwritten && present.build != artifact.build {
+                self.need(who, &[Right::Update], repo)?;
                 return Ok(self.room(repo, &artifact.blobs(repo.0), present.blobs(repo.0).len())? && *is_kept);
             }
             refuse_if(present.build != artifact.build, "something newer has the name")?;
             return Err(Verdict::Skip);
         }
+        refuse_if(
+            !artifact.is_fetched && self.would_hide(repo, item),
+            "it would hide what the upstream has served",
+        )?;
         let is_taken = repository.contradicts(item, artifact.build, artifact.is_fetched);
         refuse_if(is_taken, "the name belongs to other content")?;
         Ok(self.room(repo, &artifact.blobs(repo.0), 0)? && *is_kept)

@@ -1234,6 +1234,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/released/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The released names of a repository. Needs `pull` */
+        get: operations["get_released_name"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/repositories/{name}": {
         parameters: {
             query?: never;
@@ -4302,6 +4319,20 @@ export interface components {
             /** @default  */
             digest: string;
         };
+        ReleasedNames: {
+            /**
+             * @description The only content that each of these tags may have, also if its file is deleted.
+             * @default {}
+             */
+            digests: {
+                [key: string]: string;
+            };
+            /**
+             * @description The `after` of the next page.
+             * @default null
+             */
+            next: string | null;
+        };
         Removal: {
             /**
              * @description One of `tag`, `manifest` and `blob`.
@@ -5746,6 +5777,7 @@ export type Problem = components['schemas']['Problem'];
 export type Process = components['schemas']['Process'];
 export type Redriven = components['schemas']['Redriven'];
 export type Referrer = components['schemas']['Referrer'];
+export type ReleasedNames = components['schemas']['ReleasedNames'];
 export type Removal = components['schemas']['Removal'];
 export type RemovedPlugin = components['schemas']['RemovedPlugin'];
 export type Replay = components['schemas']['Replay'];
@@ -9214,6 +9246,41 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ResourceChanges"];
+                };
+            };
+            /** @description Failure */
+            default: {
+                headers: {
+                    /** @description The problem's `code` */
+                    "gossamer-code"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_released_name: {
+        parameters: {
+            query?: {
+                after?: string | null;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ReleasedNames"];
                 };
             };
             /** @description Failure */

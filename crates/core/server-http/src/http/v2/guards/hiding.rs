@@ -62,7 +62,7 @@ pub(in crate::http::v2) async fn require_no_package_hidden(
     if !declared.is_some_and(|declared| declared.is_immutable()) {
         return Ok(());
     }
-    let Some(admission) = Admission::of(call.parts) else { return Ok(()) };
+    let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
     match Box::pin(admission.guards().refusal_of_name(part, package, version)).await {
         Ok(None) => Ok(()),
         Ok(Some(reason)) => Err(Failure::Conflict(reason)),

@@ -163,7 +163,8 @@ impl Promotion {
             return Err(Failure::ReadOnly(format!("{to} is a snapshot, and does not change")));
         }
         let _turn = TURNS.acquire().await;
-        let selection = plan::select(&call, from, names).await?;
+        let mut selection = plan::select(&call, from, names).await?;
+        plan::leave_out_refused(&call, from, &mut selection).await?;
         let plan = Plan::checked(&call, (from, to), &selection, *force).await?;
         if !*dry_run {
             plan.carry_out(&call).await?;

@@ -84,13 +84,27 @@ async fn select_untagged(
         let Some(last) = rows.last() else { return Ok(()) };
         after = last.digest.to_string();
         for row in rows.iter().filter(|row| !row.is_reachable) {
-            let Some(stored) = find(call, from, Reference::Digest(row.digest)).await? else { continue };
-            // No deployment can have pinned what the source refuses, such as the blocked image that a fix has replaced.
-            if !copies::is_denied(call, from, &stored).await {
+            if let Some(stored) = find(call, from, Reference::Digest(row.digest)).await? {
                 selection.add_untagged(&stored, row.pushed)?;
             }
         }
     }
+}
+
+/// No deployment runs an image without a tag that the source refuses, such as the blocked one that a fix has replaced.
+pub(super) async fn leave_out_refused(
+    call: &Call<'_>,
+    from: &RepositoryName,
+    selection: &mut Selection,
+) -> Result<(), Failure> {
+    for digest in selection.untagged.keys().copied().collect::<Vec<_>>() {
+        if let Some(stored) = find(call, from, Reference::Digest(digest)).await?
+            && copies::is_denied(call, from, &stored).await
+        {
+            selection.untagged.remove(&digest);
+        }
+    }
+    Ok(())
 }
 
 // === impl Plan ===
