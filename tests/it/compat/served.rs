@@ -41,6 +41,7 @@ fn a_directory_of_0_4_0_is_served_whole() {
     let Some(site) = unpack() else { return };
     let _serve = serve(&site);
     is_whole(&site);
+    deletions_can_be_undone(&site);
 }
 
 #[test]
@@ -57,7 +58,6 @@ fn is_whole(site: &Site) {
     assert_eq!(changes, "[]");
     content_is_served(site);
     logins_hold(site);
-    deletions_can_be_undone(site);
 
     let other = "$(curl -sf http://127.0.0.1:5000/v2/shop/web/manifests/latest)";
     let push = format!(

@@ -98,6 +98,11 @@ impl Mesh {
     /// Gets a token for a process whose node is stored in `data`. Returns `None` if the node's certificate is still
     /// valid and sufficient.
     pub(crate) async fn token(&self, claim: &PluginClaim, data: &Path) -> Result<Option<Secret>, String> {
+        // Only once it has joined does the agent know whether the mesh was founded anew, as by a restore without its key.
+        if self.is_wanted && self.has_token_of_other_roots(data) {
+            let mut member = self.member.subscribe();
+            drop(timeout(JOINING_MAX, member.wait_for(Option::is_some)).await);
+        }
         if !self.is_wanted || (has_certificate(data, claim) && !self.is_left_behind(data)) {
             return Ok(None); // the process has its own token, or reports what is missing
         }
@@ -105,6 +110,13 @@ impl Mesh {
         // A node of 0.1.0 that has a certificate ignores its token.
         Identity::forget(&data.join("identity")).map_err(|error| Chain(&error).to_string())?;
         Ok(Some(token))
+    }
+
+    fn has_token_of_other_roots(&self, data: &Path) -> bool {
+        let Ok(Some(identity)) = Identity::load(&data.join("identity")) else { return false };
+        let file = self.join_file.borrow().clone();
+        let Ok(Some(token)) = gossamer_node::joining::token(None, file.as_deref()) else { return false };
+        !token.pins().iter().any(|pin| identity.pins().contains(pin))
     }
 
     /// Whether the certificate in `data` is below a root that the mesh has dropped. While the agent cannot join itself,

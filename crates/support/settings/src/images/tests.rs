@@ -112,7 +112,11 @@ fn no_settings_send_a_published_name_to_an_upstream() {
         let answer = chosen(&layout, "all/web", &stored, members.choose(&mut random).unwrap());
         let is_member =
             |own: &&str| layout.stored_below("all").iter().any(|it| it == own.trim_end_matches('?'));
-        if stored.iter().filter(|it| ["shop", "bank?"].contains(it)).any(is_member) {
+        // An assignment to a cache decides against a member that nobody has given the name.
+        let is_assigned =
+            layout.candidates("all/web").unwrap().all.iter().any(|it| it.is_cache && it.is_assigned);
+        let publishers: &[&str] = if is_assigned { &["shop"] } else { &["shop", "bank?"] };
+        if stored.iter().filter(|it| publishers.contains(it)).any(is_member) {
             assert!(!answer.contains("hub") && !answer.contains("vendor"), "{all} {stored:?}: {answer}");
         }
     }
