@@ -157,6 +157,12 @@ impl Registry {
 }
 
 impl Registry {
+    /// Whether any file has come from a mirror.
+    pub async fn has_mirrored(&self, repository: &RepositoryName) -> Result<bool, Error> {
+        let repository = repository.clone();
+        self.query(move |catalog| catalog.has_mirrored(&repository)).await
+    }
+
     /// One page of released names.
     pub async fn released(
         &self,

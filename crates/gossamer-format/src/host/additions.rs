@@ -38,7 +38,7 @@ impl Shared {
         if lookup.is_audited {
             let audited = Audited::Packages(vec![lookup.package.clone()]);
             // Clients also need this document to install the package.
-            match self.advisories(repository, audited).await {
+            match self.advisories(repository, audited, false).await {
                 Ok(advisories) => additions.advisories = advisories.unwrap_or_default(),
                 Err(error) => notes::warn(&format!("the registry's advisories are left out: {error}")),
             }

@@ -14,6 +14,7 @@ use gossamer_guards::{Advisory, ecosystems};
 
 use super::Shared;
 use super::api::Failure;
+use super::group::as_plugin;
 use super::store::Repository;
 use crate::{Audited, Error, Result, rules};
 
@@ -38,16 +39,7 @@ async fn origin(
     State(host): State<Arc<Shared>>,
     Json(query): Json<OriginQuery>,
 ) -> Result<Json<bool>, Failure> {
-    for cache in &query.caches {
-        let repository = host.repository(cache.as_str())?;
-        let remote = host.remote(&repository, host.leased_settings(&repository).await?).await?;
-        if let Some(remote) = remote
-            && remote.has_same_bytes(&query).await?
-        {
-            return Ok(Json(true));
-        }
-    }
-    Ok(Json(false))
+    Ok(Json(host.is_public_copy(&query).await?))
 }
 
 async fn verdicts(
@@ -62,18 +54,20 @@ impl Shared {
         self.call(move |format| Ok(query.answer(&*format.order(query.versions())?))).await
     }
 
-    /// Without those about a name that is published or reserved here. None if no source covers the format.
+    /// Without those about a name that is published or reserved here, unless as the copy of a public package. None if no source covers the format.
     pub(super) async fn advisories(
         self: &Arc<Self>,
         repository: &Repository,
         audited: Audited,
+        needs_fresh: bool,
     ) -> Result<Option<Vec<Advisory>>> {
         let (ecosystem, packages) = match (ecosystems::of_format(self.name), audited) {
             (None, _) | (_, Audited::Nothing) => return Ok(None),
             (Some(ecosystem), Audited::Packages(packages)) => (ecosystem, Some(packages)),
             (Some(ecosystem), Audited::All) => (ecosystem, None),
         };
-        let query = serde_json::to_vec(&AdvisoryQuery { ecosystem: ecosystem.to_owned(), packages })?;
+        let query =
+            serde_json::to_vec(&AdvisoryQuery { ecosystem: ecosystem.to_owned(), packages, needs_fresh })?;
         let Some(answer) = self.as_plugin.query_core(ADVISORIES_PATH, query.into(), BYTES_MAX).await? else {
             return Ok(None);
         };
@@ -82,10 +76,55 @@ impl Shared {
         if advisories.is_empty() {
             return Ok(Some(advisories));
         }
-        let public =
-            self.public_among(repository, advisories.iter().map(|it| it.package.clone()).collect()).await?;
+        let names: BTreeSet<_> = advisories.iter().map(|it| it.package.clone()).collect();
+        let mut public = self.public_among(repository, names.clone()).await?;
+        for own in &names - &public {
+            if Box::pin(as_plugin(self.has_public_copy(repository, &own))).await? {
+                public.insert(own);
+            }
+        }
         advisories.retain(|advisory| public.contains(&advisory.package));
         Ok(Some(advisories))
+    }
+
+    /// Whether a version that the repository or one of its members has published has the bytes of an upstream's.
+    async fn has_public_copy(self: &Arc<Self>, repository: &Repository, package: &str) -> Result<bool> {
+        let publishers = match self.group(repository).await? {
+            Some(group) => group.publishers(package).await?,
+            None => vec![repository.clone()],
+        };
+        let mut caches = Vec::new();
+        for other in self.with_settings().await? {
+            caches.push(other.as_str().parse().map_err(Error::internal)?);
+        }
+        for publisher in publishers {
+            for row in self.own_rows(&publisher, package).await?.all.iter().filter(|row| !row.is_deleted) {
+                let query = OriginQuery {
+                    part: self.own_part(&publisher, package)?,
+                    package: package.to_owned(),
+                    version: row.file.version.clone(),
+                    digest: row.digest,
+                    caches: caches.clone(),
+                };
+                if self.is_public_copy(&query).await? {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    async fn is_public_copy(self: &Arc<Self>, query: &OriginQuery) -> Result<bool> {
+        for cache in &query.caches {
+            let repository = self.repository(cache.as_str())?;
+            let remote = self.remote(&repository, self.leased_settings(&repository).await?).await?;
+            if let Some(remote) = remote
+                && remote.has_same_bytes(query).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// For an audit that the registry has no advisories for. An answer without a package would pass for a clean one.
@@ -108,8 +147,8 @@ impl Shared {
         };
         match unchecked {
             Some(name) => Err(Error::conflict(format!(
-                "nothing can audit {name:.214}, since it has no upstream here and the registry has no advisories for \
-                 {}: run `gossamer advisories add`",
+                "nothing can audit {name:.214}, since it has no upstream here and the registry has no recent advisories for \
+                 {}: run `gossamer advisories add` or `sync`",
                 self.name
             ))),
             None => Ok(()),

@@ -133,7 +133,7 @@ impl Group {
     }
 }
 
-fn as_plugin<'a, T>(work: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
+pub(super) fn as_plugin<'a, T>(work: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
     Delegation::default().scope(work).boxed()
 }
 

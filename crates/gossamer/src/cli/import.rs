@@ -31,7 +31,7 @@ pub(crate) struct Import {
     /// Move tags that point at something else here, and replace plain files. By default they stay, and the command lists them and fails.
     #[arg(long)]
     pub overwrite: bool,
-    /// Leave out the guards of a source that is a Gossamer.
+    /// Leave out the guards of a source that is a Gossamer, and its groups, caches and immutable tags of images.
     #[arg(long, conflicts_with = "from")]
     pub without_guards: bool,
     /// Copy nothing. List the repositories with the number of their tags or files, and with `--from` what would differ.

@@ -40,7 +40,7 @@ pub(crate) enum Package {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Delete what was fetched from upstreams, so that it is fetched again, with whatever content the upstream has then.
+    /// Delete what was fetched from upstreams, so that it is fetched again. A package that you name may then come with other content, and from another upstream.
     Purge {
         /// The repository, with its format: `npm/shop`.
         repository: String,

@@ -6,6 +6,7 @@ mod dates;
 mod gossamer;
 mod groups;
 mod guards;
+mod image_settings;
 mod packages;
 mod report;
 mod retention;
@@ -91,6 +92,10 @@ pub(super) async fn run(options: Import, api: &Api, output: Output) -> anyhow::R
             let brought = guards::bring(peer, api, &works, &options.repositories, &mut report).await;
             if let Err(error) = brought {
                 report.fail("the guards", &error);
+            }
+            let brought = image_settings::bring(peer, api, &works, &options.repositories, &mut report).await;
+            if let Err(error) = brought {
+                report.fail("the settings of images", &error);
             }
         }
         None => eprintln!(

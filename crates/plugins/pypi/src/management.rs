@@ -179,6 +179,9 @@ async fn purge(State(plugin): Plugin, Parameters(purge, _): Parameters<Purge>) -
     for place in places {
         deleted += plugin.upstreams.stored.purge(&place, has_minimum_age).await?;
     }
+    if let Some(place) = &named {
+        plugin.upstreams.stored.forget(place).await?;
+    }
     let project = named.as_ref().map_or("", |place| place.project.as_str());
     plugin.upstreams.proxy.purge_indexes(repository.as_str(), project).await.map_err(in_api)?;
     Ok(Answer(json!({ "deleted": deleted })))

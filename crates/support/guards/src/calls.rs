@@ -71,6 +71,8 @@ pub struct AdvisoryQuery {
     pub ecosystem: String,
     /// None for all.
     pub packages: Option<Vec<String>>,
+    /// Whether stale advisories count as none, since they cannot clear a version.
+    pub needs_fresh: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -28,6 +28,9 @@ pub(crate) trait FileCatalog {
     /// The revisions of each repository; `None` while some of its tags lack their rows.
     fn revisions(&self, survey: &Survey) -> Result<Vec<Option<Vec<Digest>>>, Error>;
 
+    /// Whether any file has come from a mirror.
+    fn has_mirrored(&self, repository: &RepositoryName) -> Result<bool, Error>;
+
     /// One page of released names, also of a repository that is gone.
     fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error>;
 

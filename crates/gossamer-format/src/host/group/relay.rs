@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::member::Member;
 use super::{Group, as_plugin};
 use crate::host::proxy::{NEEDS_MAX, Relayed, several_in_relay, too_many_needs};
+use crate::host::store::Repository;
 use crate::{Document, Error, Fetch, Fetched, File, Need, Result, Upstream};
 
 /// The names that one upstream is asked about.
@@ -62,6 +63,11 @@ impl Group {
             Ok(public)
         })
         .await
+    }
+
+    /// The members whose own files the group serves under this name.
+    pub(in crate::host) async fn publishers(&self, package: &str) -> Result<Vec<Repository>> {
+        Ok(self.choose(package).await?.owners.iter().map(|owner| owner.repository.clone()).collect())
     }
 
     /// The first package that is neither published nor reserved here, and that no upstream supplies.

@@ -9,7 +9,6 @@ use gossamer_settings::HidingUploads;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::member::Publication;
 use super::source::Recorded;
 use super::{Group, as_plugin, member, short};
 use crate::host::proxy::Remote;
@@ -74,10 +73,12 @@ impl Shared {
             )));
         }
         let groups = self.groups_with(repository, package).await?;
-        let mut warning = as_plugin(self.admit_versions(repository, package, &versions, &groups)).await?;
+        let mut warning = None;
         if !as_plugin(self.is_local(repository, package)).await? {
-            warning = self.admit_new_name(repository, package, &groups).await?.or(warning);
+            warning = self.admit_new_name(repository, package, &groups).await?;
         }
+        let of_versions = as_plugin(self.admit_versions(repository, package, &versions, &groups)).await?;
+        let warning = warning.or(of_versions);
         if let Some(warning) = &warning {
             warn!(%repository, package, warning, "A new name or version is in use elsewhere");
             notes::warn(warning);
@@ -95,26 +96,26 @@ impl Shared {
     ) -> Result<Option<String>> {
         as_plugin(async {
             let groups = self.groups_with(repository, package).await?;
+            if !self.is_local(repository, package).await? {
+                let losses = self.losses(repository, package, &groups).await?;
+                if losses.iter().any(|loss| loss.rule == HidingUploads::Refuse) {
+                    return Ok(Some(format!(
+                        "{package} would hide the upstream's versions, which builds have used; to allow that, run \
+                         `gossamer repo set {} --reserve {package}`",
+                        short(repository)
+                    )));
+                }
+            }
             match self.admit_versions(repository, package, &[version].into(), &groups).await {
-                Err(refusal) if refusal.status() == 409 => return Ok(Some(refusal.to_string())),
-                admitted => drop(admitted?),
+                Err(refusal) if refusal.status() == 409 => Ok(Some(refusal.to_string())),
+                admitted => admitted.map(|_| None),
             }
-            if self.is_local(repository, package).await? {
-                return Ok(None);
-            }
-            let losses = self.losses(repository, package, &groups).await?;
-            let own = short(repository);
-            Ok(losses.iter().any(|loss| loss.rule == HidingUploads::Refuse).then(|| {
-                format!(
-                    "{package} would hide the upstream's versions, which builds have used; to allow that, run \
-                     `gossamer repo set {own} --reserve {package}`"
-                )
-            }))
         })
         .await
     }
 
-    /// Of a merged name, a published version takes the place of the upstream's, whose checksum lock files have.
+    /// Of a merged, reserved or assigned name, a published version takes the place of the upstream's, whose checksum lock
+    /// files have.
     async fn admit_versions(
         self: &Arc<Self>,
         repository: &Repository,
@@ -123,8 +124,11 @@ impl Shared {
         groups: &[Group],
     ) -> Result<Option<String>> {
         let mut warning = None;
-        for (remote, rule) in self.merged_upstreams(repository, package, groups).await? {
+        for (remote, rule) in self.upstreams_beside(repository, package, groups).await? {
             let served = remote.served_versions(package).await?;
+            if served.is_empty() {
+                continue;
+            }
             let own = self.own_rows(repository, package).await?;
             let replaces = |version: &&String| {
                 let is_same = |other: &String| self.is_same_version(other, version);
@@ -142,36 +146,31 @@ impl Shared {
         Ok(warning)
     }
 
-    /// Those whose versions of a name stand beside the repository's own.
-    async fn merged_upstreams(
+    /// Those from which the repository's clients may have got versions of a name.
+    async fn upstreams_beside(
         self: &Arc<Self>,
         repository: &Repository,
         package: &str,
         groups: &[Group],
     ) -> Result<Vec<(Remote, HidingUploads)>> {
         let settings = self.leased_settings(repository).await?;
-        let mut merged = Vec::new();
-        if let Some(remote) = self.sole_upstream(repository, package).await?
-            && !remote.is_exclusive(package)
+        let mut beside = Vec::new();
+        if settings.includes.is_empty()
+            && let Some(remote) = self.remote(repository, Arc::clone(&settings)).await?
         {
-            merged.push((remote, self.hiding_rule(&settings).await?));
+            beside.push((remote, self.hiding_rule(&settings).await?));
         }
         for group in groups {
-            let ways = group
-                .members
-                .iter()
-                .filter(|member| member.repository == *repository && member.admits(package));
-            let publications: Vec<_> =
-                ways.map(|member| Publication { member, name: package.to_owned() }).collect();
-            let upstreams = member::upstreams(&group.members, package, &publications, None);
+            let mut upstreams = member::concerned(&group.members, package);
+            upstreams.retain(|member| member.settings.upstream.is_some());
             if upstreams.is_empty() || !self.binds(&group.repository, repository).await? {
                 continue;
             }
             for member in upstreams {
-                merged.push((group.remote(member).await?, group.rule_for(&settings)));
+                beside.push((group.remote(member).await?, group.rule_for(&settings)));
             }
         }
-        Ok(merged)
+        Ok(beside)
     }
 
     /// Whether a group may keep a member from changing. That of a team which has lost its access may not.

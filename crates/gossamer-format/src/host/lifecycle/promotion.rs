@@ -8,6 +8,7 @@ use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::files::calls::Naming;
 use gossamer_sdk::lifecycle::{Selection, Treatment};
 use gossamer_sdk::{Tag, TagEntry};
+use serde_json::Value;
 
 use super::{retention, stored};
 use crate::host::row::Row;
@@ -171,10 +172,10 @@ impl Package {
         }
         let mut new = Vec::new();
         for file in &self.selected {
-            let File { package, version, facts, .. } = file;
+            let File { package, version, .. } = file;
             match same(file) {
-                Some(row) if !row.is_deleted && row.file.facts.as_str() != facts.as_str() => {
-                    let advice = "yank, deprecate or reinspect it there";
+                Some(row) if !row.is_deleted && state(&row.file) != state(file) => {
+                    let advice = "yank or deprecate it there";
                     self.omissions
                         .insert(format!("{package}@{version} keeps its other state in the target: {advice}"));
                 }
@@ -191,6 +192,12 @@ impl Package {
         }
         format.check(&new, &Vec::from_iter(target.iter().map(|row| row.file.clone()))).map(|()| self)
     }
+}
+
+/// What a publisher can change of a version. Other facts differ between two uploads of one file, such as who sent it.
+fn state(file: &File) -> [Option<Value>; 2] {
+    let facts: Value = file.facts.parse().unwrap_or_default();
+    ["yanked", "deprecated"].map(|key| facts.get(key).filter(|value| **value != false).cloned())
 }
 
 /// Users know nothing of pointers with hidden names.

@@ -68,7 +68,7 @@ impl Shared {
         let relayed = Relayed { body: Arc::new(self.receive(&request, body).await?), request };
         let Relayed { request, body } = relayed.clone();
         let audited = self.call(move |format| format.audited(&request, &body.content)).await?;
-        if let advisories @ Some(_) = self.advisories(repository, audited.clone()).await? {
+        if let advisories @ Some(_) = self.advisories(repository, audited.clone(), true).await? {
             return relayed.call(self, Upstream { advisories, ..Upstream::default() }).await;
         }
         self.require_upstream_for(repository, audited).await?;

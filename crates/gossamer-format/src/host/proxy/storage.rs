@@ -142,7 +142,7 @@ impl Remote {
 // === purges, with the user's rights and for every upstream that the repository has had ===
 
 impl Shared {
-    /// Deletes what was fetched of a package, or if that is empty of all, and frees its names. Returns the number of files.
+    /// Deletes what was fetched of a package, and frees its names, or if that is empty of all, and frees none. Returns the number of files.
     pub(in crate::host) async fn purge(
         self: &Arc<Self>,
         repository: &Repository,
@@ -155,7 +155,9 @@ impl Shared {
             return self.purge_part(repository, &part, "", |file| !names_path(package, &file.package)).await;
         }
         let count = self.purge_part(repository, &part, package, |_| false).await?;
-        self.forget_released(&part, package, |_| true).await?;
+        if !package.is_empty() {
+            self.forget_released(&part, package, |_| true).await?;
+        }
         self.proxy.forget(repository.as_str());
         Ok(count)
     }

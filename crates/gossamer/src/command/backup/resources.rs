@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Context as _;
 use gossamer_events::owner_key;
+use gossamer_guards::{Scope, names_repository};
 use gossamer_oci::RepositoryName;
 use gossamer_server::api::RepositoryResource;
 use gossamer_server::backup::{RecordedGuards, Snapshot, repository_of_record};
@@ -30,7 +31,7 @@ pub(super) struct Remarks {
     pub(super) left_out: Vec<String>,
 }
 
-/// A guard outlasts its repository, so it is missing only in another registry, or because somebody has lifted it.
+/// Guards and the rules of patterns outlast a repository, so they are missing only in another registry, or because somebody has lifted them.
 pub(super) async fn compare_guards(
     api: &Api,
     snapshot: &Snapshot,
@@ -42,6 +43,21 @@ pub(super) async fn compare_guards(
     let mut repositories = BTreeSet::new();
     for part in parts {
         repositories.insert(owner_key(&part.parse()?).to_owned());
+    }
+    for (name, record) in snapshot.records("repository")? {
+        let Scope::Pattern(pattern) = Scope::of(&name) else { continue };
+        let Some(immutable) = repository_of_record(&name, &record)?.settings.remove("immutable") else {
+            continue;
+        };
+        if !repositories.iter().any(|repository| names_repository(pattern, repository)) {
+            continue;
+        }
+        let present = Resource::new(api, "repository", &name).read::<RepositoryResource>().await;
+        if !present.is_ok_and(|present| present.typed.settings.contains_key("immutable")) {
+            remarks
+                .left_out
+                .push(format!("{name} had the immutable tags {immutable}, and none are found now"));
+        }
     }
     for repository in repositories {
         let covering = recorded.covering(&repository);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_guards::{ActiveGuard, Block, Guard, GuardSet, IMAGE, Severity};
+use gossamer_guards::{ActiveGuard, Block, Guard, GuardSet, IMAGE, Severity, ecosystems};
 use gossamer_oci::{Digest, RepositoryName};
 use reqwest::{Method, StatusCode};
 
@@ -81,7 +81,9 @@ async fn has_image(target: &Api, repository: &str, digest: &Digest) -> anyhow::R
 fn meets_demands(there: &ActiveGuard, here: &[&ActiveGuard], format: &str) -> bool {
     let is_image = format == IMAGE;
     let wanted = &there.guard;
-    let judges = |active: &ActiveGuard| !is_image || active.enforces_scans();
+    let judges = |active: &ActiveGuard| {
+        if is_image { active.enforces_scans() } else { ecosystems::has_packages(format) }
+    };
     let refuses = |severity: &Severity| {
         let is_malware = *severity == Severity::Malware;
         // Scans of images report no malware.

@@ -44,19 +44,22 @@ pub(super) async fn bring(
     }
     let mut listed = guards_in(&listed)?;
     listed.retain(|there| named.is_empty() || is_within(there, &repositories, named));
-    // The others may rely on the scanners of `**`.
-    listed.sort_by_key(|there| there.name != "**");
     let present = content::repositories(target, "").await?;
     if present.iter().any(|present| !repositories.contains(present.repository.as_str())) {
         listed.iter_mut().for_each(spare_other_repositories);
     }
+    // Guards rely on each other's scanners and ecosystems, so one that is refused may be accepted after the others.
+    let mut refused = Vec::new();
     for there in &listed {
-        let copied = guard::change(target, &there.name, |here| {
-            tighten(here, there);
-            Ok(())
-        });
+        match copy(target, there).await {
+            Ok(copied) => report.warnings.extend(copied.warnings),
+            Err(_) => refused.push(there),
+        }
+    }
+    refused.sort_by_key(|there| there.name != "**");
+    for there in refused {
         // Whether that is a loss shows below: another guard may do its work, or it may cover nothing.
-        match copied.await {
+        match copy(target, there).await {
             Ok(copied) => report.warnings.extend(copied.warnings),
             Err(error) => report.warnings.push(format!("the guard {} is not copied: {error:#}", there.name)),
         }
@@ -77,6 +80,14 @@ pub(super) async fn bring(
         require_advisories(source, target, report).await?;
     }
     Ok(())
+}
+
+async fn copy(target: &Api, there: &Guard) -> anyhow::Result<Guard> {
+    let edit = |here: &mut Guard| {
+        tighten(here, there);
+        Ok(())
+    };
+    guard::change(target, &there.name, edit).await
 }
 
 /// A guard refuses only what its sources of advisories know. They are not copied, since they hold for all repositories.

@@ -183,7 +183,7 @@ impl Storage for Stored {
 }
 
 impl Stored {
-    /// Deletes the files that a project has from any upstream, and frees their names. Returns their number.
+    /// Deletes the files that a project has from any upstream. Returns their number.
     pub(crate) async fn purge(&self, place: &Place, has_minimum_age: bool) -> Result<usize, ApiError> {
         let entries = self.entries(place.upstream()).await?;
         let files: Vec<_> = entries.iter().filter(|entry| file_layer(&entry.manifest).is_some()).collect();
@@ -195,9 +195,14 @@ impl Stored {
         } else {
             self.for_user.delete_repository(place.upstream()).await?;
         }
+        Ok(files.len())
+    }
+
+    /// Frees the names that a project has served from any upstream.
+    pub(crate) async fn forget(&self, place: &Place) -> Result<(), ApiError> {
         let records = self.registry.released(place.upstream(), Selection::All).await?;
         self.for_user.forget(place.upstream(), &records).await?;
-        Ok(files.len())
+        Ok(())
     }
 
     async fn entries(&self, part: &RepositoryName) -> Result<Vec<TagEntry>, ApiError> {

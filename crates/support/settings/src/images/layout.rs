@@ -138,7 +138,10 @@ impl Layout {
             for mut candidate in of_member.all {
                 candidate.is_named |= has_patterns;
                 match found.all.iter_mut().find(|known| known.repository == candidate.repository) {
-                    Some(known) => known.is_named |= candidate.is_named,
+                    Some(known) => {
+                        known.is_named |= candidate.is_named;
+                        known.is_assigned |= candidate.is_assigned;
+                    }
                     None => found.all.push(candidate),
                 }
             }

@@ -35,6 +35,12 @@ impl FileCatalog for SqlCatalog {
         })
     }
 
+    fn has_mirrored(&self, repository: &RepositoryName) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM identities
+            WHERE repository = (SELECT id FROM repositories WHERE name = ?1) AND origin = 'mirrored' LIMIT 1";
+        self.readers.with(|connection| connection.prepare_cached(sql)?.exists([repository.as_str()]))
+    }
+
     fn released(&self, repository: &RepositoryName, query: &released::Query) -> Result<Vec<Released>, Error> {
         self.readers.with(|connection| crate::catalog::released::list(connection, repository, query))
     }

@@ -24,7 +24,7 @@ impl Guards {
         Ok(caches)
     }
 
-    /// With the mirrors, and without snapshots, which stay under the guards of their sources.
+    /// With the mirrors and what they were promoted to, and without snapshots, which stay under the guards of their sources.
     pub(super) async fn caches_of(&self, format: &str) -> Result<Vec<RepositoryName>, Problem> {
         let mut names = BTreeSet::new();
         let mut snapshots = BTreeSet::new();
@@ -43,11 +43,19 @@ impl Guards {
         let mut caches = Vec::new();
         for name in names.difference(&snapshots) {
             let Ok(repository) = name.parse::<RepositoryName>() else { continue };
-            if self.has_upstream(&repository).await? {
+            if self.has_upstream(&repository).await? || self.has_mirrored_rpms(&repository).await? {
                 caches.push(repository);
             }
         }
         Ok(caches)
+    }
+
+    async fn has_mirrored_rpms(&self, repository: &RepositoryName) -> Result<bool, Problem> {
+        let Ok(packages) = format!("{repository}/packages").parse::<RepositoryName>() else {
+            return Ok(false);
+        };
+        Ok(repository.as_str().starts_with("artifacts/yum/")
+            && self.registry.has_mirrored(&packages).await.map_err(unread)?)
     }
 
     pub(super) async fn has_upstream(&self, repository: &RepositoryName) -> Result<bool, Problem> {

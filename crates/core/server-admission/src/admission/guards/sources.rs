@@ -248,7 +248,7 @@ impl Edition {
     }
 
     /// The time of the last sync, if all sources that cover the ecosystem are stale.
-    pub(super) fn stale_since(&self, ecosystem: &str) -> Option<OffsetDateTime> {
+    pub fn stale_since(&self, ecosystem: &str) -> Option<OffsetDateTime> {
         let now = OffsetDateTime::now_utc().unix_timestamp().unsigned_abs();
         let mut newest = None;
         for (_, source) in self.sources().filter(|(_, source)| source.covers(ecosystem)) {

@@ -104,7 +104,7 @@ pub(super) async fn undo(
     // After the content, so that no upstream is asked for a name that is about to come back.
     if restores_settings {
         settings.restore(&admin, &by, &parts, &mut answer).await?;
-    } else if !settings.is_empty() {
+    } else if settings.can_return() {
         let name = shown_name(&repository);
         answer.warnings.push(format!(
             "its settings stay deleted: `gossamer repo undo {name} '*'` brings back everything"

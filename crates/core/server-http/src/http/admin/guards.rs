@@ -69,7 +69,10 @@ async fn advisories(
     State(guards): State<Arc<Guards>>,
     call: BodyOf<AdvisoryQuery>,
 ) -> Result<Json<Option<Vec<Advisory>>>, Problem> {
-    let AdvisoryQuery { ecosystem, packages } = body(call)?;
+    let AdvisoryQuery { ecosystem, packages, needs_fresh } = body(call)?;
+    if needs_fresh && guards.sources.refresh().await?.stale_since(&ecosystem).is_some() {
+        return Ok(Json(None));
+    }
     guards.sources.advisories(&ecosystem, packages).await.map(Json)
 }
 

@@ -22,7 +22,7 @@ use crate::http::v2::repositories;
 /// What the host of package formats puts before the names of a group's records.
 const SOURCES: &str = "owners/";
 
-/// The settings that went with a repository, and have not been set again since.
+/// The settings that went with a repository.
 pub(super) struct DeletedSettings {
     repository: String,
     of_format: BTreeMap<(RepositoryName, Tag), Deleted>,
@@ -50,13 +50,14 @@ impl DeletedSettings {
             }
             let (mut rows, _) =
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
-            rows.retain(|row| row.by == DeletedBy::User && !row.is_taken && !row.is_lost);
+            rows.retain(|row| row.by == DeletedBy::User && !row.is_lost);
             rows.sort_by_key(|row| row.at);
             for row in rows {
                 let Some(tag) = row.tag.clone() else { continue };
                 if gateway.access.is_settings(&stored, &tag) {
                     of_format.insert((stored.clone(), tag), row);
-                } else if !place.is_content()
+                } else if !row.is_taken
+                    && !place.is_content()
                     && row.file.as_ref().is_some_and(|file| file.starts_with(SOURCES))
                 {
                     sources.insert((stored.clone(), tag), row.digest);
@@ -79,6 +80,11 @@ impl DeletedSettings {
         self.of_format.is_empty() && self.of_catalog.is_none()
     }
 
+    /// Whether an undo of everything would bring any back.
+    pub(super) fn can_return(&self) -> bool {
+        self.of_format.values().any(|row| !row.is_taken) || self.of_catalog.is_some()
+    }
+
     /// Adds what stays deleted to the failures.
     pub(super) async fn restore(
         self,
@@ -97,6 +103,13 @@ impl DeletedSettings {
             }
         }
         for ((stored, tag), row) in self.of_format {
+            if row.is_taken {
+                let name = shown_name(&self.repository);
+                answer.failures.push(format!(
+                    "its settings: it has newer ones, so check them with `gossamer repo show {name}`"
+                ));
+                continue;
+            }
             if let Err(missing) =
                 admin.gateway.access.require_settings(by, Action::Create, &stored, &tag).await
             {
