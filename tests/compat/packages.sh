@@ -4,6 +4,7 @@
 # shellcheck source=tests/compat/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+# shellcheck disable=SC2034 # Not every script that reads this one needs it.
 formats=(npm maven apt cargo go nuget gems helm)
 
 # package_path FORMAT VERSION: where a repository serves the package.

@@ -325,6 +325,9 @@ async fn an_import_from_another_gossamer_brings_untagged_images_and_guards() {
     source.push("shop/web", "1", &image("newer")).await;
     run(&source, "block add image shop/web:bad --repo shop/web --reason own-ticket");
     run(&source, "block add image shop/web:worse --reason wide-ticket");
+    run(&source, "block add image other/app:1 --reason unrelated");
+    run(&source, "repo set shop/** --immutable v*");
+    run(&source, "repo set all --include shop");
 
     let target = crate::core().await;
     let import = format!("import {}", source.base());
@@ -336,6 +339,10 @@ async fn an_import_from_another_gossamer_brings_untagged_images_and_guards() {
     assert!(blocks.contains("own-ticket") && !blocks.contains("wide-ticket"), "{blocks}");
     run(&target, &import);
     assert!(run(&target, "block list").contains("wide-ticket"));
+    assert!(has(&target, "all/web", &pinned).await);
+    assert!(run(&target, "export").contains("immutable"));
+    run(&target, "block remove image other/app:1");
+    run(&target, &format!("{import} shop/web"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -192,6 +192,8 @@ async fn an_option_lets_rpms_be_replaced(repository: Repository<'_>, source: Rep
         super::lifecycle::run(repository.mesh, &command);
     };
     repository.upload(1, "first").await.ok();
+    let renamed = repository.request(Method::PUT, "repo/a.rpm").body(repository.content(1, "other"));
+    repository::Answer::to(renamed).await.is_refused(409, "another build");
     set(true);
     repository.upload(1, "other").await.ok();
     assert!(repository.serves(1, "other").await);
@@ -420,7 +422,7 @@ async fn a_fetched_file_stays_as_it_is_until_a_purge(repository: Repository<'_>,
     let follows = repository.differs(Difference::FollowsRebuiltPackages);
     assert!(repository.serves(1, if follows { "changed" } else { "first" }).await);
 
-    repository.call(Method::DELETE, "/fetched", json!({})).await.ok();
+    repository.call(Method::DELETE, "/fetched", json!({ "package": repository.format.package })).await.ok();
     assert_eq!(repository.listed().await, [1]);
     assert!(repository.serves(1, "changed").await);
 }

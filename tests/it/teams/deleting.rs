@@ -137,6 +137,26 @@ async fn a_deleted_repository_comes_back_with_its_settings_but_without_its_reade
         assert!(admin.run(&format!("repo undo {name} *")).contains("Restored the settings"));
     }
     assert_eq!(super::without_stamp(&admin.run("export")), before);
+
+    admin.run("repo delete npm/shop --yes");
+    admin.run(&format!("repo set npm/shop {upstream}"));
+    admin.is_refused("repo undo npm/shop *", "it has newer ones");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deleted_group_comes_back_with_the_sources_of_its_names() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    let package = npm_publish("ui", "1.0.0", &npm_tarball("ui", "1.0.0", ""));
+    let published = admin.request(Method::PUT, "/artifacts/npm/shop/ui").json(&package).send().await.unwrap();
+    assert!(published.status().is_success());
+    admin.run("repo set npm/public --upstream http://127.0.0.1:9/ --upstream-allow 127.0.0.1/32");
+    admin.run("repo set npm/all --include npm/shop --include npm/public");
+    admin.run("repo set npm/all --remove --include npm/shop");
+    admin.run("repo delete npm/all --yes");
+    admin.run("repo undo npm/all *");
+    let answer = admin.request(Method::GET, "/artifacts/npm/all/ui").send().await.unwrap();
+    assert_eq!(answer.status(), 403);
 }
 
 #[tokio::test(flavor = "multi_thread")]

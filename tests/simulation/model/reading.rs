@@ -190,7 +190,12 @@ impl Model {
                     .chain(is_refused.then_some(Exactly(Found::Refused)))
                     .collect()
             }
-            _ => Vec::new(),
+            Way::Manifest(_)
+            | Way::Digest { .. }
+            | Way::Attachments(_)
+            | Way::Console(_)
+            | Way::Search
+            | Way::Deletions => Vec::new(),
         }
     }
 

@@ -90,7 +90,11 @@ function listed(repository, all, isWhole = true) {
   const isAll = isWhole && all.every((one) => !one.is_taken || one.is_overwritten);
   /** @param {Deletion} one */
   const row = (one) => [
-    [h("span", { class: "lines" }, path(one.name)), one.is_fetched && faint(" from the upstream"), one.is_overwritten && faint(" overwritten")],
+    [
+      h("span", { class: "lines" }, path(one.name)),
+      one.is_fetched && faint(" from the upstream"),
+      one.is_overwritten && faint(" overwritten"),
+    ],
     size(one.bytes),
     when(one.time),
     h("span", { class: "name" }, one.is_by_rule ? "the clean-up" : one.principal),

@@ -141,6 +141,8 @@ fn dnf_is_refused_malware_from_a_mirror() {
     world.refuses("gossamer repo set yum/public --no-guard", "on which other guards may depend");
     let mirror = "gossamer yum mirror second http://127.0.0.1:5000/artifacts/yum/far/repo/";
     world.refuses(mirror, "cannot judge yum/second without its ecosystem");
+    world.sh("gossamer repo promote yum/public yum/promoted '*5.10*'");
+    world.refuses(&format!("{ADMIN}; gossamer doctor >&2"), "cannot judge yum/promoted");
     world.refuses(&format!("{ADMIN}; gossamer repo set yum/public --no-guard"), "cannot judge yum/public");
     assert_eq!(world.status("", &format!("/artifacts/yum/frozen/repo/{file}")), "403");
 }
@@ -328,6 +330,11 @@ fn an_advisory_reaches_every_way_to_a_stored_file_but_no_own_package() {
         ["outer", "frozen", "far", "own"].map(|name| statuses(&world, name)),
         ["403 200", "403 200", "403 200", "200 200"]
     );
+    let audit = |name: &str| {
+        let bulk = format!("{CORE}/artifacts/npm/{name}/-/npm/v1/security/advisories/bulk");
+        world.sh(&format!(r#"curl -fsS --json '{{"left-pad": ["1.2.0"]}}' {bulk}"#)).contains("GHSA")
+    };
+    assert_eq!(["far", "own"].map(audit), [true, false]);
     // Trying a further severity leaves the others in force.
     world.sh("gossamer repo set npm/own --also-published; gossamer repo set npm/own --refuse low,unrated --report-only");
     assert_eq!(statuses(&world, "own"), "403 200");

@@ -116,6 +116,7 @@ pub(super) async fn what_was_served_outlasts_a_clean_up(cache: Repository<'_>, u
     };
     cache.mesh.until("the fetched file is deleted", is_trimmed).await;
     cache.keep(0).await.ok();
+    cache.call(Method::DELETE, "/fetched", json!({})).await.ok();
     cache.upload(2, "local").await.is_refused(other_conflict(cache, 409), "upstream");
     cache.push_through_v2(upstream).await.is_refused(409, "--reserve");
 

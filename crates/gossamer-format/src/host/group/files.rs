@@ -129,6 +129,9 @@ impl Group {
                 if is_version {
                     self.remember_upstream(choice, member).boxed().await?;
                 }
+                if is_version && self.is_merged(choice, member) {
+                    self.remember_file(&download.name, member).boxed().await?;
+                }
                 return Ok(found);
             }
             let may_hide = first.is_none()
@@ -198,6 +201,11 @@ impl Group {
         Ok(versions)
     }
 
+    /// Whether another upstream supplies files of the package too.
+    fn is_merged(&self, choice: &Choice<'_>, member: &Member) -> bool {
+        choice.upstreams.iter().any(|other| *other != member && self.unites(member, other, &choice.package))
+    }
+
     /// If a member has stored the file, those before it that have lacked it are not asked again. So a warm build sends
     /// no request, and a URL keeps its content.
     async fn worth_asking<'a>(
@@ -208,10 +216,13 @@ impl Group {
         let mut upstreams = choice.upstreams.clone();
         let mut stored = None;
         for (position, &member) in choice.upstreams.iter().enumerate().skip(1) {
-            if self.remote(member).await?.has_stored(download).await? {
-                stored = Some((position, member));
-                break;
+            if !self.remote(member).await?.has_stored(download).await? {
+                continue;
             }
+            if self.is_merged(choice, member) && self.is_source_of_file(&download.name, member).await? {
+                return Ok(vec![member]);
+            }
+            stored = stored.or(Some((position, member)));
         }
         let Some((position, holder)) = stored else { return Ok(upstreams) };
         for member in choice.upstreams.iter().take(position) {

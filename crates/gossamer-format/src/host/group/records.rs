@@ -31,6 +31,12 @@ const ATTEMPTS_MAX: usize = 5;
 /// In the cache: the registry has refused to record the source of a name.
 struct Unrecorded;
 
+/// Begins the records of single files, which are apart so that no list of names reads them.
+const FILES: &str = "sources/";
+
+/// In the cache: a file has a record.
+struct HasSource;
+
 /// In the cache: whether a repository without members has records.
 struct HasRecords {
     until: Instant,
@@ -189,6 +195,36 @@ impl Group {
             self.record(package, choice.record.as_ref(), mark).await;
         }
         Ok(())
+    }
+
+    /// Where several upstreams supply a package, each file has a source of its own.
+    pub(super) async fn remember_file(&self, file: &str, member: &Member) -> Result<()> {
+        let key = format!("{} {} {file}", self.repository, member.name());
+        let Some(mark) = Mark::of_upstream(member, file) else { return Ok(()) };
+        if self.host.cache.get::<HasSource>(&key).is_some() {
+            return Ok(());
+        }
+        let stored = self.record_of_file(file).await?;
+        if stored.as_ref().is_none_or(|stored| stored.mark != mark) {
+            let put = put_as(format!("{FILES}{}", hashed(file)), stored.as_ref(), &mark)?;
+            // A full disk must not stop downloads.
+            if let Err(error) = self.commit_records(&[put]).await {
+                warn!(repository = %self.repository, file, %error, "Cannot record the source of a file");
+            }
+        }
+        self.host.cache.put(&key, key.len(), HasSource);
+        Ok(())
+    }
+
+    /// Whether the group has served this file from the member.
+    pub(super) async fn is_source_of_file(&self, file: &str, member: &Member) -> Result<bool> {
+        let stored = self.record_of_file(file).await?;
+        Ok(stored.is_some_and(|stored| Some(stored.mark) == Mark::of_upstream(member, file)))
+    }
+
+    async fn record_of_file(&self, file: &str) -> Result<Option<Stored>> {
+        let row = self.host.row(self.repository.metadata(), &format!("{FILES}{}", hashed(file))).await?;
+        row.as_ref().map(Stored::read).transpose()
     }
 
     /// That a record exists is never cached: it goes when the group is deleted or restored.
@@ -355,6 +391,10 @@ fn loses_its_place(inclusion: &Selection, old: &[Selection], new: &[Selection]) 
 /// Takes the place of the record that was read, and of no other.
 fn put(package: &str, stored: Option<&Stored>, mark: &Mark) -> Result<PutFile> {
     let name = stored.map_or_else(|| file_name(package), |stored| stored.file.clone());
+    put_as(name, stored, mark)
+}
+
+fn put_as(name: String, stored: Option<&Stored>, mark: &Mark) -> Result<PutFile> {
     let record = File { facts: Facts::new(mark)?, ..File::new(name, "", "") };
     let mut put = row::put(&row::of_content(record, b""))?;
     put.expected = Some(stored.map_or(Expected::Absent, |stored| Expected::Manifest(stored.manifest)));

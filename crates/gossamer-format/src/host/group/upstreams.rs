@@ -12,7 +12,7 @@ impl Group {
     /// package at an upstream.
     pub(super) async fn keep_with_source<'a>(&'a self, choice: &mut Choice<'a>, index: &str) -> Result<()> {
         let package = choice.package.clone();
-        if choice.upstreams.len() < 2 || package.is_empty() {
+        if choice.upstreams.len() < 2 || package.is_empty() || self.host.description.merges_upstreams {
             return Ok(());
         }
         let Recorded::Upstream(RecordedUpstream { member, group, has_moved }) = choice.recorded else {
@@ -22,23 +22,9 @@ impl Group {
         if !choice.upstreams.contains(&member) {
             return Ok(());
         }
-        let is_beside = |other: &Member| other != member && other.is_within(&group.repository);
-        // Of merged upstreams, the source is asked first, so that no other replaces a file that it has served.
-        let first = choice.upstreams.iter().position(|other| is_beside(other));
-        let own = choice.upstreams.iter().position(|other| *other == member);
-        if let Some(passed) = first.zip(own).and_then(|(first, own)| choice.upstreams.get_mut(first..=own))
-            && passed.len() > 1
-            && self.remote(member).await?.keeps(&package, index).await?
-        {
-            passed.rotate_right(1);
-        }
-        if self.host.description.merges_upstreams {
-            return Ok(());
-        }
-        let (rivals, others): (Vec<&Member>, Vec<&Member>) = choice
-            .upstreams
-            .iter()
-            .partition(|other| is_beside(other) && !self.unites(member, other, &package));
+        let (rivals, others): (Vec<&Member>, Vec<&Member>) = choice.upstreams.iter().partition(|other| {
+            **other != member && other.is_within(&group.repository) && !self.unites(member, other, &package)
+        });
         // A purge frees the name.
         if rivals.is_empty() || !(has_moved || self.remote(member).await?.keeps(&package, index).await?) {
             return Ok(());

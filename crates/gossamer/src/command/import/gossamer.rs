@@ -1,6 +1,7 @@
 //! What another Gossamer can list and other registries cannot, such as its images without a tag.
 
 use anyhow::{Context as _, ensure};
+use futures::TryFutureExt as _;
 use gossamer_egress::{RemoteRegistry, SendError, read};
 use gossamer_oci::Digest;
 use gossamer_oci::refusal::Code;
@@ -25,11 +26,9 @@ impl<'a> Peer<'a> {
     /// None for another registry, which may answer anything at a path that it does not know.
     pub(super) async fn of(source: &'a RemoteRegistry) -> anyhow::Result<Option<Self>> {
         let unknown = "cannot tell whether the source is a Gossamer, whose guards would come along";
-        let answer = match source.fetch(Method::GET, "/api/v1/content/formats", |request| request).await {
-            Err(error @ SendError::Connection { .. }) => return Err(error).context(unknown),
-            Err(_) => return Ok(None),
-            Ok(answer) => answer,
-        };
+        let ask = || source.fetch(Method::GET, "/api/v1/content/formats", |request| request);
+        // Some servers hang up at a path that they do not know. If this one is away instead, the copy fails too.
+        let Ok(answer) = ask().or_else(|_| ask()).await else { return Ok(None) };
         if answer.headers().contains_key(Code::HEADER) {
             return Ok(Some(Self(source)));
         }

@@ -97,6 +97,24 @@ async fn a_package_comes_from_the_first_upstream_unless_it_is_merged_or_outside_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_served_version_keeps_its_content_when_merged_members_move_or_its_name_is_reserved() {
+    let (npm, vendor, upstream) = group().await;
+    npm.set("all", json!({ "merged": ["a"] })).await;
+    offer(&vendor, "a", &[("1.0.0", DAY)]);
+    assert_eq!(status(&npm, "a", "1.0.0").await, 200);
+    offer(&upstream, "a", &[("1.0.0", DAY)]);
+    include(&npm, "all", &["public", "vendor", "shop"]).await;
+    let answer = npm.get("all/a/-/a-1.0.0.tgz").await;
+    assert_eq!(answer.ok(), public("a", "1.0.0"));
+    assert_never_asked(&upstream, &["a-1.0.0.tgz"]);
+
+    npm.set("all", json!({ "merged": [] })).await;
+    npm.set("shop", json!({ "reserved": ["a"] })).await;
+    publish(&npm, "shop/a", "1.0.0", "ours").await.is_refused(409, "replaces the upstream's version");
+    publish(&npm, "shop/a", "1.0.1", "ours").await.ok();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_failing_member_is_never_a_miss_and_lets_no_stranger_in() {
     for (failure, expected) in [(503, 502), (401, 502), (429, 429)] {
         let (npm, vendor, upstream) = group().await;

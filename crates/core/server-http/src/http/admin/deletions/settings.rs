@@ -121,6 +121,8 @@ impl DeletedSettings {
                 answer.failures.push(format!("its settings: {}", reason(failure, by)?));
             }
         }
+        // Until then, a plugin may go by the lack of settings.
+        tokio::time::sleep(gossamer_settings::LEASE).await;
         let calls = parts.extensions.get::<Arc<Resources>>().zip(parts.extensions.get::<Formats>());
         if let (Some(earlier), Some((resources, formats))) = (self.of_catalog, calls) {
             let client = formats.clone().client(by.clone());
