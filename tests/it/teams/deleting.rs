@@ -4,6 +4,7 @@ use gossamer_test_stores::Upstream;
 use gossamer_test_stores::packages::{npm_publish, npm_tarball};
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{Artifact, digest};
+use gossamer_tests::python::Distribution;
 use gossamer_tests::wait;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -141,6 +142,22 @@ async fn a_deleted_repository_comes_back_with_its_settings_but_without_its_reade
     admin.run("repo delete npm/shop --yes");
     admin.run(&format!("repo set npm/shop {upstream}"));
     admin.is_refused("repo undo npm/shop *", "it has newer ones");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upstream_that_was_removed_stays_removed_after_an_undo_of_everything() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("pypi").await;
+    let admin = Person::admin(&mesh);
+    let (content_type, form) = Distribution::wheel("demo", "1.0", &[]).form();
+    let upload = admin.request(Method::POST, "/artifacts/pypi/shop/").header("content-type", content_type);
+    assert_eq!(upload.body(form).send().await.unwrap().status(), 200);
+    admin.run("repo set pypi/shop --upstream http://127.0.0.1:9/ --upstream-allow 127.0.0.1/32");
+    let upstream =
+        async |method| admin.request(method, "/artifacts/pypi/shop/upstream").send().await.unwrap();
+    assert_eq!(upstream(Method::DELETE).await.status(), 204);
+    admin.run("package delete pypi/shop demo@1.0");
+    admin.run("repo undo pypi/shop *");
+    assert_eq!(upstream(Method::GET).await.status(), 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use axum::body::to_bytes;
 use bytes::Bytes;
 use gossamer_sdk::{
-    ClientError, Descriptor, Digest, Format, Image, Manifest, Precondition, Reference, RegistryClient, Tag,
-    without_quota,
+    ClientError, Deleted, Descriptor, Digest, Format, Image, Manifest, Precondition, Reference,
+    RegistryClient, Tag, without_quota,
 };
 use gossamer_settings::pypi::{self, MERGED_TYPE, RESTRICTED_TYPE, RULES_TYPE, SETTING_TYPE, document_layer};
 use gossamer_settings::{Invalid, Settings};
@@ -79,15 +79,22 @@ impl Upstreams {
     pub(crate) async fn unset(&self, repository: &Repository) -> Result<bool, ApiError> {
         let found = self.stored.for_user.manifest(repository.content(), &Reference::Tag(tag()?)).await?;
         let Some((digest, manifest)) = found else { return Ok(false) };
-        if document_layer(&manifest).is_none() {
-            return Ok(false);
+        match self.stored.rules(repository, &manifest).await? {
+            Some(_) if document_layer(&manifest).is_none() => Ok(false),
+            Some(mut rules) if rules != pypi::defaults() => {
+                rules.offline = false;
+                rules.cache_of = None;
+                let stored = self.store(repository, None, Some(rules), Precondition::Only(digest)).await?;
+                stored.map(|_| true).ok_or_else(contended)
+            }
+            Some(_) | None => {
+                self.proxy.record_before_change(repository.as_str(), &Settings::default()).await?;
+                let deleted = self.stored.for_user.delete_manifest(repository.content(), &digest).await?;
+                self.proxy.settings_changed(repository.as_str()).await;
+                info!(%repository, "The upstream index of a repository was removed");
+                Ok(matches!(deleted, Deleted::Now(_)))
+            }
         }
-        // Deleted settings would come back with an undo of everything.
-        let mut rules = self.stored.rules(repository, &manifest).await?.unwrap_or_else(pypi::defaults);
-        rules.offline = false;
-        rules.cache_of = None;
-        let stored = self.store(repository, None, Some(rules), Precondition::Only(digest)).await?;
-        stored.map(|_| true).ok_or_else(contended)
     }
 
     /// The settings as they would be stored. Names keep the spelling of their author.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{Deleted, DeletedBy};
+use gossamer_registry::{Error, Page, Registry};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_api::api;
 use gossamer_server_resources::resources::Resources;
@@ -52,6 +53,9 @@ impl DeletedSettings {
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
             rows.retain(|row| row.by == DeletedBy::User && !row.is_lost);
             rows.sort_by_key(|row| row.at);
+            if has_tags(&gateway.registry, &stored).await? {
+                rows = without_single_deletions(&rows);
+            }
             for row in rows {
                 let Some(tag) = row.tag.clone() else { continue };
                 if gateway.access.is_settings(&stored, &tag) {
@@ -137,5 +141,18 @@ impl DeletedSettings {
         }
         answer.has_restored_settings = answer.failures.len() == failures_before;
         Ok(())
+    }
+}
+
+/// Settings that were deleted alone were meant to go, such as an upstream of pypi. A whole part goes at one moment.
+fn without_single_deletions(sorted: &[Deleted]) -> Vec<Deleted> {
+    let moments = sorted.chunk_by(|one, other| one.at == other.at);
+    moments.filter(|rows| !matches!(rows, [row] if !row.is_taken)).flatten().cloned().collect()
+}
+
+async fn has_tags(registry: &Registry, part: &RepositoryName) -> Result<bool, Problem> {
+    match registry.tags(part, &Page { after: None, limit: Some(1) }).await {
+        Err(Error::NameUnknown(_)) => Ok(false),
+        tags => Ok(!tags.map_err(|error| failed(&error))?.items.is_empty()),
     }
 }
