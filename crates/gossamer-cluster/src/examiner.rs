@@ -336,7 +336,9 @@ fn ending(error: &DialError) -> Handshake {
         DialError::Connection(ConnectionError::ApplicationClosed(_)) => Handshake::Answered,
         DialError::Connection(error) => Handshake::Failed(error.to_string()),
         DialError::Connect(error) => Handshake::Failed(error.to_string()),
-        DialError::Tls(_) | DialError::WrongPeer => Handshake::Failed(error.to_string()),
+        DialError::Tls(_) | DialError::WrongPeer | DialError::Mismatch(_) => {
+            Handshake::Failed(error.to_string())
+        }
     }
 }
 

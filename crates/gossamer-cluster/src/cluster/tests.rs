@@ -404,6 +404,34 @@ async fn strangers_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_another_protocol_number_is_refused_with_both_numbers_and_the_step() {
+    let mesh = Mesh::new();
+    let [one] = mesh.nodes().await;
+    let earlier = mesh.identity("earlier", Role::Core);
+    let names: [&[u8]; 3] = [b"gossamer-gossip/1", b"gossamer-call/1", b"gossamer-join/1"];
+    let tls = earlier.server_config(&names, gossamer_identity::ClientAuth::Optional);
+    let tls = quinn::crypto::rustls::QuicServerConfig::try_from(tls).unwrap();
+    let endpoint =
+        quinn::Endpoint::server(quinn::ServerConfig::with_crypto(std::sync::Arc::new(tls)), any()).unwrap();
+    let assert_explains = |reason: String| {
+        assert!(reason.contains("number 1 cannot work with one that has 2: stop all nodes"), "{reason}");
+    };
+    for name in names {
+        let tls = quinn::crypto::rustls::QuicClientConfig::try_from(earlier.client_config(&[name])).unwrap();
+        let config = quinn::ClientConfig::new(std::sync::Arc::new(tls));
+        let server = gossamer_identity::server_name();
+        let connecting = endpoint.connect_with(config, one.cluster.local_addr(), &server.to_str()).unwrap();
+        assert_explains(connecting.await.unwrap().closed().await.to_string());
+    }
+    assert_eq!(one.cluster.view().others().count(), 0);
+
+    let tls = pinned_client_config(mesh.authority.pin(), &[alpn::JOIN]).unwrap();
+    let joining = join_call(endpoint.local_addr().unwrap(), tls, "join", Bytes::new());
+    let (joined, _accepted) = tokio::join!(joining, async { endpoint.accept().await.unwrap().await });
+    assert_explains(std::error::Error::source(&joined.unwrap_err()).unwrap().to_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_without_a_certificate_may_ask_to_join() {
     let mesh = Mesh::new();
     let [one] = mesh.nodes().await;

@@ -102,6 +102,9 @@ fn greet(incoming: Incoming, handshakes: &Arc<Semaphore>, dispatcher: &Arc<Dispa
 impl Dispatcher {
     /// Only joining nodes need no certificate.
     async fn dispatch(&self, connection: Connection) {
+        if quic::require_same_number(&connection).is_err() {
+            return;
+        }
         let protocol = quic::protocol_of(&connection);
         let call_server = || Arc::clone(&self.call_server);
         match (protocol.as_deref(), quic::peer_of(&connection)) {

@@ -252,8 +252,10 @@ fn is_same(left: SocketAddr, right: SocketAddr) -> bool {
 fn unreachable(address: SocketAddr, error: DialError) -> CallError {
     match error {
         DialError::WrongPeer => CallError::WrongPeer { address },
-        DialError::Connect(_) | DialError::Connection(_) | DialError::TimedOut | DialError::Tls(_) => {
-            CallError::Unreachable { address, source: error.into() }
-        }
+        DialError::Connect(_)
+        | DialError::Connection(_)
+        | DialError::TimedOut
+        | DialError::Tls(_)
+        | DialError::Mismatch(_) => CallError::Unreachable { address, source: error.into() },
     }
 }

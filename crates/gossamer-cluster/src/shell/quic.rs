@@ -2,7 +2,10 @@
 
 use std::{
     net::{SocketAddr, UdpSocket},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
     time::Duration,
 };
 
@@ -12,6 +15,7 @@ use quinn::{Connection, Endpoint, EndpointConfig, TransportConfig, VarInt, crypt
 use quinn_proto::HashedConnectionIdGenerator;
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
+use tracing::warn;
 
 use crate::{
     calls::CALL_BYTES_MAX,
@@ -81,6 +85,8 @@ pub(crate) enum Close {
     Done = 4,
     /// The other node was evicted, or the core that issued its certificate was.
     Evicted = 5,
+    /// The other node has another protocol number. The reason is a [`Mismatch`] in words.
+    Mismatch = 6,
 }
 
 /// Why no node was reached, or not the right one.
@@ -96,6 +102,19 @@ pub(crate) enum DialError {
     Tls(#[from] crypto::rustls::NoInitialCipherSuite),
     #[error("the peer is not the one that was dialled")]
     WrongPeer,
+    #[error(transparent)]
+    Mismatch(#[from] Mismatch),
+}
+
+/// The other node has an earlier protocol number. Both nodes show these words.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "a node with the protocol number {earlier} cannot work with one that has {}: stop all nodes, upgrade their \
+     programs, build plugins in Rust again, and start them",
+    alpn::NUMBER
+)]
+pub(crate) struct Mismatch {
+    earlier: u32,
 }
 
 /// This node already has as many connections as it may have.
@@ -128,6 +147,8 @@ pub(crate) fn bind(address: SocketAddr, identity: &Identity) -> Result<Endpoint,
 fn server_config(identity: &Identity) -> Result<quinn::ServerConfig, crypto::rustls::NoInitialCipherSuite> {
     // Optional, because JOIN is for nodes without a certificate; the acceptor refuses them for every other protocol.
     let tls = identity.server_config(&[alpn::GOSSIP, alpn::CALL, alpn::JOIN], ClientAuth::Optional);
+    let mut tls = Arc::unwrap_or_clone(tls);
+    tls.alpn_protocols = alpn::with_earlier_numbers(&tls.alpn_protocols);
     let crypto = crypto::rustls::QuicServerConfig::try_from(tls)?;
     let mut config = quinn::ServerConfig::with_crypto(Arc::new(crypto));
     // The dialling side decides how long it may be idle: the shorter time applies (RFC 9000, section 10.1).
@@ -182,14 +203,33 @@ pub(crate) async fn connect(
     tls: Arc<rustls::ClientConfig>,
     idle: Idle,
 ) -> Result<Connection, DialError> {
+    let mut tls = Arc::unwrap_or_clone(tls);
+    tls.alpn_protocols = alpn::with_earlier_numbers(&tls.alpn_protocols);
     let crypto = crypto::rustls::QuicClientConfig::try_from(tls)?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     config.transport_config(transport(idle));
     let connecting = endpoint.connect_with(config, address, &server_name().to_str())?;
-    Ok(tokio::time::timeout(DIAL_MAX, connecting).await.map_err(|_| DialError::TimedOut)??)
+    let connection = tokio::time::timeout(DIAL_MAX, connecting).await.map_err(|_| DialError::TimedOut)??;
+    require_same_number(&connection)?;
+    Ok(connection)
 }
 
 // === connections ===
+
+/// Every new connection passes here. Of two nodes with different numbers, the later one closes it, and tells why.
+pub(crate) fn require_same_number(connection: &Connection) -> Result<(), Mismatch> {
+    let number = protocol_of(connection).and_then(|name| alpn::number_of(&name));
+    let Some(earlier) = number.filter(|number| *number != alpn::NUMBER) else { return Ok(()) };
+    let mismatch = Mismatch { earlier };
+    meter::refused("protocol");
+    // Such a node keeps trying, so the warnings become rarer.
+    static COUNT: AtomicU64 = AtomicU64::new(1);
+    if COUNT.fetch_add(1, Ordering::Relaxed).is_power_of_two() {
+        warn!(address = %connection.remote_address(), reason = %mismatch, "Refused a node of another release");
+    }
+    connection.close(VarInt::from_u32(Close::Mismatch as u32), mismatch.to_string().as_bytes());
+    Err(mismatch)
+}
 
 /// Whether there is no room for one more connection.
 pub(crate) fn is_crowded(endpoint: &Endpoint) -> bool {

@@ -528,6 +528,7 @@ pub const METRICS: &[Metric] = &[
         "gossamer_cluster_refused_total",
         &["why"],
         "Connections that were refused: because of too many `connections`, `handshakes` or `strangers`, \
+         because the node has another `protocol` number, \
          or because a `stranger` may not use the protocol that it asked for.",
     ),
     counter(
