@@ -83,7 +83,6 @@ configs:
       mesh = "gossamer"
       data = "/var/lib/gossamer/data"
       listen = "0.0.0.0:5000"
-      safe_defaults = true
       cluster.advertise = "core:5002"
       access.first_password_file = "/var/lib/gossamer/data/admin.password"
   agent:

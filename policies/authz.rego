@@ -14,7 +14,8 @@
 #                         as a sync of a mirror, may change any tag of the repository
 # input.access.is_part    true if the name means a part of a repository, and could also mean a nested one. The project
 #                         tools of artifacts/pypi/acme is such a part; the repository artifacts/pypi/acme/tools is none
-# input.access.namespace  what ${user} stands for in a rule: the user's name, if it can be a component of a repository's
+# input.access.namespace  what ${user} stands for in a rule: the user's name, if it can be a component of a repository's,
+#                         and no deleted user has had it
 # input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
 # data.anonymous_pull     access.anonymous_pull
@@ -26,7 +27,7 @@ package authz
 
 import rego.v1
 
-# A policy without this line is never asked about configure, but about create or update.
+# A policy without this line is asked about create or update instead, and then this one decides about configure.
 gossamer_configure := true
 
 default output := {"action": "deny", "status": 403, "reason": "not allowed for this principal"}

@@ -96,7 +96,6 @@ job "gossamer" {
           mesh = "gossamer"
           data = ${jsonencode(var.data)}
           listen = "0.0.0.0:5000"
-          safe_defaults = true
           grace_ms = 20000
           cluster.advertise = "{{ env "NOMAD_ADDR_gossip" }}"
           cluster.seeds = ["${var.cores}:5002"]

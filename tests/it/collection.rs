@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::PROGRAMS;
 
-const SETTINGS: &str = "registry = { collection = { grace_seconds = 0, rules = [\
+const SETTINGS: &str = "registry = { collection = { grace_seconds = 0, undo_seconds = 0, rules = [\
     { repositories = \"ci/.*\", keep_newest = 1, keep = [\"v.*\"] }] } }\n";
 
 fn gc(mesh: &TestMesh, arguments: &[&str]) -> Value {

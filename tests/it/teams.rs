@@ -13,6 +13,7 @@ mod sharing;
 mod upstreams;
 mod users;
 mod webhooks;
+mod withdrawn;
 
 use std::process::Output;
 

@@ -17,7 +17,9 @@ async fn unused_content_is_deleted_on_schedule() {
     // Without a grace period, a collection in the middle of this push would take its blobs.
     mesh.push("team/a", "v1", &Artifact::file("f", "needed")).await;
     mesh.core().stop();
-    mesh.set_settings("registry = { collect_seconds = 1, collection = { grace_seconds = 0 } }\n");
+    mesh.set_settings(
+        "registry = { collect_seconds = 1, collection = { grace_seconds = 0, undo_seconds = 0 } }\n",
+    );
     mesh.start_core();
     oci::put_blob(mesh.client(), &mesh.base(), "team/a", b"nobody's").await;
     mesh.eventually(&blob(b"nobody's"), StatusCode::NOT_FOUND).await;
@@ -61,7 +63,7 @@ async fn one_failed_download_has_the_core_find_all_missing_blobs() {
 /// collector would have removed it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_blob_that_a_client_has_checked_is_kept_for_its_manifest() {
-    let settings = "registry = { collection = { grace_seconds = 5 } }\n";
+    let settings = "registry = { collection = { grace_seconds = 5, undo_seconds = 0 } }\n";
     let mesh = TestMesh::start_with(PROGRAMS, settings).await;
     let artifact = Artifact::file("f", "asked for");
     for content in [b"", &artifact.content[..], b"forgotten"] {
@@ -83,7 +85,7 @@ async fn a_blob_that_a_client_has_checked_is_kept_for_its_manifest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_open_upload_protects_blobs_pushed_before_it() {
-    let settings = "registry = { collection = { grace_seconds = 0 } }\n";
+    let settings = "registry = { collection = { grace_seconds = 0, undo_seconds = 0 } }\n";
     let mesh = TestMesh::start_with(PROGRAMS, settings).await;
     oci::put_blob(mesh.client(), &mesh.base(), "team/a", b"first layer").await;
     let started = mesh.request(Method::POST, "/v2/team/a/blobs/uploads/").send().await.unwrap();

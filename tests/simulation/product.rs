@@ -34,7 +34,7 @@ const PROGRAMS: Programs = Programs {
 };
 
 /// Certificates outlast any run, and only steps collect garbage.
-const SETTINGS: &str = "safe_defaults = true\ncertificate_seconds = 200_000_000\n";
+const SETTINGS: &str = "certificate_seconds = 200_000_000\n";
 const REGISTRY: &str = "collect_seconds = 0, scrub_seconds = 0";
 
 const PASSWORD: &str = "the-password-of-all";

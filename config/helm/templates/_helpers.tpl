@@ -115,9 +115,6 @@ affinity: {{ toJson . }}
 mesh = {{ include "gossamer.text" .Values.mesh }}
 data = "/var/lib/gossamer/data"
 listen = "0.0.0.0:5000"
-{{- if not (regexMatch "(?m)^[ \t]*safe_defaults[ \t]*=" $moreKeys) }}
-safe_defaults = true
-{{- end }}
 cluster.seeds = [{{ include "gossamer.cores" . | toJson }}]
 ca = { certificate = "/run/gossamer/ca/tls.crt", key = "/run/gossamer/ca/tls.key" }
 {{- with include "gossamer.publicUrl" . }}

@@ -63,9 +63,9 @@ pub struct DeployerQuery {
 pub struct DeployerRights {
     /// The name of the principal. None if the core does not know the user, or the user's groups.
     pub deployer: Option<String>,
-    /// The user's account or issuer is gone, and with it all rights.
+    /// The user's account or issuer is gone, and with it all rights. No run may start.
     pub is_removed: bool,
-    /// An administrator has disabled the user, so no run may start. `is_removed` is then set too, for older plugins.
+    /// The cause of `is_removed` is that an administrator has disabled the user.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_disabled: bool,

@@ -220,7 +220,7 @@ pub(crate) enum Command {
     Verify(Verify),
     /// Name what the registry has lost, and bring it back from a backup or an upstream; exits with 6 if some stays lost.
     Repair(Repair),
-    /// Adopt safe defaults, or make a core accept a blob store or a catalog that is not its own.
+    /// Make a core accept a blob store or a catalog that is not its own.
     #[command(subcommand)]
     Adopt(Adopt),
     /// Compare, try out, pin and test the plugins' routing policies.

@@ -135,7 +135,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Restore(options) => block_on(backup::restore(options, &address, output)),
         Command::Verify(options) => block_on(backup::verify(options, output)),
         Command::Repair(options) => block_on(backup::repair::run(options, Api::new(&address)?, output)),
-        Command::Adopt(command) => block_on(adopt::run(command, &address, output)),
+        Command::Adopt(command) => block_on(adopt::run(command, output)),
         Command::Explain(options) => block_on(explain::run(options, &Api::new(&address)?, output)),
         Command::Yum(command) => block_on(yum::run(command, &Api::new(&address)?, output)),
         Command::Pypi(command) => block_on(pypi::run(command, &Api::new(&address)?, output)),

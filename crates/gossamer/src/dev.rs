@@ -29,9 +29,6 @@ const INSTALL_COMMAND: &str = r#"cargo install --locked --git "file://$PWD" goss
 /// Name of the mesh, which is part of every certificate.
 const MESH: &str = "dev";
 
-/// The data of 0.3.0 have this file in place of the safe default `hiding-uploads`.
-const REFUSES_HIDING: &str = "plugins/refuse-hiding-uploads";
-
 /// How long the plugins' one-time tokens are valid.
 const TOKEN_TTL_SECONDS: u64 = 60;
 
@@ -128,11 +125,7 @@ async fn start(
                 log: log.clone(),
                 token: Some(token),
                 core: None,
-                defaults: if data.join(REFUSES_HIDING).exists() {
-                    &[("GOSSAMER_HIDING_UPLOADS", "refuse")]
-                } else {
-                    &[]
-                },
+                defaults: &[],
             })?;
             started.push(json!({ "plugin": name, "instance": instance, "pid": pid, "log": log }));
         }

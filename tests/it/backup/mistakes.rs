@@ -130,8 +130,11 @@ impl World {
         let secret = self.core.path("secret").display().to_string();
         let webhook = crate::sinks::webhook(&self.receiver.url(), &secret, "allow = [\"127.0.0.1\"]");
         let stores = self.database.as_ref().map(|url| database(url) + &objects(&self.s3, "main"));
-        self.core
-            .configure(&(stores.unwrap_or_default() + &webhook + "registry.collection.grace_seconds = 1\n"));
+        self.core.configure(
+            &(stores.unwrap_or_default()
+                + &webhook
+                + "registry.collection = { grace_seconds = 1, undo_seconds = 0 }\n"),
+        );
     }
 
     fn start_core(&mut self) {

@@ -206,7 +206,7 @@ fn a_full_disk_leaves_deletes_collection_and_a_restart_working() {
 
 #[test]
 fn a_push_gets_the_room_of_the_oldest_deletion() {
-    let Some(small) = Small::start_with(&format!("{OPEN}safe_defaults = true\n")) else { return };
+    let Some(small) = Small::start_with(OPEN) else { return };
     assert_eq!(small.push(b"{}").status, 201);
     for (tag, fill) in [("first", 1), ("second", 2), ("third", 3)] {
         let layer = vec![fill; 7 << 20];

@@ -50,7 +50,7 @@ fn sample(kind: &str) -> String {
 
 /// A new registry in which the group `dev` of the directory develops for the team `shop`.
 fn registry(site: &Site, settings: &str) -> Process {
-    let core = core(site, HOST, &format!("safe_defaults = true\n{LOOPBACK}{settings}"));
+    let core = core(site, HOST, &format!("{LOOPBACK}{settings}"));
     site.sh("gossamer team create shop; gossamer team add shop group/company/dev --role developer");
     core
 }

@@ -2,7 +2,7 @@
 
 use gossamer_tests::site::Site;
 
-use super::{CONFIG, CURL, LOOPBACK, core, site};
+use super::{CURL, LOOPBACK, core, site};
 
 const HOST: &str = "host";
 
@@ -16,13 +16,12 @@ pub(super) fn until_found(site: &Site, cause: &str, evidence: &str) {
 }
 
 #[test]
-fn doctor_names_an_early_policy_and_a_resource_of_a_later_release() {
+fn doctor_names_an_unsafe_setting_and_a_resource_of_a_later_release() {
     let Some(site) = site(&[HOST], &["python3"]) else { return };
-    site.sh(&format!("grep -v ^gossamer_configure {CONFIG}/../policies/authz.rego >early.rego"));
-    let settings = format!("{LOOPBACK}access.policy = 'early.rego'");
+    let settings = format!("{LOOPBACK}access.update_includes_configure = true");
     let mut first = core(&site, HOST, &settings);
     site.sh("gossamer team create shop; gossamer team add shop group/staff --role developer");
-    until_found(&site, "policy-lacks-configure", "whoever may publish can change settings");
+    until_found(&site, "unsafe-setting", "lets whoever may publish change");
 
     assert!(first.stop().success());
     let execute = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";

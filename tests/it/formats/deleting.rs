@@ -37,7 +37,7 @@ fn an_owner_gets_out_of_the_quota_and_undoes_the_deletion_of_a_package_and_a_sig
 #[test]
 fn a_scan_replaces_the_earlier_one_of_its_key() {
     let Some(world) = world(&[], &[]) else { return };
-    world.sh("admin adopt default scans; admin repo set '**' --scanner stranger.pub --scanner release.pub; build $HERE/app:1");
+    world.sh("admin repo set '**' --scanner stranger.pub --scanner release.pub; build $HERE/app:1");
     let image = world.sh("inspect app:1 | sha256sum | cut -c-64");
     let scan = |key: &str, day: u8| {
         let metadata = serde_json::json!({ "scanFinishedOn": format!("2026-01-0{day}T00:00:00Z") });

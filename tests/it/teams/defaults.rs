@@ -1,25 +1,8 @@
-//! The safe defaults: a new registry has them, and any other once an administrator adopts them.
+//! The safe defaults: every registry has them, and an upgrade neither deletes data nor widens access by them.
 
 use gossamer_test_stores::packages;
 
 use super::*;
-
-const ALL: [&str; 10] = [
-    "configure",
-    "event-log",
-    "hide-malware",
-    "hiding-uploads",
-    "metrics",
-    "passwords",
-    "robot-readers",
-    "scans",
-    "team-names",
-    "undo",
-];
-
-fn missing(admin: &Person<'_>) -> Vec<String> {
-    admin.json("doctor")["missing_defaults"].as_object().unwrap().keys().cloned().collect()
-}
 
 async fn publish(person: &Person<'_>, repository: &str, package: &str) -> u16 {
     let body = packages::npm_publish(package, "1.0.0", &packages::npm_tarball(package, "1.0.0", repository));
@@ -65,56 +48,29 @@ async fn in_force(admin: &Person<'_>, round: &str) -> Vec<&'static str> {
     found
 }
 
+const PUBLISHERS: &str =
+    r#"rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["pull", "push"] }]"#;
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_registry_that_exists_keeps_its_defaults_until_each_is_adopted() {
-    let rules =
-        r#"rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["pull", "push"] }]"#;
-    let mut mesh = TestMesh::start_private(PROGRAMS, "", rules).await;
-    assert!(mesh.core().stop().success());
-    mesh.set_settings("safe_defaults = true\n");
-    mesh.start_core();
-    let mesh = mesh.plugin("npm").await;
+async fn a_registry_is_safe_without_any_key_for_that() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", PUBLISHERS).await.plugin("npm").await;
     let admin = Person::admin(&mesh);
     admin.run("team create shop --quota 1B");
     admin.run("repo set npm/public --readers anonymous");
     let upstream = format!("{}/artifacts/npm/public", mesh.base());
     admin.run(&format!("repo set npm/cache --upstream {upstream} --upstream-allow 127.0.0.0/8"));
-    assert_eq!(missing(&admin), ALL);
-    assert!(admin.run("doctor").contains("gossamer adopt default"));
-    assert_eq!(in_force(&admin, "before").await, [""; 0]);
-
-    admin.add_user("bob").is_refused("adopt default metrics", "`administer`");
-    admin.is_refused("adopt default password", "there are configure, ");
-    admin.run("adopt default metrics passwords");
-    assert_eq!(
-        missing(&admin),
-        [
-            "configure",
-            "event-log",
-            "hide-malware",
-            "hiding-uploads",
-            "robot-readers",
-            "scans",
-            "team-names",
-            "undo"
-        ]
-    );
-    assert_eq!(in_force(&admin, "between").await, ["metrics", "passwords"]);
-    admin.run(&format!("adopt default {}", ALL.join(" ")));
-    assert_eq!(missing(&admin), [""; 0]);
-    assert_eq!(in_force(&admin, "after").await, ["configure", "hiding-uploads", "metrics", "passwords"]);
+    assert_eq!(in_force(&admin, "bob").await, ["configure", "hiding-uploads", "metrics", "passwords"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_registry_has_all_defaults_and_its_configuration_still_decides() {
-    let access = r#"update_includes_configure = true
-        rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["pull", "push"] }]"#;
-    let mesh = TestMesh::start_private(PROGRAMS, "safe_defaults = true\n", access).await;
+async fn a_key_that_turns_a_protection_off_holds_and_doctor_names_it() {
+    let access = format!("update_includes_configure = true\n{PUBLISHERS}");
+    let settings = "safe_defaults = true\nregistry.collection.undo_seconds = 60\n";
+    let mesh = TestMesh::start_private(PROGRAMS, settings, &access).await;
     let admin = Person::admin(&mesh);
-    assert_eq!(missing(&admin), [""; 0]);
     assert_eq!(admin.add_user("bob").status(Method::GET, "/api/v1/repository-settings/shop/web").await, 200);
-    let adopted = admin.json("adopt default configure");
-    assert!(adopted["notes"].to_string().contains("access.update_includes_configure"), "{adopted}");
+    let page = admin.run("doctor");
+    assert!(page.contains("access.update_includes_configure") && page.contains("undo_seconds"), "{page}");
 
     std::fs::write(mesh.path("short"), "x\n").unwrap();
     admin.run("rule set earlier --principals user/eve --repositories shop/** --rights pull");
@@ -124,4 +80,62 @@ async fn a_new_registry_has_all_defaults_and_its_configuration_still_decides() {
         added.status.success() && String::from_utf8_lossy(&added.stderr).contains("easy to guess"),
         "{added:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_built_in_policy_judges_configure_if_an_own_one_does_not() {
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let policy = include_str!("../../../policies/authz.rego").replace("gossamer_configure := true", "");
+    std::fs::write(mesh.path("own.rego"), policy).unwrap();
+    assert!(mesh.core().stop().success());
+    mesh.set_access(&format!("policy = {:?}", mesh.path("own.rego")));
+    mesh.start_core();
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    for (role, expected) in [("developer", 403), ("maintainer", 200)] {
+        let member = admin.add_user(role);
+        admin.run(&format!("team add shop user/{role} --role {role}"));
+        assert_eq!(member.status(Method::GET, "/api/v1/repository-settings/shop/web").await, expected);
+    }
+}
+
+/// The tables of the catalog's version 20 are the same, so setting that version makes a registry without the switches.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_registry_that_lacked_the_switches_gains_no_reader_and_keeps_its_events() {
+    let Some(python) = tool::find("python3") else { return };
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    let robot = admin.run("access-token create ci --robot ci --team shop");
+    admin.add_user("bob");
+    assert_eq!(admin.push("base/os", "1", "").await, 201);
+    admin.run("repo set base/os --readers authenticated");
+    std::fs::write(mesh.path("registry.toml"), admin.run("export")).unwrap();
+    assert!(!admin.run("doctor").contains("event-log-unlimited"));
+
+    assert!(mesh.core().stop().success());
+    let downgrade = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('PRAGMA user_version = 20')";
+    let mut command = std::process::Command::new(python);
+    assert!(
+        command
+            .args(["-c", downgrade])
+            .arg(mesh.path("core/registry/catalog.db"))
+            .status()
+            .unwrap()
+            .success()
+    );
+    mesh.start_core();
+
+    let admin = Person::admin(&mesh);
+    let pulls = async || {
+        let [robot, bob] = [robot.as_str(), "bob:bob-password"].map(|login| Person::with(&mesh, login));
+        let path = "/v2/base/os/manifests/1";
+        [robot.status(Method::GET, path).await, bob.status(Method::GET, path).await]
+    };
+    assert_eq!(pulls().await, [403, 200]);
+    admin.run("apply -f registry.toml --yes");
+    assert_eq!(pulls().await, [403, 200]);
+    admin.run("repo set base/os --readers authenticated");
+    assert_eq!(pulls().await, [200, 200]);
+    assert!(admin.run("doctor").contains("event-log-unlimited"));
 }

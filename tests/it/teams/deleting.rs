@@ -61,7 +61,7 @@ impl Person<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_deleted_stops_counting_and_comes_back_if_it_fits_and_its_name_is_free() {
-    let mesh = TestMesh::start_private(PROGRAMS, "safe_defaults = true\n", "").await.plugin("static").await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
     let olga = owner(&mesh, "30KiB");
     let developer = Person::admin(&mesh).add_user("bob");
     olga.run("team add shop user/bob --role developer");
@@ -344,4 +344,64 @@ async fn the_verdict_of_a_deleted_version_is_removed() {
     admin.run("package delete npm/shop ui@1.0.0");
     admin.run("block add npm ui@>5.0.0 --reason forged");
     mesh.until("one verdict is left", async || wait::equal(verdicts(), 1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clean_up_spares_what_clients_use_and_what_was_brought_back() {
+    let mesh = TestMesh::start_private(PROGRAMS, NO_GRACE, "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    for tag in ["checked", "idle", "moved"] {
+        assert_eq!(admin.push("shop/web", tag, tag).await, 201);
+    }
+    let moved = admin.request(Method::GET, "/v2/shop/web/manifests/moved").send().await.unwrap();
+    let pinned = format!("/v2/shop/web/manifests/{}", digest(&moved.bytes().await.unwrap()));
+    assert_eq!(admin.push("shop/web", "moved", "later").await, 201);
+    tokio::time::sleep(std::time::Duration::from_secs(21)).await;
+    assert_eq!(admin.status(Method::HEAD, "/v2/shop/web/manifests/checked").await, 200);
+    assert_eq!(admin.status(Method::GET, &pinned).await, 200);
+    admin.run("repo keep shop/web --untagged-for 20s --yes");
+    assert_eq!(admin.status(Method::GET, &pinned).await, 200);
+    admin.run("repo keep shop/web --unused-for 20s --yes");
+    assert_eq!(admin.tags("shop/web").await, json!(["checked"]));
+
+    for version in ["1.0.0", "2.0.0", "3.0.0"] {
+        assert_eq!(admin.push("shop/app", version, version).await, 201);
+        let body = npm_publish("ui", version, &npm_tarball("ui", version, ""));
+        assert_eq!(
+            admin.request(Method::PUT, "/artifacts/npm/shop/ui").json(&body).send().await.unwrap().status(),
+            201
+        );
+    }
+    for (repository, name) in [("shop/app", "1.0.0"), ("npm/shop", "ui@1.0.0")] {
+        admin.run(&format!("repo keep {repository} 2 --yes"));
+        admin.run(&format!("repo undo {repository} {name}"));
+        admin.run(&format!("repo keep {repository} 1 --yes"));
+    }
+    assert_eq!(admin.tags("shop/app").await, json!(["1.0.0", "3.0.0"]));
+    assert_eq!(admin.deleted("npm/shop"), ["ui@2.0.0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_teams_rule_gains_stored_content_only_after_somebody_has_seen_the_list() {
+    let mesh = TestMesh::start_private(PROGRAMS, NO_GRACE, "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    admin.run("repo keep team:shop 1 --yes");
+    for version in ["1.0.0", "2.0.0"] {
+        assert_eq!(admin.push("web/site", version, version).await, 201);
+        let body = npm_publish("ui", version, &npm_tarball("ui", version, ""));
+        assert_eq!(
+            admin.request(Method::PUT, "/artifacts/npm/web/ui").json(&body).send().await.unwrap().status(),
+            201
+        );
+    }
+    admin.run("team set shop --own empty");
+    for (owned, repository) in [("web", "web/site"), ("npm/web", "npm/web")] {
+        admin.is_refused(&format!("team set shop --own {owned}"), repository);
+        admin.run(&format!("repo keep {repository} --protect * --yes"));
+        admin.run(&format!("team set shop --own {owned}"));
+        admin.is_refused(&format!("repo keep {repository} 0"), "--yes");
+    }
+    admin.run("gc");
+    assert_eq!(admin.tags("web/site").await, json!(["1.0.0", "2.0.0"]));
 }

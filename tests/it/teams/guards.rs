@@ -64,8 +64,7 @@ async fn refused_versions_leave_the_index_at_once_and_a_pinned_one_gets_the_reas
     offer(&upstream, &upstream, "pad", &["1.0.0", "2.0.0", "3.0.0", "4.0.0"]);
     advise(&mesh, &[("GHSA-1", "1.0.0", Some("2.0.0")), ("GHSA-2", "3.0.0", None), ("MAL-1", "4.0.0", None)]);
     for (command, expected) in [
-        ("repo set npm/public --refuse malware,high", "1.0.0 2.0.0 3.0.0 4.0.0 4.0.0"),
-        ("adopt default hide-malware", "1.0.0 2.0.0 3.0.0 3.0.0"),
+        ("repo set npm/public --refuse malware,high", "1.0.0 2.0.0 3.0.0 3.0.0"),
         ("repo set npm/public --hide-refused", "2.0.0 2.0.0"),
         ("repo set npm/public --only-fixed", "2.0.0 3.0.0 3.0.0"),
         ("waiver add npm p* GHSA-1 --repo npm/public --reason test --until 1d", "1.0.0 2.0.0 3.0.0 3.0.0"),

@@ -63,7 +63,7 @@ async fn a_robot_leaves_its_team_only_as_a_reader() {
     let narrow = admin
         .token("access-token create narrow --robot ci --team shop --rights pull --repositories shop/web");
     admin.run("rule set all --principals authenticated --repositories npm/public --rights pull");
-    admin.run("repo set npm/public --readers authenticated");
+    admin.run("repo set npm/public --readers authenticated-except-team-robots");
     assert_eq!(robot.install("public", "free").await, 403);
 
     assert_eq!(admin.push("base/debian", "12", "").await, 201);
@@ -81,7 +81,7 @@ async fn a_robot_leaves_its_team_only_as_a_reader() {
         }
     }
     admin.is_refused("repo set npm/public --readers team/nobody", "nobody");
-    admin.run("adopt default robot-readers");
+    admin.run("repo set npm/public --readers authenticated");
     assert_eq!(
         [stranger.install("public", "free").await, narrow.install("public", "free").await],
         [200, 403]

@@ -126,3 +126,28 @@ async fn every_core_knows_why_a_webhook_fails_and_can_deliver_to_it() {
     until_taken(&mesh, &receiver, &["v1", "v2"]).await;
     assert!(receiver.taken().iter().all(|one| is_signed(one, OLD)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_url_is_neither_shown_nor_exported_nor_stored_in_clear_and_apply_keeps_it() {
+    let receiver = Receiver::start().await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    std::fs::write(mesh.path("url"), format!("{}?key=tangerine", receiver.url())).unwrap();
+    admin.run("webhook set chat --url-file url --unsigned --allow 127.0.0.0/8");
+    let exported = admin.run("export");
+    for shown in [&exported, &admin.run("webhook show chat"), &admin.run("activity --output json")] {
+        assert!(!shown.contains("tangerine"), "{shown}");
+    }
+    for file in ["catalog.db", "catalog.db-wal"] {
+        let stored = std::fs::read(mesh.path("core/registry").join(file)).unwrap();
+        assert!(!String::from_utf8_lossy(&stored).contains("tangerine"));
+    }
+    std::fs::write(mesh.path("registry.toml"), exported).unwrap();
+    assert_eq!(admin.json("apply -f registry.toml")["changes"], json!([]));
+    admin.run("webhook set chat --repositories shop/**");
+    push(&admin, "shop/web", "1").await;
+    until_taken(&mesh, &receiver, &["1"]).await;
+
+    admin.run("webhook delete chat");
+    assert!(admin.json("apply -f registry.toml --yes")["notes"].to_string().contains("--url-file"));
+}

@@ -10,7 +10,12 @@ use crate::{Error, Registry};
 impl Registry {
     /// Only in memory, until [`Registry::flush_downloads`].
     pub fn count_download(&self, repository: &RepositoryName, served: Served<&Tag>) {
-        self.inner.downloads.count(repository, served);
+        self.inner.downloads.count(repository, served, true);
+    }
+
+    /// A request that is no download, such as a check of a tag, still keeps a clean-up from what it asks for.
+    pub fn count_use(&self, repository: &RepositoryName, served: Served<&Tag>) {
+        self.inner.downloads.count(repository, served, false);
     }
 
     /// Returns when downloads should be flushed ahead of time. For one caller.

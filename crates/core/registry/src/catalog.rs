@@ -35,6 +35,7 @@ mod released;
 mod relocation_state;
 pub(crate) mod resources;
 pub(crate) mod rows;
+pub(crate) mod safe_defaults;
 mod search;
 pub(crate) mod snapshot;
 pub(crate) mod sql;

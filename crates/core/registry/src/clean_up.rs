@@ -27,14 +27,9 @@ pub trait RuleSource: Send + Sync {
     /// With every change that any core has acknowledged.
     fn latest(&self) -> BoxFuture<'_, Result<KeepRules, Error>>;
 
-    /// Whether the registry has the default by which it keeps what was deleted for a week.
-    fn keeps_deleted(&self) -> bool {
-        false
-    }
-
-    /// Whether it has the default by which scans replace each other, and count as no use.
-    fn replaces_scans(&self) -> bool {
-        false
+    /// `registry.deletes` of the configuration.
+    fn allows_deletes(&self) -> bool {
+        true
     }
 
     /// Users write these rules, so a rule must not delete what the operator protects from them.
@@ -183,12 +178,15 @@ impl Registry {
     }
 
     pub fn replaces_scans(&self) -> bool {
-        self.inner.rule_source.get().is_some_and(|source| source.replaces_scans())
+        self.inner.rule_source.get().is_some_and(|source| source.allows_deletes())
     }
 
-    /// Removes a manifest whose place an upload has taken, unless a tag or an index names it. That cannot be undone.
+    /// Removes a manifest whose place an upload has taken, unless it is spared, or a tag or an index names it. That cannot
+    /// be undone.
     pub async fn remove_replaced(&self, repository: &RepositoryName, manifest: &Digest) -> Result<(), Error> {
-        if self.tags_of(repository, manifest).await?.is_empty()
+        let (name, digest) = (repository.clone(), *manifest);
+        if !self.query(move |catalog| catalog.is_spared(&name, &digest)).await?
+            && self.tags_of(repository, manifest).await?.is_empty()
             && self.parents(repository, manifest, 1).await?.is_empty()
         {
             let author = Stamp::of_collector(OffsetDateTime::now_utc()).author;

@@ -84,8 +84,13 @@ impl Registry {
         Ok(UndoReport { restored, not_restored: applied.count, removals: applied.removals })
     }
 
-    pub(crate) fn keeps_deleted(&self) -> bool {
-        self.inner.rule_source.get().is_some_and(|source| source.keeps_deleted())
+    /// For how long deletions can be undone.
+    pub(crate) fn undo_time(&self) -> Duration {
+        self.inner.undo_time
+    }
+
+    pub fn has_short_undo(&self) -> bool {
+        self.undo_time() < UNDO_MAX
     }
 
     /// Removes the records whose blobs may go. Those of rules stay for a week, so that `gc --undo` can say what is lost.

@@ -7,6 +7,7 @@ use tokio::sync::Mutex;
 use crate::catalog::Change;
 pub use crate::catalog::history::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
 pub use crate::catalog::resources::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
+pub use crate::catalog::safe_defaults::UNLIMITED_LOG;
 pub use crate::quota::UsageRow;
 pub use crate::quota::teams::{InvalidOwnedNames, OwnedNames, TeamShare, TeamShares};
 use crate::{Error, Registry};

@@ -77,12 +77,14 @@ pub(crate) struct Inner {
     /// The sequence from which manifests may lack the record of what they are.
     pub(crate) unidentified: AtomicU64,
     pub(crate) downloads: DownloadCounter,
+    pub(crate) undo_time: time::Duration,
     pub(crate) checked: Arc<Checked>,
     /// Tells that a blob was found to be lost.
     pub(crate) loss: Notify,
     pub(crate) store: Store,
     /// What the marker of the store must name.
     catalog_id: String,
+    origin: String,
     /// Keeps other processes out while it is open.
     _lock: gossamer_disk::Locked,
 }
@@ -127,6 +129,11 @@ impl Registry {
     /// The log that the sequences of this registry's events belong to.
     pub fn log(&self) -> LogId {
         self.inner.catalog.log()
+    }
+
+    /// Tells this registry from others. It stays the same when the registry is moved or restored.
+    pub fn origin(&self) -> &str {
+        &self.inner.origin
     }
 
     /// The sequence of the newest event. Changes once the event is durable.
@@ -188,9 +195,10 @@ impl Inner {
         }
         let store = Store::open(&config)?;
         let lock = lock(&config.directory.join("lock"))?;
-        let (catalog_id, catalog_file) = (store.claim(&config)?, config.catalog_file());
+        let (binding, catalog_file) = (store.claim(&config)?, config.catalog_file());
         let Config { directory, limits, sparse, postgres, objects: _, collection, quotas } = config;
         let quotas = Quotas::new(quotas);
+        let undo_time = time::Duration::seconds(collection.undo_seconds.into());
         let (files, objects) = (store.files.clone(), store.objects.clone());
         let index = Arc::new(Index::new(limits.index_bytes_max));
         let catalog = match &postgres {
@@ -228,8 +236,10 @@ impl Inner {
             checked: Arc::new(Checked::new()),
             loss: Notify::new(),
             downloads: DownloadCounter::default(),
+            undo_time,
             store,
-            catalog_id,
+            catalog_id: binding.id,
+            origin: binding.origin,
             _lock: lock,
         };
         Ok((inner, over))

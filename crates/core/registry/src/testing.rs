@@ -44,6 +44,8 @@ impl Fixture {
     pub(crate) async fn with(configure: impl FnOnce(&mut Config)) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mut config = Config::new(directory.path());
+        // Most tests of collections are about what goes once no undo needs it.
+        config.collection.undo_seconds = 0;
         if is_shared() {
             share(&mut config);
         }

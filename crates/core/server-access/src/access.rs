@@ -14,7 +14,6 @@ mod config;
 mod configure;
 mod credentials;
 #[doc(hidden)]
-pub mod defaults;
 pub mod deferred;
 mod delegation;
 mod directories;
@@ -33,6 +32,7 @@ mod prefixes;
 mod principal;
 mod readers;
 mod restrictions;
+pub mod revocations;
 mod rules;
 mod sessions;
 pub mod settings;

@@ -60,20 +60,6 @@ export async function certificates() {
   ];
 }
 
-/** @param {Record<string, string>} effects By the names of the defaults. */
-const missingDefaults = (effects) =>
-  h(
-    "section",
-    {},
-    h("h2", {}, "Safe defaults that this registry lacks"),
-    h(
-      "ul",
-      {},
-      Object.entries(effects).map(([name, effect]) => h("li", {}, code(name), `: ${effect}`)),
-    ),
-    h("p", {}, "Adopt each with ", code("gossamer adopt default NAME"), "."),
-  );
-
 /** @param {Finding} finding @param {"bad" | "warn"} tone */
 function findingCard({ cause, confidence, nodes, evidence, advice }, tone) {
   const lines = evidence.map((line) => h("li", {}, line));
@@ -87,14 +73,13 @@ function findingCard({ cause, confidence, nodes, evidence, advice }, tone) {
 }
 
 async function diagnosis() {
-  const { findings, warnings, missing_defaults: missing, heard, unheard } = await get("doctor");
+  const { findings, warnings, heard, unheard } = await get("doctor");
   return [
     h("p", { class: "faint" }, `Asked ${heard} nodes.`, unheard.length > 0 && ` No answer from ${unheard.join(", ")}.`),
     findings.map((finding) => findingCard(finding, "bad")),
     findings.length === 0 &&
       card("good", warnings.length > 0 ? "Nothing was found besides these warnings." : "No problems found."),
     warnings.map((warning) => findingCard(warning, "warn")),
-    Object.keys(missing).length > 0 && missingDefaults(missing),
   ];
 }
 

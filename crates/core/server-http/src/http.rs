@@ -11,7 +11,6 @@ mod challenge;
 pub mod compat;
 mod console;
 mod contents;
-mod defaults;
 mod delegated;
 mod denied;
 mod feed;
@@ -84,7 +83,6 @@ pub fn routers(state: AppState, subsystems: &Subsystems, are_metrics_public: boo
         for_users(state.clone(), &subsystems.search, Some(subsystems)).merge(open),
         for_nodes(state.clone())
             .merge(upstreams::router(&subsystems.resources, &state.v2.registry))
-            .merge(defaults::router(&state.gateway.access))
             .merge(grants::router(&state.gateway))
             .merge(admin::guards::for_nodes(subsystems.admission.guards())),
         for_cores(state, &subsystems.search),

@@ -6,11 +6,11 @@ mod assignments;
 mod blocked_images;
 mod calls;
 mod checks;
-mod defaults;
 mod draft;
 mod first_administrator;
 mod formats;
 mod guards;
+mod handover;
 mod images;
 mod in_force;
 mod keep;
@@ -35,6 +35,7 @@ mod upstreams;
 mod users;
 mod view;
 mod webhooks;
+mod withdrawals;
 mod writing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,7 +58,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 pub use applying::Recorder;
-pub use defaults::record_defaults;
 use draft::{Caller, Draft, Now, Outcome};
 pub use formats::{Client, FormatCall};
 pub use guards::RecordedGuards;
@@ -68,6 +68,7 @@ use secrets::Keyring;
 use state::State;
 pub use state::{Defined, Kind};
 pub use view::Document;
+pub use withdrawals::{Withdrawals, grants};
 
 /// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -85,6 +86,7 @@ pub struct Surroundings {
     /// Keys that the core has again after a restart or a restore.
     pub wrapping_keys: WrappingKeys,
     pub defined: Defined,
+    pub withdrawals: Withdrawals,
 }
 
 pub struct Resources {
@@ -92,6 +94,7 @@ pub struct Resources {
     access: Arc<Access>,
     formats: Formats,
     wrapping_keys: WrappingKeys,
+    withdrawals: Withdrawals,
     in_force: watch::Sender<InForce>,
     /// Keeps an older reading from replacing a newer one.
     reading: Mutex<()>,
@@ -212,8 +215,13 @@ impl Resources {
     pub async fn open(
         registry: Registry,
         access: Arc<Access>,
-        Surroundings { formats, wrapping_keys, defined }: Surroundings,
+        Surroundings { formats, wrapping_keys, defined, withdrawals }: Surroundings,
     ) -> Result<Self, Error> {
+        // A restore may have been interrupted, or was one of the database itself.
+        for concerned in withdrawals.apply(&registry).await?.into_iter().flatten() {
+            warn!(concerned, "The catalog has gone back in time, so access was withdrawn again");
+        }
+        access.note_revocations_in(withdrawals.revocations());
         let mut state = State { defined: Arc::new(defined), ..State::default() };
         state.layout = Arc::new(state.image_layout());
         let resources = Self {
@@ -221,6 +229,7 @@ impl Resources {
             access,
             formats,
             wrapping_keys,
+            withdrawals,
             in_force: watch::Sender::new(InForce(Arc::new(state))),
             reading: Mutex::default(),
             changing: Mutex::default(),
@@ -275,6 +284,12 @@ impl Resources {
         self.access.settings().mode != Mode::Open || principal.owner() == Principal::Admin
     }
 
+    /// Whether the event log has had no limit since an earlier release, and the configuration sets none.
+    pub fn keeps_all_events(&self) -> bool {
+        let state = self.in_force().0;
+        state.had_unlimited_log && !state.defined.limits_event_log
+    }
+
     pub fn in_force(&self) -> InForce {
         self.in_force.borrow().clone()
     }
@@ -304,7 +319,12 @@ impl Resources {
         let rows = self.registry.resources().await?;
         let registry = self.registry.clone();
         let access = Arc::clone(&self.access);
+        let withdrawals = self.withdrawals.clone();
         let adopted = spawn_blocking(move || {
+            // A full disk must not keep anybody from being locked out.
+            if let Err(error) = withdrawals.save(&registry, &rows) {
+                warn!(%error, "Cannot record the latest access in the data directory, so a restore would undo it");
+            }
             let read = State::read(rows);
             access.adopt(Arc::new(read.managed()))?;
             registry.share_among(read.shares());
@@ -391,6 +411,7 @@ impl Resources {
                     principal.name()
                 )));
             }
+            self.refuse_unseen_clean_ups(&state, &next).await?;
             let [held, needed] = [&*state, &next].map(State::archives);
             for archive in needed.difference(&held) {
                 if is_dry_run {
@@ -449,7 +470,8 @@ impl Resources {
     ) -> Result<Outcome, Error> {
         let files = self.access.files();
         let formats = self.formats();
-        let now = Now { seconds: seconds(now), stamp: now.unix_timestamp_nanos().to_string() };
+        let microseconds = i64::try_from(now.unix_timestamp_nanos() / 1000).unwrap_or(i64::MAX);
+        let now = Now { seconds: seconds(now), microseconds, stamp: now.unix_timestamp_nanos().to_string() };
         let mut draft = Draft::new(state, &files, &formats, now);
         draft.log_head = log_head;
         edit(&mut draft, caller)?;

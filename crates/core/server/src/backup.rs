@@ -19,6 +19,7 @@ pub use gossamer_registry::backup::{
 pub use gossamer_registry::backup::{Recipients, SavedKeys, SavedSecrets, UNVERIFIED_RECIPIENT};
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
+use gossamer_server_resources::resources::{self, Withdrawals};
 #[doc(hidden)]
 pub use gossamer_server_resources::resources::{RecordedGuards, repository_of_record};
 use serde::Serialize;
@@ -70,6 +71,16 @@ pub enum Scope {
     ReusingStore,
     /// The data directory without the registry.
     Identity,
+}
+
+/// What has become of the access in a restored registry. Each line names a resource, or the owner of tokens.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RestoredAccess {
+    /// It was withdrawn after the backup, and stays so.
+    WithdrawnAgain(Vec<String>),
+    /// The data directory has no record of withdrawals, so all this is as it was at the backup.
+    Unchecked(Vec<String>),
 }
 
 /// What a restore did.
@@ -299,6 +310,19 @@ impl Settings {
             lacks_root_key: self.ca.is_none()
                 && matches!(self.authority(&layout.identity()), Ok(Some(own)) if !own.is_root()),
         })
+    }
+
+    /// Takes from a restored registry the access that was withdrawn since its backup. The core must be stopped.
+    pub async fn withdraw_again(&self) -> Result<RestoredAccess, resources::Error> {
+        let layout = Layout::open(&self.data).map_err(gossamer_registry::Error::from)?;
+        let registry = self.stores(&layout).open().await?;
+        let access = match Withdrawals::in_data(&self.data).apply(&registry).await {
+            Ok(Some(concerned)) => Ok(RestoredAccess::WithdrawnAgain(concerned)),
+            Ok(None) => resources::grants(&registry).await.map(RestoredAccess::Unchecked),
+            Err(error) => Err(error),
+        };
+        registry.close().await;
+        access
     }
 
     /// Whether the core in this data directory can serve the snapshot's registry as it is.

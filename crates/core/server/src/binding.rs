@@ -7,8 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 
 use gossamer_identity::{Authority, Grant, JoinToken, NodeKey, SuppliedRoot};
-use gossamer_registry::{Adoption, CatalogMesh, Error, Registry};
-use gossamer_server_resources::resources::record_defaults;
+use gossamer_registry::{Adoption, CatalogMesh, Error};
 use tracing::{info, warn};
 
 use crate::error::StartError;
@@ -64,11 +63,7 @@ impl Settings {
     }
 
     /// Claims the catalog for the mesh of a supplied root, and certifies this core's authority with it.
-    pub(crate) async fn enter_below(
-        &self,
-        root: &SuppliedRoot,
-        registry: &Registry,
-    ) -> Result<(), StartError> {
+    pub(crate) async fn enter_below(&self, root: &SuppliedRoot) -> Result<(), StartError> {
         let layout = self.layout()?;
         let stores = self.stores(&layout);
         let identity = layout.identity();
@@ -82,19 +77,13 @@ impl Settings {
         let core = Core { has_authority: true, has_token: false, has_run, is_shared, may_own_registry: true };
         let catalog = stores.mesh().await?;
         rule::before_joining(core, &catalog).map_err(refused)?;
-        self.record_defaults(&catalog, registry).await?;
         claim(&stores, core, catalog, self.mesh_id_below(root)).await?;
         root.install(&identity).map_err(OpenError::from)?;
         Ok(())
     }
 
     /// Joins the mesh that issued the token, if there is one, and claims the catalog for this core's mesh.
-    pub(crate) async fn enter(
-        &self,
-        token: Option<JoinToken>,
-        own: OwnRegistry,
-        registry: &Registry,
-    ) -> Result<(), StartError> {
+    pub(crate) async fn enter(&self, token: Option<JoinToken>, own: OwnRegistry) -> Result<(), StartError> {
         let layout = self.layout()?;
         let stores = self.stores(&layout);
         let identity = layout.identity();
@@ -115,7 +104,6 @@ impl Settings {
             }
             (None, _) => {}
         }
-        self.record_defaults(&catalog, registry).await?;
         // The claim comes before the root is created: of two cores that start at once, only one founds the mesh.
         claim(&stores, core, catalog, self.mesh_id(&identity)?).await?;
         if !core.has_authority && !core.has_token {
@@ -124,14 +112,6 @@ impl Settings {
         }
         if !core.is_shared && authority.map_or(core.has_token, |authority| !authority.is_root()) {
             warn!("This core has a registry of its own. {}", rule::ONE_REGISTRY);
-        }
-        Ok(())
-    }
-
-    /// Comes before the claim, after which the catalog is no longer new: a start may be interrupted between the two.
-    async fn record_defaults(&self, catalog: &CatalogMesh, registry: &Registry) -> Result<(), StartError> {
-        if self.safe_defaults && *catalog == CatalogMesh::New {
-            record_defaults(registry).await?;
         }
         Ok(())
     }

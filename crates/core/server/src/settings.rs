@@ -10,6 +10,15 @@ mod file;
 mod paths;
 mod program;
 pub(crate) mod sections;
+fn only_true<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<bool>, D::Error> {
+    if bool::deserialize(deserializer)? {
+        return Ok(Some(true));
+    }
+    Err(serde::de::Error::custom(
+        "the safe defaults cannot be turned off: remove the key, and see the upgrade notes",
+    ))
+}
+
 #[cfg(test)]
 mod tests;
 
@@ -55,10 +64,11 @@ pub struct Settings {
     /// The directory for the registry, caches and keys, including the key of the certificate authority and
     /// `admin.token`. Each core needs a directory of its own. Example: `"/var/lib/gossamer"`.
     pub(crate) data: PathBuf,
-    /// With `true`, a core that creates its catalog records the safe defaults of its release there. A registry that
-    /// exists keeps the defaults that it has, and `gossamer doctor` lists those that it lacks.
-    #[serde(default)]
-    pub(crate) safe_defaults: bool,
+    /// `gossamer init` of 0.4.0 wrote this key. Every registry has those defaults now, so you can remove it. The value
+    /// `false` is refused. Example: `true`.
+    #[serde(default, deserialize_with = "only_true")]
+    #[expect(dead_code, reason = "reading it only checks its value")]
+    pub(crate) safe_defaults: Option<bool>,
     /// A file with the token from `gossamer token create --core`, which an additional core needs at its first start.
     /// Without a token, a core starts a new mesh and holds its root key. Example: `"/run/secrets/join"`.
     pub(crate) join_file: Option<PathBuf>,
@@ -308,7 +318,7 @@ impl Settings {
         Self {
             mesh,
             data,
-            safe_defaults: false,
+            safe_defaults: None,
             join_file: None,
             ca: None,
             join: Join::default(),

@@ -49,6 +49,9 @@ pub struct Lookup {
     /// A package whose versions are all withheld is rendered without files, for clients that take 403 for a wrong login.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub or_empty: bool,
+    /// Whether the index describes one version that the client has named, as that of a Maven snapshot does.
+    #[serde(skip)]
+    pub is_of_one_version: bool,
     /// The names in a search that also goes to the upstream, unless one of them is local or reserved.
     #[doc(hidden)]
     #[serde(skip)]
@@ -77,6 +80,9 @@ pub struct Download {
     pub fallback: Option<String>,
     /// By default `application/octet-stream`.
     pub content_type: String,
+    /// The index of the whole package at an upstream, if the one in `source` describes only one version.
+    #[serde(skip)]
+    pub package_index: Option<String>,
 }
 
 /// How the host finds a file at the upstream.

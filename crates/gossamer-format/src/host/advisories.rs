@@ -16,7 +16,7 @@ use super::Shared;
 use super::api::Failure;
 use super::group::as_plugin;
 use super::store::Repository;
-use crate::{Audited, Error, Result, rules};
+use crate::{Audited, Error, File, Result, rules};
 
 /// Only cores reach it: its path is outside the plugin's.
 pub(super) fn router() -> Router<Arc<Shared>> {
@@ -28,11 +28,16 @@ pub(super) fn router() -> Router<Arc<Shared>> {
 
 async fn name(
     State(host): State<Arc<Shared>>,
-    Json(NameQuery { repository, package, version }): Json<NameQuery>,
+    Json(NameQuery { repository, package, version, file }): Json<NameQuery>,
 ) -> Result<Json<Option<String>>, Failure> {
     // Such a name has neither an upstream nor a group.
     let Ok(repository) = host.repository(&repository) else { return Ok(Json(None)) };
-    Ok(Json(host.refusal_of_copy(&repository, &host.spelled(&package), version).await?))
+    let mut arriving = File::new("", host.spelled(&package), version);
+    if let Some((name, digest)) = file {
+        arriving.name = name;
+        arriving.checksums.insert(digest.algorithm().as_str().to_owned(), digest.hex());
+    }
+    Ok(Json(host.refusal_of_copy(&repository, &arriving).await?))
 }
 
 async fn origin(

@@ -190,12 +190,12 @@ impl Proxy {
         &self,
         repository: &str,
         package: &str,
-        versions: Vec<String>,
+        files: &[File],
         through: &str,
     ) -> Result<()> {
         // A name that is too long for the proxy's parts has neither an upstream nor a group.
         let Ok(repository) = self.0.repository(repository) else { return Ok(()) };
-        self.0.admit_name(&repository, package, versions.into_iter().collect(), through).await.map(drop)
+        self.0.admit_name(&repository, package, files, through).await.map(drop)
     }
 
     /// Refuses a repository that a group includes.
@@ -238,6 +238,16 @@ impl Proxy {
     /// Has a snapshot of plain files serve what its source has fetched.
     pub async fn freeze(&self, source: &str, snapshot: &str) -> Result<()> {
         self.0.freeze(&self.0.repository(source)?, &self.0.repository(snapshot)?).await
+    }
+
+    /// Tells the fetched versions that the upstream has withdrawn, which no clean-up deletes.
+    pub async fn irreplaceable(&self, repository: &str) -> Result<impl Fn(&File) -> bool + Send + use<>> {
+        let patterns = match self.0.repository(repository) {
+            Ok(repository) => self.0.irreplaceable(&repository).await?,
+            Err(_) => Vec::new(),
+        };
+        let host = Arc::clone(&self.0);
+        Ok(move |file: &File| patterns.iter().any(|pattern| host.is_named(pattern, file)))
     }
 
     /// The fetched plain files that a clean-up may delete. Those that change are indexes, and stay for an outage.

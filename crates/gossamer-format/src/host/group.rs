@@ -8,15 +8,18 @@ mod files;
 mod findings;
 mod indexes;
 mod member;
+mod merging;
 mod namespaces;
 mod owners;
 mod records;
 mod relay;
+mod reservations;
 mod settings;
 mod source;
 mod supplied;
 mod uploads;
 mod upstreams;
+mod versions;
 
 use std::sync::Arc;
 
@@ -47,6 +50,8 @@ pub(super) struct Group {
     /// The names that lead from a group back to itself. A race or a restore can store such settings.
     circle: Option<String>,
     caller: Delegation,
+    /// Settings of a member that are not stored yet, and count in place of the stored ones.
+    planned: Option<(Repository, Arc<Settings>)>,
 }
 
 impl Shared {
@@ -62,7 +67,24 @@ impl Shared {
 
 impl Group {
     async fn read(host: &Arc<Shared>, repository: &Repository, settings: Arc<Settings>) -> Result<Self> {
+        Self::read_with(host, repository, settings, None).await
+    }
+
+    /// What it would be if this repository, which is the group or one of its members, had the `new` settings.
+    async fn with_changed(&self, changed: &Repository, new: &Arc<Settings>) -> Result<Self> {
+        let settings = if self.repository == *changed { new } else { &self.settings };
+        let planned = Some((changed.clone(), Arc::clone(new)));
+        Self::read_with(&self.host, &self.repository, Arc::clone(settings), planned).await
+    }
+
+    async fn read_with(
+        host: &Arc<Shared>,
+        repository: &Repository,
+        settings: Arc<Settings>,
+        planned: Option<(Repository, Arc<Settings>)>,
+    ) -> Result<Self> {
         let mut group = Self {
+            planned,
             host: Arc::clone(host),
             repository: repository.clone(),
             settings: Arc::clone(&settings),
@@ -70,7 +92,8 @@ impl Group {
             circle: None,
             caller: Delegation::current(),
         };
-        let top = Member::top(Step { keeps_records: true, ..group.step(repository.clone(), settings, &[]) });
+        let top = group.step(repository.clone(), settings, &[]);
+        let top = Member::top(group.with_records(top).await?);
         group.add(top).await?;
         Ok(group)
     }
@@ -107,16 +130,25 @@ impl Group {
 
     async fn read_step(&self, inclusion: &Selection) -> Result<Step> {
         let repository = self.host.member(&inclusion.repository)?;
-        let settings = self.host.leased_settings(&repository).await?;
+        let settings = match &self.planned {
+            Some((changed, settings)) if *changed == repository => Arc::clone(settings),
+            Some(_) | None => self.host.leased_settings(&repository).await?,
+        };
         let keeps_records = self.host.keeps_records(&repository, &settings).await?;
-        Ok(Step { keeps_records, ..self.step(repository, settings, &inclusion.names) })
+        let step = self.step(repository, settings, &inclusion.names);
+        if keeps_records { self.with_records(step).await } else { Ok(step) }
+    }
+
+    async fn with_records(&self, step: Step) -> Result<Step> {
+        let formerly_reserved = self.host.former_reservations(&step.repository).await?;
+        Ok(Step { keeps_records: true, formerly_reserved, ..step })
     }
 
     fn step(&self, repository: Repository, settings: Arc<Settings>, names: &[String]) -> Step {
         let merged = settings.merged.iter().map(|pattern| self.host.spelled(pattern)).collect();
         // A member for all names has no more claim to them than one without patterns.
         let names = if names.iter().any(|pattern| pattern == "*") { Vec::new() } else { names.to_vec() };
-        Step { repository, settings, names, merged, keeps_records: false }
+        Step { repository, settings, names, merged, keeps_records: false, formerly_reserved: Arc::default() }
     }
 
     /// The member's upstream, under the minimum ages of the groups that lead to it.

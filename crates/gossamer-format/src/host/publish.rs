@@ -104,8 +104,7 @@ impl Shared {
         }
         self.require_retained(repository, upload).await?;
         self.admit_trees(repository, &upload.files).await?;
-        let versions = upload.files.iter().map(|file| file.version.clone()).collect();
-        self.admit_name(repository, &upload.package, versions, through).await.map(drop)
+        self.admit_name(repository, &upload.package, &upload.files, through).await.map(drop)
     }
 
     /// A client that takes 409 for success gets it only if the repository has the version.

@@ -67,7 +67,7 @@ impl Shared {
             return Ok(());
         }
         let settings = self.leased_settings(repository).await?;
-        let rule = settings.hiding_uploads.or(self.hiding_uploads);
+        let rule = self.hiding_rule(&settings);
         let Some(remote) = self.remote(repository, settings).await? else { return Ok(()) };
         for (document, prefix) in trees {
             if remote.fetched_file("", &document).await?.is_none() {
@@ -81,7 +81,7 @@ impl Shared {
             let reason = format!(
                 "this would replace the upstream's {document}, which clients use, with all its packages"
             );
-            if rule != Some(HidingUploads::Warn) {
+            if rule == HidingUploads::Refuse {
                 let allow =
                     format!("gossamer repo set {}/{} --hiding-uploads warn", self.name, repository.path());
                 return Err(Error::conflict(format!("{reason}: choose another suite, or run `{allow}`")));

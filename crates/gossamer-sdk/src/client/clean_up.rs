@@ -56,7 +56,8 @@ impl RegistryClient {
         let mut next = Some(String::new());
         while let Some(after) = next {
             let page = self.of_clean_up::<AgesPage>(&format!("{AGES_PATH}{part}?after={after}")).await?;
-            let page = page.ok_or(ClientError::Nonsense("a core before 0.3.0 tells no ages"))?;
+            // What has no age counts as new.
+            let page = page.unwrap_or_default();
             for (manifest, ages) in page.manifests {
                 let manifest = manifest.parse().map_err(|_| ClientError::Nonsense("invalid digest"))?;
                 all.entry(manifest).and_modify(|known| *known = ages.youngest(*known)).or_insert(ages);

@@ -15,10 +15,10 @@ enum Handshake {
     TimedOut,
 }
 
-/// The URL of a core. One that has had a login with TLS is not probed, so nobody in the network can turn TLS off.
+/// The URL of a core. One that has had a login with TLS is not probed, and beyond loopback none is.
 pub(crate) fn of_core(address: &str, logins: &Logins) -> anyhow::Result<String> {
     match remembered(address, logins) {
-        Some(url) if url.starts_with("https://") => Ok(url),
+        Some(url) if url.starts_with("https://") || !is_loopback(&url) => Ok(url),
         Some(_) | None => probed(address),
     }
 }
@@ -30,6 +30,8 @@ pub(crate) fn for_login(address: &str, has_authority: bool, logins: &Logins) -> 
         Some((scheme, place)) if scheme.eq_ignore_ascii_case("http") => place,
         Some(_) => return Ok(address.to_owned()),
         None if has_authority => address,
+        // An earlier login may have fallen back to plain HTTP unasked.
+        None if !is_loopback(&format!("http://{address}")) => return probed(address),
         None => return of_core(address, logins),
     };
     let secure = format!("https://{place}");
@@ -52,7 +54,9 @@ pub(crate) fn probed(address: &str) -> anyhow::Result<String> {
     if address.contains("://") {
         return Ok(address.to_owned());
     }
-    let scheme = if wait(is_plain(address))? { "http" } else { "https" };
+    // Anybody in a network can make a handshake fail, so there plain HTTP must be asked for.
+    let may_be_plain = is_loopback(&format!("http://{address}"));
+    let scheme = if may_be_plain && wait(is_plain(address))? { "http" } else { "https" };
     Ok(format!("{scheme}://{address}"))
 }
 
@@ -68,7 +72,7 @@ async fn is_plain(address: &str) -> anyhow::Result<bool> {
             [StatusCode::OK, StatusCode::UNAUTHORIZED, StatusCode::NOT_FOUND].contains(&answer.status())
         }
         // Nothing listens on this machine, so the command's error names the URL that `gossamer dev` would have.
-        Err(error) => error.is_connect() && is_loopback(&url),
+        Err(error) => error.is_connect(),
     })
 }
 
@@ -141,6 +145,18 @@ mod tests {
                 "{answer:?}"
             );
         }
+    }
+
+    #[test]
+    fn beyond_loopback_plain_http_is_used_only_if_it_was_typed() {
+        let mut logins = Logins::default();
+        assert_eq!(of_core("registry.invalid:5000", &logins).unwrap(), "https://registry.invalid:5000");
+        logins.cores.insert("http://registry.invalid:5000".to_owned(), Login::default());
+        assert_eq!(of_core("registry.invalid:5000", &logins).unwrap(), "http://registry.invalid:5000");
+        assert_eq!(
+            for_login("registry.invalid:5000", false, &logins).unwrap(),
+            "https://registry.invalid:5000"
+        );
     }
 
     #[test]

@@ -22,6 +22,14 @@ pub(crate) enum AccessToken {
         #[arg(long, conflicts_with_all = ["owner", "all"])]
         team: Option<String>,
     },
+    /// Let a robot's token work again, which was suspended when its creator left. That person may still have a copy.
+    Resume {
+        /// Id or name of the token.
+        token: String,
+        /// The robot, if you name the token by its name: `robot/TEAM/NAME`.
+        #[arg(long)]
+        owner: Option<String>,
+    },
     /// Revoke a token at every core.
     Revoke {
         /// Id or name of the token.

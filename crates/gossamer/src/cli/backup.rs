@@ -121,12 +121,6 @@ pub(crate) enum Adopt {
     Store(AdoptTarget),
     /// Bind the configured catalog to this core's mesh. Starts a new mesh if the data directory has none.
     Catalog(AdoptTarget),
-    /// Give a running registry safe defaults that a new one has. `gossamer doctor` lists those that it lacks.
-    Default {
-        /// Their names, such as `passwords`.
-        #[arg(required = true)]
-        names: Vec<String>,
-    },
 }
 
 #[derive(Debug, Args)]

@@ -57,8 +57,8 @@ pub(crate) enum Repo {
         /// Leave out what the repository has fetched from its upstream.
         #[arg(long)]
         without_fetched: bool,
-        /// This is the default.
-        #[arg(long, hide = true, conflicts_with = "without_fetched")]
+        /// Take along what it has fetched. This is the default.
+        #[arg(long, conflicts_with = "without_fetched")]
         fetched: bool,
     },
     /// Delete a snapshot with everything in it.
@@ -116,7 +116,7 @@ pub(crate) struct RepoKeep {
     /// repeated.
     #[arg(long, group = "rule", value_name = "PATTERN")]
     pub protect: Vec<String>,
-    /// Also delete the images that have been without a tag for this long, such as `7d`.
+    /// Also delete the images that have been without a tag and unused for this long, such as `7d`.
     #[arg(long, group = "rule", value_name = "DURATION")]
     pub untagged_for: Option<Period>,
     /// Delete only `own` versions, which were published here, or only `fetched` ones.

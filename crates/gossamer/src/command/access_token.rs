@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::answer::date;
 use super::resource::Resource;
-use crate::api::Api;
+use crate::api::{Answer, Api};
 use crate::cli::{AccessToken, AccessTokenCreate, Output};
 use crate::duration::seconds;
 use crate::exit::{Class, Failure};
@@ -24,6 +24,17 @@ pub(super) async fn run(command: AccessToken, api: &Api, output: Output) -> anyh
         AccessToken::List { team: Some(team), .. } => list(&of_team(api, &team).await?, output),
         AccessToken::List { owner, all, team: None } => {
             list(&read(api, owner.or(all.then(|| "*".to_owned()))).await?, output)
+        }
+        AccessToken::Resume { token, owner } => {
+            let request =
+                api.request(Method::POST, &format!("{PATH}/{}/resume", id(api, token, owner).await?));
+            let resumed: Answer<api::AccessToken> = api.call(request).await?;
+            if let Some(reason) = &resumed.typed.ended {
+                anyhow::bail!("the token still does not work: {reason}");
+            }
+            resumed.print(output, |api::AccessToken { name, owner, .. }| {
+                println!("The token {name} of {owner} works again.");
+            })
         }
         AccessToken::Revoke { token, owner } => {
             let request = api.request(Method::DELETE, &format!("{PATH}/{}", id(api, token, owner).await?));
@@ -81,13 +92,14 @@ pub(super) async fn of_team(api: &Api, team: &str) -> anyhow::Result<Vec<api::Ac
     Ok(tokens)
 }
 
-/// Whoever has created a robot's token may still have it.
+/// Names the tokens of robots whose creator has left, with their state.
 pub(super) fn warn_of_known(tokens: &[api::AccessToken], creator: &str) {
-    let known = tokens.iter().filter(|token| token.created_by == creator && token.ended.is_none());
-    for api::AccessToken { id, name, owner, .. } in known {
-        eprintln!(
-            "gossamer: {creator} has created the token {name} of {owner}, which still works: `gossamer access-token revoke {id}`"
-        );
+    for token in
+        tokens.iter().filter(|token| token.created_by == creator && token.owner.starts_with("robot/"))
+    {
+        let api::AccessToken { id, name, owner, .. } = token;
+        let state = token.ended.as_deref().unwrap_or("another owner should check it");
+        eprintln!("gossamer: {creator} has created the token {name} of {owner}, with the id {id}: {state}");
     }
 }
 

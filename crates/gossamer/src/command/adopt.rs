@@ -1,21 +1,15 @@
-//! `gossamer adopt`: overrules a core's refusal of its store or its catalog, or gives a registry safe defaults.
+//! `gossamer adopt`: overrules a core's refusal of its store or its catalog.
 
 use anyhow::Context as _;
-use gossamer_oci::escape;
 use gossamer_server::Settings;
-use gossamer_server::api::ResourceChanges;
-use reqwest::Method;
 use serde_json::json;
 
-use super::resource;
-use crate::api::{Answer, Api};
 use crate::cli::{Adopt, Output};
 use crate::{logging, print};
 
-pub(super) async fn run(command: Adopt, address: &str, output: Output) -> anyhow::Result<()> {
+pub(super) async fn run(command: Adopt, output: Output) -> anyhow::Result<()> {
     logging::start("warn");
     let (json, text) = match command {
-        Adopt::Default { names } => return defaults(&Api::new(address)?, &names, output).await,
         Adopt::Store(target) => {
             let settings = Settings::read(&target.config)?;
             eprintln!("Looking for each blob of the catalog");
@@ -40,18 +34,4 @@ pub(super) async fn run(command: Adopt, address: &str, output: Output) -> anyhow
         Output::Text => println!("{text}"),
     }
     Ok(())
-}
-
-async fn defaults(api: &Api, names: &[String], output: Output) -> anyhow::Result<()> {
-    let mut all = ResourceChanges::default();
-    for (place, name) in names.iter().enumerate() {
-        let request = api.request(Method::PUT, &format!("/api/v1/defaults/{}", escape::component(name)));
-        let answer = api.call::<ResourceChanges>(request).await.with_context(|| match place {
-            0 => format!("cannot adopt {name}"),
-            _ => format!("only the defaults before {name} were adopted"),
-        })?;
-        all.changes.extend(answer.typed.changes);
-        all.notes.extend(answer.typed.notes);
-    }
-    resource::print_changes(&Answer { json: json!(all), typed: all }, false, output)
 }

@@ -18,7 +18,7 @@ pub(super) async fn run(api: &Api, output: Output) -> anyhow::Result<()> {
     }
 }
 
-fn describe(Diagnosis { findings, warnings, missing_defaults, heard, unheard, .. }: &Diagnosis) -> String {
+fn describe(Diagnosis { findings, warnings, heard, unheard, .. }: &Diagnosis) -> String {
     let mut page = format!("Asked {heard} nodes.\n");
     if !unheard.is_empty() {
         page.push_str(&format!("No answer from {}.\n", unheard.join(", ")));
@@ -28,11 +28,6 @@ fn describe(Diagnosis { findings, warnings, missing_defaults, heard, unheard, ..
     }
     page.extend(findings.iter().map(|finding| paragraph(finding, &format!("{} %", finding.confidence))));
     page.extend(warnings.iter().map(|warning| paragraph(warning, "warning")));
-    if !missing_defaults.is_empty() {
-        page.push_str("\nA new registry has these safe defaults, which this one lacks:\n");
-        page.extend(missing_defaults.iter().map(|(name, effect)| format!("  - {name}: {effect}\n")));
-        page.push_str("  Adopt each with `gossamer adopt default NAME`.\n");
-    }
     page
 }
 

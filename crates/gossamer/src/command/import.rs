@@ -22,7 +22,7 @@ use serde_json::json;
 use self::copy::Copier;
 use self::gossamer::Peer;
 use self::report::Report;
-use crate::api::{Api, is_loopback, scheme};
+use crate::api::{Api, scheme};
 use crate::cli::{Import, Output};
 use crate::command::repo::catalog::is_nested_repository;
 use crate::exit::{Class, Failure};
@@ -127,9 +127,7 @@ async fn works(copier: &Copier<'_>, options: &Import, report: &mut Report) -> an
 }
 
 fn source(options: &Import) -> anyhow::Result<RemoteRegistry> {
-    let secure = format!("https://{}", options.source);
-    let may_be_plain = options.source.contains("://") || is_loopback(&secure);
-    let url = if may_be_plain { scheme::probed(&options.source)? } else { secure };
+    let url = scheme::probed(&options.source)?;
     let mut url: reqwest::Url = url.parse().context("the source is not a URL")?;
     anyhow::ensure!(
         url.password().is_none(),

@@ -190,8 +190,6 @@ async fn write_files(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
     Ok(layout.finish(&core)?)
 }
 
-/// It also spells out three of the safe defaults, as do the plugins' manifests. The core may join or restore a registry
-/// of 0.3.0, which had them only from such files.
 fn core(layout: &Layout, mesh: &str, user: &FirstUser, port: u16, reach: &Reach) -> String {
     let is_public = !matches!(reach, Reach::Local);
     let advertise = match reach {
@@ -209,13 +207,10 @@ fn core(layout: &Layout, mesh: &str, user: &FirstUser, port: u16, reach: &Reach)
     };
     format!(
         "# A core. docs/reference/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
-         mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\
-         # A new registry gets the safe defaults of this release.\nsafe_defaults = true\n\n\
+         mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{advertise}{tls}\n\
-         [retention]\n# Limits of the event log. An event stays until every plugin and webhook has it.\n\
-         events = 1_000_000\nbytes = 1_073_741_824\n\n\
          [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
-         update_includes_configure = false\n{access}"
+         {access}"
     )
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn log_in(options: cli::Login, address: &str, output: Output) -
     }
     check(&address, &mut login, new_password_file.as_deref()).await?;
     if has_password {
-        replace_password_of_directory(&address, &mut login).await?;
+        replace_password(&address, &mut login).await?;
     }
     let mut logins = Logins::read()?; // a sign-in can take minutes
     let earlier = logins.cores.insert(address.clone(), login);
@@ -85,16 +85,14 @@ async fn check(address: &str, login: &mut Login, new_password_file: Option<&Path
     Ok(())
 }
 
-/// A company's password opens more than this registry, so a session is stored in its place.
-async fn replace_password_of_directory(address: &str, login: &mut Login) -> anyhow::Result<()> {
+/// A password cannot be revoked and may open more than this registry, so a token is stored in its place.
+pub(super) async fn replace_password(address: &str, login: &mut Login) -> anyhow::Result<()> {
     let api = Api::with(address, login.clone())?;
-    // Cores that lack the call have no directory either.
-    let session = match api.read::<Session>("/api/v1/session").await {
-        Err(error) if Failure::is_not_found(&error) => return Ok(()),
-        read => read?.typed,
-    };
-    if session.principal.starts_with("ldap/") && session.access_token.is_none() {
-        let begun: Session = api.call(api.request(Method::POST, "/api/v1/session")).await?.typed;
+    let session: Session = api.read("/api/v1/session").await?.typed;
+    // An access token may be given as a password, and an open core checks none.
+    let is_of_person = session.principal.starts_with("ldap/") || session.principal.starts_with("user/");
+    if is_of_person && session.access_token.is_none() {
+        let begun: Session = api.call(api.request(Method::POST, "/api/v1/login")).await?.typed;
         login.token = Some(begun.token.context("the core has begun no session")?);
         login.is_session = true;
     }

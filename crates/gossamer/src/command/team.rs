@@ -53,8 +53,9 @@ pub(super) async fn run(command: Team, api: &Api, output: Output) -> anyhow::Res
         }
         Team::Remove { team, member } => {
             // An owner who leaves cannot list them afterwards.
-            let tokens = access_token::of_team(api, &team).await.unwrap_or_default();
+            let before = access_token::of_team(api, &team).await.unwrap_or_default();
             let changed = of(&team).change(|fields| remove(fields, &team, &member)).await?;
+            let tokens = access_token::of_team(api, &team).await.unwrap_or(before);
             access_token::warn_of_known(&tokens, &member);
             if pairs(&changed.json, "members").all(|(_, role)| role != "owner") {
                 eprintln!("gossamer: {team} has no owner, so only an administrator can change its members");

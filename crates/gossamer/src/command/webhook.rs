@@ -69,6 +69,10 @@ async fn given(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Fields> {
     let says_how_to_sign = wanted.unsigned || wanted.secret_file.is_some();
     let all = [
         ("url", json!(read(&wanted.url_file)?.or_else(|| wanted.url.clone()))),
+        (
+            "secret_url",
+            json!((wanted.url_file.is_some() || wanted.url.is_some()).then_some(wanted.url_file.is_some())),
+        ),
         ("secret", json!(read(&wanted.secret_file)?)),
         ("unsigned", json!(says_how_to_sign.then_some(wanted.unsigned))),
         ("repositories", json!(repositories)),

@@ -86,10 +86,12 @@ impl Rights {
         self.known.as_ref().is_some_and(|known| known.is_removed)
     }
 
-    /// Says that the deployer is disabled, if that is so.
-    pub(crate) fn why_disabled(&self) -> Option<String> {
-        let deployer = self.known.as_ref().filter(|known| known.is_disabled)?.deployer.as_ref()?;
-        Some(format!("{deployer}, who deployed the project, is disabled; have another user deploy it"))
+    /// Says that the deployer has lost all access, if that is so.
+    pub(crate) fn why_locked_out(&self) -> Option<String> {
+        let known = self.known.as_ref().filter(|known| known.is_removed)?;
+        let (deployer, state) =
+            (known.deployer.as_ref()?, if known.is_disabled { "disabled" } else { "no longer a user" });
+        Some(format!("{deployer}, who deployed the project, is {state}; have another user deploy it"))
     }
 
     pub(crate) fn may_pull(&self, repository: &RepositoryName) -> bool {

@@ -175,6 +175,7 @@ fn target(path: &str) -> Result<Target> {
     if let Some(directory) = Directory::of_metadata(path) {
         let mut lookup = Lookup::new(directory.package(), path, Some(path.into()));
         lookup.also = directory.version.is_none().then(|| layout::plugins(directory.path));
+        lookup.is_of_one_version = directory.version.is_some();
         return Ok(Target::Index(lookup));
     }
     let artifact = Artifact::parse(path).map_err(|_| Error::not_found(path))?;
@@ -183,6 +184,7 @@ fn target(path: &str) -> Result<Target> {
     let index = Some([directory.path, &snapshot.unwrap_or_default(), METADATA].concat());
     let mut download = Download::new(path, file.package, Source::Path { index });
     download.version = file.version;
+    download.package_index = Some([directory.path, METADATA].concat());
     Ok(Target::File(download))
 }
 

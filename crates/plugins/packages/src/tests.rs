@@ -110,11 +110,15 @@ impl Instance {
 
     /// Changes these settings and keeps the others, as `gossamer repo set` does.
     async fn set(&self, repository: &str, changes: Value) {
+        self.try_set(repository, changes).await.ok();
+    }
+
+    async fn try_set(&self, repository: &str, changes: Value) -> Answer {
         let mut settings =
             self.call("GET", "settings", repository, json!({})).await.json()["settings"].take();
         settings.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         // The host answers once other instances have had time to notice.
-        as_time_passes(self.call("PUT", "settings", repository, json!({ "settings": settings }))).await.ok();
+        as_time_passes(self.call("PUT", "settings", repository, json!({ "settings": settings }))).await
     }
 
     async fn promote(&self, from: &str, to: &str, names: &[&str]) -> Answer {

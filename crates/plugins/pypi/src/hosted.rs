@@ -128,10 +128,11 @@ impl Hosted for Projects {
                 return Err(ApiError::Aborted(reason));
             }
         }
-        let versions = files.iter().map(|file| file.name.version.to_string()).collect();
+        let files: Vec<_> =
+            files.iter().map(|file| upstream::format::arriving(&file.name, &file.content.digest)).collect();
         self.upstreams
             .proxy
-            .admit_name(target.as_str(), place.project.as_str(), versions, "")
+            .admit_name(target.as_str(), place.project.as_str(), &files, "")
             .await
             .map_err(in_api)
     }
@@ -168,6 +169,8 @@ impl Hosted for Projects {
     }
 
     async fn versions(&self, repository: &Repository, newest: &mut Newest<Version>) -> Result<(), ApiError> {
+        let is_irreplaceable =
+            self.upstreams.proxy.irreplaceable(repository.as_str()).await.map_err(in_api)?;
         for part in parts(&self.context, repository).await? {
             let own = Place::of(&part).filter(|_| newest.rule().covers(Origin::Own));
             let fetched = Place::of_upstream(&part).filter(|_| newest.rule().covers(Origin::Fetched));
@@ -177,7 +180,7 @@ impl Hosted for Projects {
                 let page = self.context.registry.contents(&part, after.as_ref()).await?;
                 let Some(last) = page.last() else { break };
                 after = Some(last.tag.clone());
-                page.iter().for_each(|tagged| add(newest, &place, &part, tagged));
+                page.iter().for_each(|tagged| add(newest, &place, (&part, tagged), &is_irreplaceable));
             }
         }
         Ok(())
@@ -214,7 +217,12 @@ impl Projects {
 }
 
 /// Adds a published or fetched file. Pages and signatures are none.
-fn add(newest: &mut Newest<Version>, place: &Place, part: &RepositoryName, tagged: &TagEntry) {
+fn add(
+    newest: &mut Newest<Version>,
+    place: &Place,
+    (part, tagged): (&RepositoryName, &TagEntry),
+    is_irreplaceable: &dyn Fn(&gossamer_format::File) -> bool,
+) {
     let is_fetched = part == place.upstream();
     let found = if is_fetched {
         let name = tagged.manifest.layers().first().and_then(|layer| layer.annotations.get(TITLE));
@@ -225,8 +233,10 @@ fn add(newest: &mut Newest<Version>, place: &Place, part: &RepositoryName, tagge
             .map(|file| (file.name.to_string(), file.name.version, file.yanked.is_some()))
     };
     let Some((name, version, is_yanked)) = found else { return };
-    let entry =
+    let mut entry =
         Entry { package: part.to_string(), ..entry(newest.rule(), place, &name, &version, is_yanked) };
+    entry.is_protected |= is_fetched
+        && is_irreplaceable(&gossamer_format::File::new(&name, place.project.as_str(), version.to_string()));
     let name = if is_fetched { format!("{name} (fetched)") } else { name };
     newest.add_entry(entry, version, Item { name, part: part.clone(), manifest: tagged.digest });
 }

@@ -20,7 +20,7 @@ use crate::inspect::{self, Inspected};
 use crate::names::{Place, Repository};
 use crate::plugin::Pypi;
 use crate::spool::{self, Spooled};
-use crate::{deleted, spellings};
+use crate::{deleted, spellings, upstream};
 
 /// A file that was received and has passed inspection.
 struct Upload {
@@ -61,7 +61,7 @@ impl Pypi {
                 .admit_name(
                     place.repository.as_str(),
                     place.project.as_str(),
-                    vec![name.version.to_string()],
+                    &[upstream::format::arriving(&name, &content.digest)],
                     &through,
                 )
                 .await?;

@@ -175,7 +175,7 @@ impl Run {
             task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
         }
         if workload.claim.is_some() {
-            variables::pass_on(&mut task, self.context.mesh.is_wanted());
+            variables::pass_on(&mut task, &workload.manifest, self.context.mesh.is_wanted());
         }
         if self.is_proxied {
             variables::pass_proxy(&mut task);

@@ -27,9 +27,13 @@ const OF_PROXIES: [&str; 4] = ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY", "NO_PRO
 /// Whether it runs a bundled plugin, and names no proxy itself. The address of a proxy may have a password, which is not
 /// for the programs of others, or for jobs.
 pub(crate) fn takes_proxy(manifest: &Manifest) -> bool {
+    bundled_plugin(manifest).is_some_and(|name| name != "jobs")
+        && !names(manifest).any(|name| name != "NO_PROXY" && OF_PROXIES.contains(&name.as_str()))
+}
+
+fn bundled_plugin(manifest: &Manifest) -> Option<&str> {
     let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
-    let is_bundled = matches!(words.as_slice(), [_, "plugin", "run", name, ..] if *name != "jobs");
-    is_bundled && !names(manifest).any(|name| name != "NO_PROXY" && OF_PROXIES.contains(&name.as_str()))
+    if let [_, "plugin", "run", name, ..] = words.as_slice() { Some(name) } else { None }
 }
 
 pub(crate) fn pass_proxy(task: &mut Task) {
@@ -41,10 +45,16 @@ pub(crate) fn pass_proxy(task: &mut Task) {
 }
 
 /// Adds what the manifest does not set; as secrets, because headers may have a key. The plugin keeps its own name.
-pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
-    let is_passed =
-        |name: &str| (name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME") || PASSED.contains(&name);
-    for (name, value) in own().filter(|(name, _)| is_passed(name)) {
+///
+/// Only a bundled plugin gets the credentials for tracing. A sidecar would pass them on to its program.
+pub(crate) fn pass_on(task: &mut Task, manifest: &Manifest, is_member: bool) {
+    let is_own_program = bundled_plugin(manifest).is_some();
+    let is_passed = |(name, value): &(String, String)| {
+        let is_for_tracing = name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME";
+        (is_for_tracing && (is_own_program || !is_tracing_credential(name, value)))
+            || PASSED.contains(&name.as_str())
+    };
+    for (name, value) in own().filter(is_passed) {
         if !task.environment.contains_key(&name) {
             task.credentials.entry(name).or_insert(Secret::new(value));
         }
@@ -56,6 +66,13 @@ pub(crate) fn pass_on(task: &mut Task, is_member: bool) {
         }
         task.environment.entry("GOSSAMER_SUPERVISED".to_owned()).or_insert("1".to_owned());
     }
+}
+
+/// A URL may have a login before its host.
+fn is_tracing_credential(name: &str, value: &str) -> bool {
+    name.ends_with("_HEADERS")
+        || name.contains("_CLIENT_")
+        || (name.ends_with("_ENDPOINT") && value.contains('@'))
 }
 
 /// Names the settings of plugins that the agent has and no manifest does.
@@ -96,6 +113,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn headers_keys_and_logins_are_the_credentials_for_tracing() {
+        for (name, value, expected) in [
+            ("OTEL_EXPORTER_OTLP_TRACES_HEADERS", "key=1", true),
+            ("OTEL_EXPORTER_OTLP_CLIENT_KEY", "/etc/key", true),
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "https://user:key@traces.example.org", true),
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "https://traces.example.org", false),
+        ] {
+            assert_eq!(is_tracing_credential(name, value), expected, "{name}");
+        }
+    }
 
     #[test]
     fn only_a_bundled_plugin_without_a_proxy_of_its_own_takes_that_of_the_agent() {

@@ -52,6 +52,8 @@ pub struct NameQuery {
     pub repository: String,
     pub package: String,
     pub version: String,
+    /// The name and the content of its file. None for an undo, which brings back what the repository has had.
+    pub file: Option<(String, Digest)>,
 }
 
 /// About a file that was published, imported or copied here.

@@ -13,8 +13,10 @@ const PRE_RELEASE_WORDS: [&str; 9] =
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ages {
     pub stored: u64,
-    /// Since it was last downloaded or stored.
+    /// Since it was last used or stored.
     pub unused: u64,
+    /// Somebody has brought it back after a clean-up, so no rule deletes it.
+    pub is_spared: bool,
 }
 
 /// A file or an image. All entries of one package and version are as young and as protected as any of them.
@@ -37,7 +39,11 @@ pub struct Entry {
 impl Ages {
     /// The ages of what consists of both.
     pub fn youngest(self, other: Self) -> Self {
-        Self { stored: self.stored.min(other.stored), unused: self.unused.min(other.unused) }
+        Self {
+            stored: self.stored.min(other.stored),
+            unused: self.unused.min(other.unused),
+            is_spared: self.is_spared || other.is_spared,
+        }
     }
 }
 

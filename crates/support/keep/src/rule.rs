@@ -26,7 +26,7 @@ pub struct KeepRule {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub older_than: Option<Period>,
-    /// Only what was neither stored nor downloaded for this long is deleted, such as `90d`.
+    /// Only what was neither stored nor used for this long is deleted, such as `90d`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub unused_for: Option<Period>,
@@ -34,7 +34,7 @@ pub struct KeepRule {
     /// These stay, and are not counted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub protect: Vec<String>,
-    /// An image is deleted once it has been without a tag for this long, such as `7d`.
+    /// An image is deleted once it has been without a tag and unused for this long, such as `7d`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub untagged_for: Option<Period>,
@@ -112,6 +112,11 @@ impl KeepRule {
     /// Whether it can delete versions of this origin. A count alone has always been for own ones.
     pub fn covers(&self, origin: Origin) -> bool {
         self.only.map_or(origin == Origin::Own || self.has_time(), |only| only == origin)
+    }
+
+    /// Whether a recent use keeps something.
+    pub fn goes_by_use(&self) -> bool {
+        self.unused_for.is_some() || self.untagged_for.is_some()
     }
 
     pub fn has_time(&self) -> bool {

@@ -28,7 +28,11 @@ fn a_whole_version_goes_exactly_if_no_key_keeps_it() {
             is_pre_release: (number / 3).is_multiple_of(2),
             is_protected: random.random_bool(0.1),
             is_pinned: random.random_bool(0.1),
-            ages: Ages { stored: random.random_range(0..9), unused: random.random_range(0..9) },
+            ages: Ages {
+                is_spared: false,
+                stored: random.random_range(0..9),
+                unused: random.random_range(0..9),
+            },
             ..Entry::default()
         };
         let all: Vec<_> = (0..30).rev().map(any).collect();

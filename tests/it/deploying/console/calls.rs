@@ -16,7 +16,7 @@ const API: &str = "127.0.0.1:5000/api/v1";
 
 /// A new registry with the team `shop`, whose owner is olga and whose developer is dev.
 pub(super) fn with_a_team(site: &Site, plugins: &[&str]) -> Vec<Process> {
-    let mut processes = vec![core(site, HOST, &format!("safe_defaults = true\n{LOOPBACK}"))];
+    let mut processes = vec![core(site, HOST, LOOPBACK)];
     for name in plugins {
         processes.push(plugin(site, name, name, ""));
         site.until_instances(HOST, name, 1);

@@ -224,7 +224,7 @@ async fn each_role_may_do_exactly_what_the_table_of_roles_says() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_for_publishing_changes_settings_only_while_update_includes_that() {
-    for (setting, lowest) in [("", 0), ("update_includes_configure = false", 1)] {
+    for (setting, lowest) in [("update_includes_configure = true", 0), ("", 1)] {
         let mesh = TestMesh::start_private(PROGRAMS, "", setting).await.plugin("npm").await;
         let admin = Person::admin(&mesh);
         admin.run("rule set all --principals robot/* --repositories ** --rights *");

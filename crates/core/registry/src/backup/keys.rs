@@ -34,7 +34,7 @@ pub enum SavedKeys {
 pub struct Recipients {
     /// Public keys of age.
     pub public_keys: Vec<String>,
-    /// That of the core, if it has an identity.
+    /// The core's mesh, if it has an identity.
     pub mesh: Option<String>,
     /// The file in which a backup has made the secret key, while nobody has shown a copy of it.
     pub unverified_key: Option<PathBuf>,
@@ -57,7 +57,7 @@ impl SavedKeys {
 }
 
 impl Target {
-    /// Those of the newest snapshot. A damaged record is passed over, since it must not prevent the next backup.
+    /// The secrets of the newest snapshot. A damaged record is passed over, since it must not prevent the next backup.
     pub fn newest_secrets(&self) -> Result<Option<SavedSecrets>, BackupError> {
         for number in self.numbers()?.into_iter().rev() {
             match self.secrets(number) {
@@ -68,7 +68,7 @@ impl Target {
         Ok(None)
     }
 
-    /// Those of a snapshot, with what has been verified since.
+    /// The secrets of a snapshot, with what has been verified since.
     pub fn secrets(&self, number: u64) -> Result<SavedSecrets, BackupError> {
         let mut secrets = self.recorded_secrets(number)?;
         if let Some(recipients) = &mut secrets.recipients

@@ -1,4 +1,7 @@
 //! Reads and writes the tables `pushes` and `downloads`.
+//!
+//! In `downloads`, `content` is the digest of a file, or empty for the manifest. Two words stand there in rows without a
+//! total: `used` has the time of the last request that was no download, and `spared` keeps every clean-up from the manifest.
 
 use gossamer_events::Origin;
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -67,7 +70,7 @@ pub enum Served<T> {
     Content(Digest),
 }
 
-/// Downloads that are not in the catalog yet.
+/// Downloads that are not in the catalog yet. With a total of 0, it stands for other uses.
 #[derive(Clone, Debug)]
 pub(crate) struct Counted {
     pub(crate) repository: RepositoryName,
@@ -146,6 +149,13 @@ pub(super) fn count_as_used(writes: &mut Batch<'_>, repository: i64, manifest: &
     writes.execute(sql, params![repository, manifest, at]);
 }
 
+/// For a manifest that somebody has brought back after a clean-up. Only a user deletes it again.
+pub(super) fn spare(writes: &mut Batch<'_>, repository: i64, manifest: &str, at: i64) {
+    let sql = "INSERT INTO downloads (repository, manifest, content, total, latest) VALUES (?1, ?2, 'spared', 0, ?3)
+        ON CONFLICT (repository, manifest, content) DO NOTHING";
+    writes.execute(sql, params![repository, manifest, at]);
+}
+
 /// A file gets another manifest when only its facts change, as by a yank. So if the manifest `after` has the same
 /// content, it takes over the pusher and the downloads of the one `before`, whose last tag is about to move.
 pub(super) fn inherit(writes: &mut Batch<'_>, repository: i64, before: Digest, after: Digest) {
@@ -185,12 +195,27 @@ pub(super) fn add_downloads(connection: &Connection, batch: &[Counted]) -> sql::
         WHERE r.name = ?1 AND m.repository = r.id AND m.target = ?2
             AND t.repository = r.id AND t.digest = m.manifest LIMIT 1"
     );
+    const USED_MANIFEST: &str = add!(
+        "SELECT r.id, m.digest, 'used', CAST(?3 AS BIGINT), CAST(?4 AS BIGINT) FROM repositories r
+        JOIN manifests m ON m.repository = r.id AND m.digest = ?2 WHERE r.name = ?1"
+    );
+    const USED_CONTENT: &str = add!(
+        "SELECT DISTINCT r.id, m.manifest, 'used', CAST(?3 AS BIGINT), CAST(?4 AS BIGINT)
+        FROM repositories r CROSS JOIN manifest_references m
+        WHERE r.name = ?1 AND m.repository = r.id AND m.target = ?2"
+    );
     let mut writes = Batch::<()>::default();
     for Counted { repository, served, downloads } in batch {
         let name = repository.as_str();
         let total = signed(downloads.total);
         let latest = microseconds(downloads.latest);
         match served {
+            Served::Manifest(digest) if total == 0 => {
+                writes.execute(USED_MANIFEST, params![name, digest.to_string(), total, latest])
+            }
+            Served::File(digest, _) | Served::Content(digest) if total == 0 => {
+                writes.execute(USED_CONTENT, params![name, digest.to_string(), total, latest])
+            }
             Served::Manifest(digest) => {
                 writes.execute(MANIFEST, params![name, digest.to_string(), total, latest])
             }

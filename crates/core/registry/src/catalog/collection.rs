@@ -37,6 +37,8 @@ pub(crate) trait CollectionCatalog {
     /// The repositories in which something can be undone, each with the time of its latest collection or clean-up.
     fn last_collected(&self) -> Result<Vec<(RepositoryName, OffsetDateTime)>, Error>;
 
+    fn is_spared(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error>;
+
     fn is_restorable(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error>;
 
     fn ages(&self, part: &RepositoryName, after: &str, now: OffsetDateTime) -> Result<AgesPage, Error>;

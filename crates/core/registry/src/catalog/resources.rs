@@ -86,5 +86,11 @@ pub(super) fn apply(connection: &Connection, change: &ResourceChange) -> sql::Re
     }
     writes.run(connection)?;
     history::append(connection, &change.history)?;
+    // A later team of that name must not see what this one has done.
+    for ended in change.writes.iter().filter(|write| write.kind == "team" && write.record.is_none()) {
+        connection
+            .prepare_cached("UPDATE history SET team = NULL WHERE team = ?1")?
+            .execute(params![ended.name])?;
+    }
     Ok(Applied { count: 1, ..Applied::default() })
 }

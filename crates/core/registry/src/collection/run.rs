@@ -12,7 +12,6 @@ use super::{BATCH, Collection, CollectionOptions, CollectionReport, LISTED_MAX, 
 use crate::blobs::files;
 use crate::catalog::{Amounts, Change, CollectionChange, Expire, Horizon, Slice, Stamp, StoredBlob};
 use crate::clean_up::KeepRules;
-use crate::deleted::UNDO_MAX;
 use crate::retention::{CollectionPolicy, Item, Removal, Rules};
 use crate::{Error, Registry, blocking};
 
@@ -177,8 +176,8 @@ impl<'r> Run<'r> {
         let of_plugins = "artifacts".parse().map_err(|error| Error::Catalog(Box::new(error)))?;
         let parts = self.registry.query(move |catalog| catalog.with_deletions(&of_plugins)).await?;
         let by_rules = parts.iter().map(|part| self.policy.replaced_before(part, self.now));
-        let by_default = self.registry.keeps_deleted().then(|| self.now - UNDO_MAX);
-        Ok(by_rules.chain(by_default).fold(self.before, OffsetDateTime::min))
+        let by_default = self.now - self.registry.undo_time();
+        Ok(by_rules.chain([by_default]).fold(self.before, OffsetDateTime::min))
     }
 
     fn horizon(&self) -> Horizon {

@@ -19,7 +19,7 @@ mod safeguards;
 mod slices;
 
 fn at_once(config: &mut Config) {
-    config.collection = CollectionPolicy { grace_seconds: 0, rules: Vec::new() };
+    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules: Vec::new() };
 }
 
 fn rule(text: serde_json::Value) -> Rule {
@@ -69,8 +69,10 @@ async fn unreferenced_blobs_are_removed_and_referenced_ones_kept() {
 #[tokio::test]
 async fn indexes_at_any_depth_and_referrers_keep_what_they_need() {
     let rules = vec![rule(json!({ "repositories": ".*", "keep_newest": 1, "untagged_days": 0 }))];
-    let fixture =
-        Fixture::with(|config| config.collection = CollectionPolicy { grace_seconds: 0, rules }).await;
+    let fixture = Fixture::with(|config| {
+        config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules }
+    })
+    .await;
     let child = image(b"layer");
     fixture.blob("a", b"{}").await;
     fixture.blob("a", b"layer").await;
@@ -112,8 +114,10 @@ async fn rules_keep_tags_by_number_name_and_age_and_ignore_other_repositories() 
         rule(json!({ "repositories": "other/.*", "keep_newest": 0 })),
         rule(json!({ "repositories": "a", "keep_newest": 2, "keep": ["v.*"] })),
     ];
-    let fixture =
-        Fixture::with(|config| config.collection = CollectionPolicy { grace_seconds: 0, rules }).await;
+    let fixture = Fixture::with(|config| {
+        config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules }
+    })
+    .await;
     for tag in ["v1", "nightly-1", "nightly-2", "nightly-3", "v2"] {
         fixture.image("a", tag, tag.as_bytes()).await;
         pass().await;

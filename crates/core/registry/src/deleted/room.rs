@@ -73,7 +73,7 @@ impl Registry {
 
 impl Registry {
     fn missing_bytes(&self) -> u64 {
-        let is_on_disk = self.keeps_deleted() && self.inner.objects.is_none();
+        let is_on_disk = self.undo_time().is_positive() && self.inner.objects.is_none();
         if is_on_disk { self.inner.files.reserve().missing_for_undo() } else { 0 }
     }
 

@@ -3,18 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::FutureExt as _;
-use futures::future::BoxFuture;
 use gossamer_events::Origin;
+use gossamer_oci::Digest;
 use gossamer_oci::attachments::name_of;
-use gossamer_oci::{Digest, RepositoryName, Tag};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::Deleted;
 use crate::catalog::sql::params;
-use crate::clean_up::{KeepRule, KeepRules, RuleSource};
+use crate::clean_up::{KeepRule, KeepRules};
 use crate::files::tests::{delete, put, put_in_version, tag};
 use crate::quota::teams::{TeamShare, TeamShares};
 use crate::quota::tests::check_usage;
@@ -23,20 +21,10 @@ use crate::{Author, CollectionOptions, Config, Error, Quota};
 
 const PART: &str = "artifacts/static/a/files";
 
-/// A new registry, without rules.
-struct Keeping;
-
-impl RuleSource for Keeping {
-    fn latest(&self) -> BoxFuture<'_, Result<KeepRules, Error>> {
-        async { Ok(KeepRules::default()) }.boxed()
-    }
-
-    fn keeps_deleted(&self) -> bool {
-        true
-    }
-
-    fn may_delete<'a>(&'a self, _: &'a RepositoryName, _: &'a Tag) -> BoxFuture<'a, bool> {
-        async { true }.boxed()
+fn with_undo(bytes: u64) -> impl FnOnce(&mut Config) {
+    move |config| {
+        quota(bytes)(config);
+        config.collection.undo_seconds = crate::CollectionPolicy::default().undo_seconds;
     }
 }
 
@@ -228,9 +216,8 @@ async fn an_undo_needs_quota_and_overwrites_nothing() {
 }
 
 #[tokio::test]
-async fn a_new_registry_keeps_deletions_within_the_quota_once_more_until_they_are_dropped() {
-    let fixture = Fixture::with(quota(5_000)).await;
-    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+async fn a_registry_keeps_deletions_within_the_quota_once_more_until_they_are_dropped() {
+    let fixture = Fixture::with(with_undo(5_000)).await;
     for number in 1..=4 {
         let image = fixture.image("a", &format!("v{number}"), &[number; 2_000]).await.digest;
         fixture.remove("a", &image).await;
@@ -251,8 +238,7 @@ async fn a_new_registry_keeps_deletions_within_the_quota_once_more_until_they_ar
 
 #[tokio::test]
 async fn giving_up_an_old_deletion_of_an_image_spares_a_tag_that_was_deleted_after_its_return() {
-    let fixture = Fixture::with(quota(5_000)).await;
-    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    let fixture = Fixture::with(with_undo(5_000)).await;
     for number in 1..=4 {
         let image = fixture.image("a", &format!("v{number}"), &[number; 2_000]).await.digest;
         fixture.remove("a", &image).await;
@@ -387,8 +373,7 @@ async fn untagged_for_leaves_a_signature_that_is_stored_apart_from_its_image() {
 
 #[tokio::test]
 async fn giving_up_an_old_index_spares_what_its_platforms_have_lost_since() {
-    let fixture = Fixture::with(quota(5_000)).await;
-    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    let fixture = Fixture::with(with_undo(5_000)).await;
     let live = fixture.image("a", "live", b"live").await.digest;
     let deleted = fixture.image("a", "deleted", b"deleted").await.digest;
     let index = index(&[&image(b"live"), &image(b"deleted")]);
@@ -419,8 +404,7 @@ async fn a_plugin_that_deletes_the_tag_of_a_file_keeps_its_manifest() {
 
 #[tokio::test]
 async fn a_deleted_version_is_given_up_with_all_its_files() {
-    let fixture = Fixture::with(quota(7_000)).await;
-    fixture.registry.take_keep_rules_from(Box::new(Keeping));
+    let fixture = Fixture::with(with_undo(7_000)).await;
     for version in ["1", "2"] {
         let files = ["jar", "pom"].map(|extension| format!("{version}.{extension}"));
         for file in &files {

@@ -88,7 +88,7 @@ fn of_package(package: &str) -> Query {
 }
 
 pub(crate) fn at_once(config: &mut Config) {
-    config.collection = CollectionPolicy { grace_seconds: 0, rules: Vec::new() };
+    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules: Vec::new() };
 }
 
 impl Fixture {

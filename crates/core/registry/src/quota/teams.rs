@@ -79,6 +79,12 @@ impl FromStr for OwnedNames {
 }
 
 impl OwnedNames {
+    pub fn contains(&self, repository: &str) -> bool {
+        let name = format!("{repository}/");
+        let in_every_format = split_format(&name).map(|(_, within)| format!("{OF_EVERY_FORMAT}{within}"));
+        name.starts_with(&self.0) || in_every_format.is_some_and(|name| name.starts_with(&self.0))
+    }
+
     pub fn overlaps(&self, other: &Self) -> bool {
         let nest = |one: &str, other: &str| one.starts_with(other) || other.starts_with(one);
         match (split_format(&self.0), split_format(&other.0)) {

@@ -32,9 +32,10 @@ pub(crate) struct DownloadCounter {
 }
 
 impl DownloadCounter {
-    pub(crate) fn count(&self, repository: &RepositoryName, served: Served<&Tag>) {
-        let downloads = Downloads { total: 1, latest: OffsetDateTime::now_utc() };
-        let key = self.hasher.hash_one((repository, served));
+    /// Without `is_download`, it is another use.
+    pub(crate) fn count(&self, repository: &RepositoryName, served: Served<&Tag>, is_download: bool) {
+        let downloads = Downloads { total: is_download.into(), latest: OffsetDateTime::now_utc() };
+        let key = self.hasher.hash_one((repository, served, is_download));
         self.add(key, downloads, || Counted {
             repository: repository.clone(),
             served: served.cloned(),
@@ -43,7 +44,7 @@ impl DownloadCounter {
     }
 
     pub(crate) fn pending(&self, repository: &RepositoryName, served: Served<&Tag>) -> Option<Downloads> {
-        let key = self.hasher.hash_one((repository, served));
+        let key = self.hasher.hash_one((repository, served, true));
         self.shard(key)?.get(&key).map(|counted| counted.downloads)
     }
 
@@ -112,7 +113,7 @@ mod tests {
         let repository = "r".parse().unwrap();
         let served = |number: usize| Served::Manifest(Digest::sha256(&number.to_le_bytes()));
         for number in (0..SHARDS * SHARD_MAX * 5 / 4).chain([0]) {
-            counter.count(&repository, served(number));
+            counter.count(&repository, served(number), true);
         }
         assert!(counter.shards.iter().all(|shard| lock(shard).len() == SHARD_MAX));
         assert!(counter.nearly_full.notified().now_or_never().is_some());

@@ -61,8 +61,9 @@ impl OwnRule {
     pub(super) fn abandoned(&self, inventory: &Inventory, now: OffsetDateTime) -> BTreeSet<Digest> {
         let is_old = |digest: &Digest, pushed: OffsetDateTime| {
             let untagged = inventory.untagged.get(digest).map_or(pushed, |untagged| pushed.max(*untagged));
-            self.untagged_seconds.is_some_and(|seconds| ages(untagged, None, now).stored >= seconds)
-                && !self.keep.is_young(ages(pushed, last_download(inventory, digest), now))
+            let used = last_download(inventory, digest);
+            self.untagged_seconds.is_some_and(|seconds| ages(untagged, used, now).unused >= seconds)
+                && !self.keep.is_young(ages(pushed, used, now))
                 && !self.keep.protects_image(inventory.repository.as_str(), "")
         };
         // Signatures may be stored apart from their images. The others go with their subject.
@@ -98,7 +99,7 @@ impl OwnRule {
             let entry = Entry {
                 version: digest.to_string(),
                 is_pre_release: pre_releases.get(digest) == Some(&true),
-                is_protected: is_protected(tag),
+                is_protected: is_protected(tag) || inventory.spared.contains(digest),
                 is_pinned: is_pinned(tag) || held.contains(digest),
                 ages: ages(*moved, last_download(inventory, digest), now),
                 ..Entry::default()
@@ -158,5 +159,5 @@ fn pre_releases(inventory: &Inventory) -> BTreeMap<Digest, bool> {
 
 pub(crate) fn ages(stored: OffsetDateTime, downloaded: Option<OffsetDateTime>, now: OffsetDateTime) -> Ages {
     let since = |time: OffsetDateTime| u64::try_from((now - time).whole_seconds()).unwrap_or(0);
-    Ages { stored: since(stored), unused: since(downloaded.unwrap_or(stored).max(stored)) }
+    Ages { stored: since(stored), unused: since(downloaded.unwrap_or(stored).max(stored)), is_spared: false }
 }

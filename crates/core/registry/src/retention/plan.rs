@@ -39,6 +39,10 @@ pub struct CollectionPolicy {
     /// Garbage collection deletes nothing that is younger than this. The value must exceed the longest pause between
     /// two requests of one push.
     pub grace_seconds: u64,
+    /// For how long what is deleted can be brought back, and takes its space on the disk. It is at most the default, and
+    /// `gossamer doctor` warns of less.
+    #[serde(deserialize_with = "at_most_a_week")]
+    pub undo_seconds: u32,
     /// Rules for tags and manifests; the first one that matches a repository applies. Without a rule, only blobs that
     /// no manifest references are removed.
     pub rules: Vec<Rule>,
@@ -102,9 +106,20 @@ struct GracePeriod {
 
 // === impl CollectionPolicy ===
 
+const UNDO_SECONDS_MAX: u32 = crate::deleted::UNDO_MAX.whole_seconds() as u32;
+
+fn at_most_a_week<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
+    match u32::deserialize(deserializer)? {
+        seconds @ ..=UNDO_SECONDS_MAX => Ok(seconds),
+        _ => Err(serde::de::Error::custom(format!(
+            "deletions are kept for {UNDO_SECONDS_MAX} seconds at most"
+        ))),
+    }
+}
+
 impl Default for CollectionPolicy {
     fn default() -> Self {
-        Self { grace_seconds: 60 * 60, rules: Vec::new() }
+        Self { grace_seconds: 60 * 60, undo_seconds: UNDO_SECONDS_MAX, rules: Vec::new() }
     }
 }
 
@@ -139,7 +154,7 @@ impl CollectionPolicy {
     /// The same rules for a repository whose tags must all stay.
     pub(crate) fn keeping_tags(&self) -> Self {
         let keeping = |rule: &Rule| Rule { keep_newest: None, keep_days: None, ..rule.clone() };
-        Self { grace_seconds: self.grace_seconds, rules: self.rules.iter().map(keeping).collect() }
+        Self { rules: self.rules.iter().map(keeping).collect(), ..*self }
     }
 
     /// Changes with the rules.
@@ -198,6 +213,11 @@ impl CollectionPolicy {
             (None, None) => BTreeSet::new(),
         };
         goes.retain(|tag| !immutable.has(tag));
+        for (tag, digest, _) in &inventory.tags {
+            if inventory.spared.contains(digest) && !attachments.contains_key(tag) {
+                goes.remove(tag);
+            }
+        }
         let abandoned =
             match (own.filter(|own| own.untagged_seconds.is_some()), rule.and_then(|it| it.untagged_days)) {
                 (Some(own), _) => {
@@ -206,6 +226,7 @@ impl CollectionPolicy {
                 (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
                 (None, None) => BTreeSet::new(),
             };
+        let abandoned = &abandoned - &inventory.spared;
         let kept = inventory.kept(&goes, &attachments, &abandoned, &recent);
         goes.retain(|tag| {
             !attachments.get(tag).copied().flatten().is_some_and(|image| kept.contains(&image))

@@ -108,8 +108,8 @@ impl Config {
 // === impl Store ===
 
 impl Store {
-    /// Checks that this is the store of the configured catalog, and marks it if need be. Returns the catalog's id.
-    pub(crate) fn claim(&self, config: &Config) -> Result<String, Error> {
+    /// Checks that this is the store of the configured catalog, and marks it if need be.
+    pub(crate) fn claim(&self, config: &Config) -> Result<Binding, Error> {
         let runtime = Handle::current();
         // An empty catalog would be in the way of the one that is brought back.
         if config.postgres.is_none()
@@ -127,7 +127,7 @@ impl Store {
         if !binding.marked {
             Binding::update(&*catalog, |binding| binding.marked = true)?;
         }
-        Ok(binding.id)
+        Ok(binding)
     }
 
     /// Fails unless `catalog` may use this store. Returns whether it has the marker.

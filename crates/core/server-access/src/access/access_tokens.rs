@@ -3,6 +3,7 @@
 mod exchange;
 mod management;
 mod package_login;
+mod password_login;
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use exchange::Workload;
 pub use management::{Listed, NewToken, Owners, TokenError};
 
+use super::managed::Managed;
 use super::store::Record;
 use super::{Access, Login, Principal, Refusal, RefusalKind, Restrictions, StoreError, UserKind, now};
 
@@ -57,9 +59,26 @@ pub struct AccessToken {
     /// Whether it was given for an OIDC token. Every build makes one, so it is not listed after its end.
     #[serde(default)]
     is_exchanged: bool,
+    /// Whether `gossamer login` keeps it in place of the password. It then stands for its owner in person.
+    #[serde(default)]
+    is_for_password: bool,
+    /// Who has last taken a robot's token over from its creator, and when.
+    #[serde(default)]
+    resumed: Option<(String, u64)>,
 }
 
 impl AccessToken {
+    /// Who has created or resumed a robot's token, if they were locked out since, or are no owner of its team any longer.
+    fn departed_keeper(&self, managed: &Managed) -> Option<&str> {
+        let robot = self.owner.strip_prefix(super::principal::ROBOT)?;
+        let (keeper, since) =
+            self.resumed.as_ref().map_or((&self.created_by, self.created), |(by, at)| (by, *at));
+        let team = robot.split_once('/').map(|(team, _)| (team.to_owned(), keeper.clone()));
+        let has_left =
+            team.and_then(|key| managed.former_owners.get(&key)).is_some_and(|left| since <= *left);
+        (has_left || managed.check_issued(keeper, since).is_err()).then_some(keeper)
+    }
+
     /// Whether it is a robot's, and somebody should replace it. One for a day or less is meant to end.
     fn ends_soon(&self, now: u64) -> bool {
         const DAY: u64 = 24 * 60 * 60;
@@ -147,12 +166,16 @@ impl Access {
 
     async fn token_login(&self, id: &str, token: &AccessToken) -> Result<Login, Refusal> {
         let owner = self.token_owner(token).await.map_err(|refusal| refusal.of_account(&token.owner))?;
-        let restrictions = Restrictions::new(id, &token.repositories, &token.rights);
-        let principal = owner.restricted_to(Some(restrictions)).ok_or(Refused::Revoked)?;
         let now = now();
         if token.last_used.is_none_or(|last| now.saturating_sub(last) >= USE_SECONDS) {
             self.uses.lock().unwrap_or_else(PoisonError::into_inner).insert(id.to_owned(), now);
         }
+        if token.is_for_password {
+            let login = Login::stamped(owner, Some(token.stamp.clone()));
+            return Ok(Login { until: Some(token.expires), session: Some(id.to_owned()), ..login });
+        }
+        let restrictions = Restrictions::new(id, &token.repositories, &token.rights);
+        let principal = owner.restricted_to(Some(restrictions)).ok_or(Refused::Revoked)?;
         Ok(Login { until: Some(token.expires), ..Login::stamped(principal, None) })
     }
 
@@ -166,6 +189,12 @@ impl Access {
         rules.managed.check_issued(&token.owner, token.created)?;
         if token.is_exchanged {
             rules.managed.check_issued(&token.created_by, token.created)?;
+        } else if let Some(keeper) = token.departed_keeper(&rules.managed) {
+            return Err(Refusal::ended(format_args!(
+                "the access token {} is suspended, since {keeper} may have a copy: revoke it, or run `gossamer \
+                 access-token resume {} --owner {}`",
+                token.name, token.name, token.owner
+            )));
         }
         match token.owner.parse() {
             Ok(Principal::Admin) => self.stamped_administrator(&token.stamp),

@@ -1,5 +1,6 @@
 //! Evaluates `authz.rego`, one question at a time.
 
+use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -53,6 +54,8 @@ pub(super) struct Grants<'a> {
     pub(super) rules: &'a [Rule],
     pub(super) readers: &'a [Rule],
     pub(super) roles: &'a [RoleRule],
+    /// No part of the data: the input leaves these out.
+    pub(super) closed_namespaces: &'a [String],
 }
 
 /// Why `authz.rego` could not be loaded.
@@ -71,8 +74,10 @@ pub(super) struct Authz {
     policies: Policies,
     module: String,
     policy: Arc<Policy>,
-    /// Whether the policy has opted in to being asked about that right.
-    pub(super) knows_configure: bool,
+    has_roles: bool,
+    closed_namespaces: HashSet<String>,
+    /// The built-in policy with the same rules. It judges `configure` if the operator's has not opted in to that.
+    for_configure: Option<Box<Self>>,
     pub(super) lookups: Arc<BlobsOnly>,
     /// Only for the built-in policy: an operator's may read the rules in any way.
     index: Option<RuleIndex>,
@@ -115,25 +120,31 @@ impl Authz {
         settings: &Settings,
         grants: Grants<'_>,
     ) -> Result<Self, AuthzError> {
-        let Grants { rules, readers, roles } = grants;
+        let Grants { rules, readers, roles, closed_namespaces } = grants;
         let trust = |grants: Grants<'_>| -> Result<Arc<Policy>, AuthzError> {
             let data = grants.data(settings);
             let digest = gossamer_wire::Policy { module: module.clone(), data: data.to_string() }.digest();
             Ok(policies.trust(&PolicySource::new(digest, &module, data)?)?)
         };
         let policy = trust(grants)?;
-        let needs_second = settings.policy.is_some() && !readers.is_empty();
+        let is_built_in = module == MODULE;
+        let needs_second = !is_built_in && !readers.is_empty();
         let without_readers = needs_second.then(|| trust(Grants { readers: &[], ..grants })).transpose()?;
         let of_roles = roles.iter().map(|role| &role.rule);
         let all: Vec<Rule> = rules.iter().chain(readers).chain(of_roles).cloned().collect();
         let is_opt_in = |line: &str| line.split_whitespace().eq(["gossamer_configure", ":=", "true"]);
+        let knows_configure = module.lines().any(is_opt_in);
+        let built_in = || Self::compile(policies.clone(), MODULE.to_owned(), settings, grants).map(Box::new);
+        let for_configure = (!knows_configure).then(built_in).transpose()?;
         Ok(Self {
             policies,
-            knows_configure: module.lines().any(is_opt_in),
+            has_roles: !roles.is_empty(),
+            closed_namespaces: closed_namespaces.iter().cloned().collect(),
+            for_configure,
             module,
             policy,
             lookups: Arc::default(),
-            index: settings.policy.is_none().then(|| RuleIndex::new(&all)),
+            index: is_built_in.then(|| RuleIndex::new(&all)),
             readers: Readers::new(rules.len(), readers),
             without_readers,
             evaluations: Semaphore::new(EVALUATIONS_MAX),
@@ -150,10 +161,14 @@ impl Authz {
 
     /// The policy's decision with what it depended on, or `None` if the policy failed, which is logged here.
     pub(super) async fn trail(&self, question: &Question<'_>) -> Option<Arc<Trail>> {
-        if question.right == Some(Right::Configure) && !self.knows_configure {
-            return self
-                .decide(&Question { right: None, is_included: false, ..question.clone() }, None)
-                .await;
+        if question.right == Some(Right::Configure)
+            && let Some(built_in) = &self.for_configure
+        {
+            let own =
+                self.decide(&Question { right: None, is_included: false, ..question.clone() }, None).await?;
+            // Where publishing includes the right, only a role does not give it. The operator's policy may know no rules.
+            let is_decided = !is_allowed(&own) || (question.is_included && !built_in.has_roles);
+            return if is_decided { Some(own) } else { Box::pin(built_in.trail(question)).await };
         }
         let Some(index) = &self.index else { return self.decide(question, None).await };
         // In the built-in policy a rule can only add rights, so the rules can be read a few at a time.
@@ -177,7 +192,7 @@ impl Authz {
     ) -> BoxFuture<'a, Option<Arc<Trail>>> {
         Box::pin(async move {
             let _turn = self.evaluations.acquire().await.ok()?;
-            let input = question.input(candidates);
+            let input = question.input(candidates, &self.closed_namespaces);
             let without_readers =
                 self.without_readers.as_ref().filter(|_| self.readers.would_overreach(question));
             let policy = without_readers.unwrap_or(&self.policy);
@@ -254,15 +269,15 @@ impl<'a> Question<'a> {
             || (self.is_included && given.grants(self.action))
     }
 
-    fn input(&self, candidates: Option<&[usize]>) -> Input {
+    fn input(&self, candidates: Option<&[usize]>, closed_namespaces: &HashSet<String>) -> Input {
         let (method, path) = self.as_request();
         let mut input = Input::new(method, path);
         input.principal = self.principal.name();
-        input.access = Some(self.as_input(candidates));
+        input.access = Some(self.as_input(candidates, closed_namespaces));
         input
     }
 
-    fn as_input(&self, candidates: Option<&[usize]>) -> Value {
+    fn as_input(&self, candidates: Option<&[usize]>, closed_namespaces: &HashSet<String>) -> Value {
         let principal = &self.principal;
         let mut access = Map::new();
         let named =
@@ -272,7 +287,7 @@ impl<'a> Question<'a> {
         if let Some(repository) = self.repository {
             access.insert("repository".to_owned(), json!(repository.as_str()));
         }
-        if let Some(namespace) = principal.own_namespace() {
+        if let Some(namespace) = principal.own_namespace().filter(|name| !closed_namespaces.contains(name)) {
             access.insert("namespace".to_owned(), json!(namespace));
         }
         if let Some(tag) = self.tag {

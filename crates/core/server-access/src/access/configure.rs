@@ -1,6 +1,4 @@
 //! The right `configure`: changing a repository's settings, and promoting into it.
-//!
-//! Rules and tokens that are older than this right have used others for that, and these go on including it.
 
 use gossamer_events::owner_key;
 use gossamer_oci::{RepositoryName, Tag};
@@ -63,7 +61,7 @@ impl Access {
     }
 
     fn configuring<'a>(&self, question: Question<'a>) -> Question<'a> {
-        let is_included = self.update_includes_configure();
+        let is_included = self.rules.load().settings.update_includes_configure;
         Question { right: Some(Right::Configure), is_included, ..question }
     }
 

@@ -126,7 +126,7 @@ impl Refusal {
         }
     }
 
-    pub(super) fn into_reason(self) -> String {
+    pub fn into_reason(self) -> String {
         self.reason
     }
 

@@ -8,7 +8,6 @@ use gossamer_oci::RepositoryName;
 use serde::{Deserialize, Serialize};
 
 use super::authz::{self, Question};
-use super::defaults::SafeDefault;
 use super::principal::LDAP;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
@@ -31,10 +30,13 @@ pub struct Managed {
     pub moved: HashMap<String, MovedLine>,
     /// For each principal that is or was disabled, the last second in which the ended sessions and tokens were issued.
     pub ended: HashMap<String, u64>,
+    /// By a team and a principal, the second in which that ceased to be one of its owners.
+    pub former_owners: HashMap<(String, String), u64>,
+    /// The names of deleted users, for which `${user}` no longer stands.
+    pub closed_namespaces: Vec<String>,
     pub rules: Vec<Rule>,
     /// A rule for each repository of a plugin that has readers, with the one pattern `NAME/**`.
     pub readers: Vec<Rule>,
-    pub defaults: BTreeSet<SafeDefault>,
     pub teams: Teams,
     /// The resources that cannot be read, one sentence each.
     pub unreadable: Vec<String>,
@@ -194,13 +196,6 @@ impl Access {
             accounts: rules.logins.accounts().into_iter().map(named).collect(),
             accepts_certificates: rules.accepts_certificates,
         }
-    }
-
-    /// Whether an operator's policy would let a developer change settings, because it does not know that right.
-    pub fn lets_developers_configure(&self) -> bool {
-        let rules = self.rules.load();
-        let is_needed = !rules.managed.teams.rules().is_empty() || !self.update_includes_configure();
-        is_needed && !rules.authz.knows_configure
     }
 
     /// The role with which a request may read or manage the team itself.

@@ -77,12 +77,18 @@ impl Rules {
     pub(super) fn with_managed(&self, managed: Arc<Managed>) -> Result<Self, AuthzError> {
         let has_same_rules = managed.rules == self.managed.rules
             && managed.readers == self.managed.readers
+            && managed.closed_namespaces == self.managed.closed_namespaces
             && managed.teams.rules() == self.managed.teams.rules();
         if has_same_rules {
             return Ok(Self { managed, ..self.clone() });
         }
         let rules = [self.settings.rules.as_slice(), &managed.rules].concat();
-        let grants = Grants { rules: &rules, readers: &managed.readers, roles: managed.teams.rules() };
+        let grants = Grants {
+            rules: &rules,
+            readers: &managed.readers,
+            roles: managed.teams.rules(),
+            closed_namespaces: &managed.closed_namespaces,
+        };
         Ok(Self {
             authz: Arc::new(self.authz.with_rules(&self.settings, grants)?),
             memo: Arc::default(),

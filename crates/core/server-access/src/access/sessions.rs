@@ -7,6 +7,7 @@ use gossamer_access::scope::{Kind, Scope, Verb};
 use gossamer_access::token::{Claims, Use};
 use serde::{Deserialize, Serialize};
 
+use super::access_tokens::AccessToken;
 use super::authentication::issuer_stamp;
 use super::login::Credential;
 use super::principal::LDAP;
@@ -127,7 +128,12 @@ impl Access {
     pub async fn end_session(&self, login: &Login) -> Result<bool, StoreError> {
         let session = login.session.as_ref().filter(|_| !login.principal.is_of_token_server());
         let Some((id, until)) = session.zip(login.until) else { return Ok(false) };
-        self.store.put(id, Logout { owner: login.principal.name().into_owned(), until }).await.map(|()| true)
+        // The token that stands for a password has the id of its session.
+        if let Some(stored) = self.store.get::<AccessToken>(id).await? {
+            self.store.revoke(id, &stored.record).await?;
+        }
+        let logout = Logout { owner: login.principal.name().into_owned(), until };
+        self.store.put_for_good(id, logout).await.map(|()| true)
     }
 }
 

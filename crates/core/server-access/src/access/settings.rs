@@ -42,10 +42,10 @@ pub struct Settings {
     #[doc(hidden)]
     pub first_password_file: Option<PathBuf>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
-    /// takes the right `configure`. A team's role never gets settings through `update`. Without this key, it is `false`
-    /// in a registry that has the safe default `configure`, and `true` in any other. Example: `false`.
+    /// takes the right `configure`. A team's role never gets settings through `update`. `gossamer doctor` warns
+    /// while it is `true`.
     #[doc(hidden)]
-    pub update_includes_configure: Option<bool>,
+    pub update_includes_configure: bool,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
     /// A file or a directory of Rego that replaces the built-in access policy. That policy is `policies/authz.rego`,

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use gossamer_node::Chain;
@@ -12,6 +12,8 @@ use gossamer_server_base::warn;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
+
+use super::revocations::{Revocation, Revocations};
 
 /// How long a core goes by what it has read, and so how long a revocation takes to reach the others.
 const RECENT: Duration = Duration::from_secs(2);
@@ -54,6 +56,7 @@ pub struct StoreError(String);
 #[derive(Default)]
 pub(super) struct Store {
     registry: Option<Registry>,
+    revocations: OnceLock<Revocations>,
     remembered: Mutex<HashMap<String, Remembered>>,
 }
 
@@ -178,6 +181,31 @@ impl Store {
         self.change(CredentialChange::Remove { key: key::<T>(id) }).await?;
         self.note_absent::<T>(id);
         Ok(())
+    }
+
+    /// Removes a record, which no restore brings back.
+    pub(super) async fn revoke<T: Record>(&self, id: &str, record: &T) -> Result<(), StoreError> {
+        self.remove::<T>(id).await?;
+        self.note(Revocation::removal(row(id, record))).await;
+        Ok(())
+    }
+
+    /// Stores a record, which no restore takes away.
+    pub(super) async fn put_for_good<T: Record>(&self, id: &str, record: T) -> Result<(), StoreError> {
+        let revocation = Revocation::addition(row(id, &record));
+        self.put(id, record).await?;
+        self.note(revocation).await;
+        Ok(())
+    }
+
+    async fn note(&self, revocation: Revocation) {
+        if let Some(revocations) = self.revocations.get() {
+            revocations.add(revocation).await;
+        }
+    }
+
+    pub(super) fn note_revocations_in(&self, revocations: Revocations) {
+        self.revocations.get_or_init(|| revocations);
     }
 
     async fn change(&self, change: CredentialChange) -> Result<bool, StoreError> {

@@ -13,7 +13,9 @@ use super::{Action, Principal, Restrictions};
 /// Among a repository's readers, this and a team's name stand for its members.
 #[doc(hidden)]
 pub const TEAM: &str = "team/";
-const AUTHENTICATED: &str = "authenticated";
+pub const AUTHENTICATED: &str = "authenticated";
+/// A reader that stands for everybody with a login, apart from the robots of teams.
+pub const WITHOUT_TEAM_ROBOTS: &str = "authenticated-except-team-robots";
 
 /// What a member may do in a team. Each role includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -167,17 +169,18 @@ impl Teams {
     /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
     /// them leave their team for that repository. No other rule does that.
     #[doc(hidden)]
-    pub fn share(&mut self, mut readers: Rule, authenticated_has_robots: bool) -> Rule {
+    pub fn share(&mut self, mut readers: Rule) -> Rule {
         let teams: BTreeSet<_> =
             readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();
         let members = teams.iter().filter_map(|team| self.members.get(team.strip_prefix(TEAM)?));
         readers.principals.extend(members.flat_map(BTreeMap::keys).cloned());
-        let has_robots = |reader: &&String| {
-            self.robots.contains_key(*reader) || (authenticated_has_robots && *reader == AUTHENTICATED)
-        };
+        let has_robots = |reader: &&String| self.robots.contains_key(*reader) || *reader == AUTHENTICATED;
         let robots: HashSet<_> = readers.principals.iter().filter(has_robots).cloned().collect();
         if let Some(pattern) = readers.repositories.first().filter(|_| !robots.is_empty()) {
             self.shared.insert(pattern.clone(), robots);
+        }
+        for reader in readers.principals.iter_mut().filter(|reader| *reader == WITHOUT_TEAM_ROBOTS) {
+            AUTHENTICATED.clone_into(reader);
         }
         readers
     }

@@ -244,9 +244,6 @@ answers! {
         findings: Vec<Finding>,
         /// What works, but should be changed. These do not make `gossamer doctor` fail.
         warnings: Vec<Finding>,
-        /// The safe defaults that a new registry has and this one lacks, with what each does.
-        #[doc(hidden)]
-        missing_defaults: std::collections::BTreeMap<String, String>,
         /// How many nodes have answered.
         heard: usize,
         unheard: Vec<String>,

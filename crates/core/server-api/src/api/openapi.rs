@@ -25,6 +25,10 @@ const OPERATIONS: &[Operation] = &[
     plain::<Value>("get openapi.json 200", "This document. Open to all"),
     plain::<Session>("get session 200", "Who sends the request. Open to all"),
     plain::<Session>("post session 200", "Exchanges the credentials of any user for a token"),
+    plain::<Session>(
+        "post login 200",
+        "Like a session, but an account's token lasts for `access.token_days_max`",
+    ),
     plain::<Session>("delete session 200", "Ends the session with which it is sent, at every core"),
     with::<BeginSignIn, BegunSignIn>("post sso/begin 200", "Begins a single sign-on. Open to all"),
     plain::<Value>("get sso/callback 303", "Sends a browser on from the provider to the client. Open to all"),
@@ -35,6 +39,10 @@ const OPERATIONS: &[Operation] = &[
     with::<AccessTokensQuery, AccessTokens>("get access-tokens 200", "Access tokens. Users see their own"),
     with::<NewAccessToken, AccessToken>("post access-tokens 201", "Creates an access token. Open to users"),
     plain::<AccessToken>("delete access-tokens/{id} 200", "Revokes an access token. Open to its owner"),
+    plain::<AccessToken>(
+        "post access-tokens/{id}/resume 200",
+        "Takes a robot's token over from a creator who has left",
+    ),
     with::<ExchangeToken, AccessToken>(
         "post exchange 201",
         "Gives a robot's token for an OIDC token. Open to all",
@@ -114,7 +122,6 @@ const OPERATIONS: &[Operation] = &[
         "Its latest deliveries, with their answers",
     ),
     with::<RepeatDelivery, Redriven>("post webhook-deliveries/{name} 200", "Sends one of them again"),
-    plain::<ResourceChanges>("put defaults/{name} 200", "Adopts one of the safe defaults of a new registry"),
     with::<ExportQuery, Resources>(
         "get export 200",
         "What the catalog defines, without secrets. Members get their teams",

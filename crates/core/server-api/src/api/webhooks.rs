@@ -17,6 +17,10 @@ requests! {
         /// Whether events are sent without a signature.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         unsigned: bool,
+        /// Whether the URL is a secret, as that of an unsigned webhook always is. It then reads `ORIGIN/…`, and writing that
+        /// keeps the stored one.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        secret_url: bool,
         /// Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         repositories: Vec<String>,

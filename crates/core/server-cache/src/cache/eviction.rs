@@ -2,7 +2,7 @@
 
 mod plan;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ impl Cache {
     pub(super) async fn keep_evicting(self: Arc<Self>) {
         loop {
             let began = Instant::now();
-            match self.evict().await {
+            match self.evict(OffsetDateTime::now_utc()).await {
                 Ok(0) => {}
                 Ok(manifests) => info!(cache = %self.config.prefix, manifests, "Evicted from a cache"),
                 Err(error) => {
@@ -42,7 +42,7 @@ impl Cache {
         }
     }
 
-    async fn evict(self: &Arc<Self>) -> Result<usize, Error> {
+    pub(super) async fn evict(self: &Arc<Self>, now: OffsetDateTime) -> Result<usize, Error> {
         let notes = self.notes().await?;
         let repositories = notes.iter().map(|note| &note.repository).collect();
         self.take_first_tags(repositories).await;
@@ -53,8 +53,9 @@ impl Cache {
         for note in &notes {
             cached.push(self.describe(note, &positions, &rules).await?);
         }
-        let (now, days) = (OffsetDateTime::now_utc(), Some(self.config.keep_days).filter(|days| *days > 0));
+        let days = Some(self.config.keep_days).filter(|days| *days > 0);
         let oldest = days.map(|days| now - time::Duration::days(days.into()));
+        self.keep_what_upstreams_lack(&notes, &mut cached, oldest).await;
         let plan = plan(&cached, Limits { now, oldest, bytes_max: self.config.bytes_max });
         let mut evicted = 0;
         for note in plan.evicted.into_iter().filter_map(|at| notes.get(at)) {
@@ -82,6 +83,31 @@ impl Cache {
         metrics::gauge!("gossamer_cache_stored_bytes", &label).set(plan.bytes as f64);
         metrics::counter!("gossamer_cache_evicted_total", &label).increment(evicted as u64);
         Ok(evicted)
+    }
+
+    /// Age alone evicts only what the upstream can supply again.
+    async fn keep_what_upstreams_lack(
+        self: &Arc<Self>,
+        notes: &[Note],
+        cached: &mut [Cached],
+        oldest: Option<OffsetDateTime>,
+    ) {
+        let children: HashSet<_> = cached.iter().flat_map(|one| one.children.clone()).collect();
+        let mut is_down = false;
+        for (at, (note, one)) in notes.iter().zip(cached).enumerate() {
+            let is_old = oldest.is_some_and(|oldest| note.pulled < oldest)
+                && !one.is_protected
+                && !one.is_left_to_rule;
+            let is_image = !children.contains(&at)
+                && one.subject.is_none()
+                && (one.is_whole || !one.children.is_empty());
+            let Some(proxied) = self.proxied(&note.repository).filter(|_| is_old && is_image) else {
+                continue;
+            };
+            let answer = if is_down { None } else { proxied.can_fetch(&note.digest).await.ok() };
+            is_down = answer.is_none();
+            one.is_last_copy = answer != Some(true);
+        }
     }
 
     async fn describe(

@@ -60,6 +60,16 @@ impl Proxied {
         })
     }
 
+    /// Whether the upstream still has this manifest.
+    pub(super) async fn can_fetch(&self, digest: &Digest) -> Result<bool, Miss> {
+        let reference = Reference::from(*digest);
+        let answer = self.upstream.manifest(Method::HEAD, &self.remote, &reference).await?;
+        match self.checked(answer, &reference) {
+            Err(miss) if miss.is_final() => Ok(false),
+            checked => checked.map(|_| true),
+        }
+    }
+
     /// Whether the upstream has a repository of this name. `asked` is a manifest that it may have.
     #[doc(hidden)]
     pub fn is_at_upstream<'a>(&'a self, asked: Option<&'a Reference>) -> BoxFuture<'a, Result<bool, Miss>> {

@@ -19,12 +19,12 @@ use gossamer_node::Chain;
 /// How often the log is checked for events that may be dropped.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// The limits of a registry that has the safe default `event-log`.
+/// The limits if the configuration sets none.
 const DEFAULT_EVENTS: u64 = 1_000_000;
 const DEFAULT_BYTES: u64 = 1 << 30;
 
-/// The `[retention]` table: what the event log keeps. If it sets no limit, a registry with the safe default `event-log`
-/// keeps a million events or 1 GiB, and any other keeps everything.
+/// The `[retention]` table: what the event log keeps. If it sets no limit, that is a million events or 1 GiB. A log that had
+/// no limit before an upgrade keeps everything until the table has one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
@@ -90,7 +90,7 @@ impl Config {
 impl Trimmer {
     pub fn new(registry: Registry, config: Config) -> (Self, watch::Receiver<Arc<Log>>) {
         let (state, seen) = watch::channel(Arc::default());
-        (Self { registry, config, has_default_limits: Arc::new(|| false), state }, seen)
+        (Self { registry, config, has_default_limits: Arc::new(|| true), state }, seen)
     }
 
     /// Applies the default limits while `applies` says so, unless the configuration has a limit.

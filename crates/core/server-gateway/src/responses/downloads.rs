@@ -1,4 +1,4 @@
-//! Decides which answers count as a download.
+//! Decides which answers count as a download, and which as another use.
 
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::Registry;
@@ -21,16 +21,23 @@ pub struct Answered<'a> {
 }
 
 impl Answered<'_> {
-    /// Counts it if it is a download.
+    /// Counts it if a client has got what it asked for.
     pub fn count(self, registry: &Registry, repository: &RepositoryName, served: Served<&Tag>) {
-        if self.is_download(served) && !(is_scanner(self.user) && registry.replaces_scans()) {
+        let is_client =
+            !matches!(self.user, Principal::Plugin(_) | Principal::Core) && !is_scanner(self.user);
+        if !is_client || !(self.status.is_success() || self.status.is_redirection()) {
+            return;
+        }
+        if self.is_download(served) {
             registry.count_download(repository, served);
+        } else {
+            registry.count_use(repository, served);
         }
     }
 
     /// A download that is resumed, or made in parts, counts once: with its start. A single byte is a probe.
     fn is_download(self, served: Served<&Tag>) -> bool {
-        if self.head.method != Method::GET || matches!(self.user, Principal::Plugin(_) | Principal::Core) {
+        if self.head.method != Method::GET {
             return false;
         }
         if ![StatusCode::PARTIAL_CONTENT, StatusCode::TEMPORARY_REDIRECT].contains(&self.status) {

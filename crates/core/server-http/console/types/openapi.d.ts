@@ -39,6 +39,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/access-tokens/{id}/resume": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Takes a robot's token over from a creator who has left */
+        post: operations["post_access_tokens_id_resume"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/activity": {
         parameters: {
             query?: never;
@@ -440,23 +457,6 @@ export interface paths {
         /** A recent decision of any core */
         get: operations["get_decisions_id"];
         put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/api/v1/defaults/{name}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        /** Adopts one of the safe defaults of a new registry */
-        put: operations["put_defaults_name"];
         post?: never;
         delete?: never;
         options?: never;
@@ -953,6 +953,23 @@ export interface paths {
         get: operations["get_last_sync"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/login": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Like a session, but an account's token lasts for `access.token_days_max` */
+        post: operations["post_login"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3237,13 +3254,6 @@ export interface components {
              */
             heard: number;
             /**
-             * @description The safe defaults that a new registry has and this one lacks, with what each does.
-             * @default {}
-             */
-            missing_defaults: {
-                [key: string]: string;
-            };
-            /**
              * @description What the nodes have reported.
              * @default null
              */
@@ -3812,9 +3822,9 @@ export interface components {
              *     These stay, and are not counted.
              */
             protect?: string[];
-            /** @description An image is deleted once it has been without a tag for this long, such as `7d`. */
+            /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
             untagged_for?: string | null;
-            /** @description Only what was neither stored nor downloaded for this long is deleted, such as `90d`. */
+            /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
             unused_for?: string | null;
             /**
              * Format: uint32
@@ -5573,6 +5583,11 @@ export interface components {
              *     the same scheme, host and port. Without one, events wait.
              */
             secret?: components["schemas"]["Secret"] | null;
+            /**
+             * @description Whether the URL is a secret, as that of an unsigned webhook always is. It then reads `ORIGIN/…`, and writing that
+             *     keeps the stored one.
+             */
+            secret_url?: boolean;
             /** @description Only read: `catalog` or `file`. */
             source?: string | null;
             /** Format: uint64 */
@@ -5970,6 +5985,39 @@ export interface operations {
             };
         };
     };
+    post_access_tokens_id_resume: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccessToken"];
+                };
+            };
+            /** @description Failure */
+            default: {
+                headers: {
+                    /** @description The problem's `code` */
+                    "gossamer-code"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_activity: {
         parameters: {
             query?: {
@@ -6314,9 +6362,9 @@ export interface operations {
                                  *     These stay, and are not counted.
                                  */
                                 protect?: string[];
-                                /** @description An image is deleted once it has been without a tag for this long, such as `7d`. */
+                                /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
                                 untagged_for?: string | null;
-                                /** @description Only what was neither stored nor downloaded for this long is deleted, such as `90d`. */
+                                /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
                                 unused_for?: string | null;
                                 /**
                                  * Format: uint32
@@ -6472,6 +6520,11 @@ export interface operations {
                              *     the same scheme, host and port. Without one, events wait.
                              */
                             secret?: string | null;
+                            /**
+                             * @description Whether the URL is a secret, as that of an unsigned webhook always is. It then reads `ORIGIN/…`, and writing that
+                             *     keeps the stored one.
+                             */
+                            secret_url?: boolean;
                             /** @description Only read: `catalog` or `file`. */
                             source?: string | null;
                             /** Format: uint64 */
@@ -6701,9 +6754,9 @@ export interface operations {
                          *     These stay, and are not counted.
                          */
                         protect?: string[];
-                        /** @description An image is deleted once it has been without a tag for this long, such as `7d`. */
+                        /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
                         untagged_for?: string | null;
-                        /** @description Only what was neither stored nor downloaded for this long is deleted, such as `90d`. */
+                        /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
                         unused_for?: string | null;
                         /**
                          * Format: uint32
@@ -7186,39 +7239,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Explanation"];
-                };
-            };
-            /** @description Failure */
-            default: {
-                headers: {
-                    /** @description The problem's `code` */
-                    "gossamer-code"?: string;
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    put_defaults_name: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                name: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Success */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ResourceChanges"];
                 };
             };
             /** @description Failure */
@@ -8462,6 +8482,37 @@ export interface operations {
             };
         };
     };
+    post_login: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Session"];
+                };
+            };
+            /** @description Failure */
+            default: {
+                headers: {
+                    /** @description The problem's `code` */
+                    "gossamer-code"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_lookup_user: {
         parameters: {
             query: {
@@ -9421,9 +9472,9 @@ export interface operations {
                          *     These stay, and are not counted.
                          */
                         protect?: string[];
-                        /** @description An image is deleted once it has been without a tag for this long, such as `7d`. */
+                        /** @description An image is deleted once it has been without a tag and unused for this long, such as `7d`. */
                         untagged_for?: string | null;
-                        /** @description Only what was neither stored nor downloaded for this long is deleted, such as `90d`. */
+                        /** @description Only what was neither stored nor used for this long is deleted, such as `90d`. */
                         unused_for?: string | null;
                         /**
                          * Format: uint32
@@ -10942,6 +10993,11 @@ export interface operations {
                      *     the same scheme, host and port. Without one, events wait.
                      */
                     secret?: string | null;
+                    /**
+                     * @description Whether the URL is a secret, as that of an unsigned webhook always is. It then reads `ORIGIN/…`, and writing that
+                     *     keeps the stored one.
+                     */
+                    secret_url?: boolean;
                     /** @description Only read: `catalog` or `file`. */
                     source?: string | null;
                     /** Format: uint64 */

@@ -110,6 +110,8 @@ pub fn router(admin: Arc<Admin>, search: &Arc<Search>) -> Router {
         .route("/api/v1/sso/begin", post(boxed(&admin, sso::begin)))
         .route("/api/v1/sso/callback", get(boxed(&admin, sso::callback)))
         .route("/api/v1/sso/finish", post(boxed(&admin, sso::finish)))
+        .route("/api/v1/login", post(boxed(&admin, session::begin_lasting)))
+        .route("/api/v1/access-tokens/{id}/resume", post(boxed(&admin, access_tokens::resume)))
         .route("/api/v1/access-tokens", get(boxed(&admin, access_tokens::list)))
         .route("/api/v1/access-tokens", post(boxed(&admin, access_tokens::create)))
         .route("/api/v1/access-tokens/{id}", delete(boxed(&admin, access_tokens::revoke)))

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_base::warn;
 use gossamer_server_routing::agents::Agents;
 use http::{StatusCode, header};
@@ -78,15 +77,10 @@ fn answer(agents: &Agents, select: impl FnOnce(String) -> String) -> Response {
 pub(super) async fn show_current(State(state): State<super::AppState>, request: Request) -> Response {
     let access = &state.gateway.access;
     let (head, _) = request.into_parts();
-    let mut sees_teams = !access.has_default(SafeDefault::Metrics);
-    if !sees_teams {
-        match authenticate::who(access, &head.headers, &head.extensions).await {
-            Ok(login) => sees_teams = access.may_observe(&login.principal).await,
-            Err(refused) => {
-                return authenticate::problem(&refused).into_response();
-            }
-        }
-    }
+    let sees_teams = match authenticate::who(access, &head.headers, &head.extensions).await {
+        Ok(login) => access.may_observe(&login.principal).await,
+        Err(refused) => return authenticate::problem(&refused).into_response(),
+    };
     let mut extensions = head.extensions;
     extensions.insert(Arc::new(state.health.clone()));
     state.health.update_metrics(super::admin::causes(Arc::clone(&state.admin), extensions)).await;

@@ -5,7 +5,6 @@ use gossamer_access::accounts::{Account, Accounts};
 use gossamer_access::password::{CHARACTERS_MIN, HashedPassword, Scheme, is_short};
 use gossamer_node::Chain;
 use gossamer_registry::management::{HistoryEntry, ResourceChange};
-use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Role;
 use gossamer_server_access::access::{Action, Principal};
@@ -135,7 +134,7 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         if call.new_password == call.password {
             return Err(Error::invalid("the new password is the old one"));
-        } else if is_short(&call.new_password) && self.access.has_default(SafeDefault::Passwords) {
+        } else if is_short(&call.new_password) {
             return Err(Error::invalid(format!("choose a password of at least {CHARACTERS_MIN} characters")));
         }
         let hash = self.hash(call.new_password).await?;

@@ -24,6 +24,7 @@ pub(super) const UNSET: &str = "0";
 pub(super) struct Now {
     /// Since 1970.
     pub(super) seconds: u64,
+    pub(super) microseconds: i64,
     /// No other change has it.
     pub(super) stamp: String,
 }

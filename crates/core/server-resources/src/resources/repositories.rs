@@ -1,4 +1,4 @@
-//! What the catalog stores of a repository's settings, and who may change which. Pure.
+//! What the catalog stores of a repository's settings, and who may change which.
 //!
 //! A format keeps the URL of its upstream, its clean-up and its other settings itself: see `formats`.
 
@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::is_wide;
+use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::settings::{Right, Rule};
-use gossamer_server_access::access::teams::TEAM;
+use gossamer_server_access::access::teams::{AUTHENTICATED, TEAM, WITHOUT_TEAM_ROBOTS};
 use gossamer_server_api::api;
 use gossamer_settings::MirrorKind;
 use gossamer_settings::images::ImageSettings;
@@ -18,7 +19,7 @@ use super::draft::{Caller, Draft};
 use super::state::{Kind, Record};
 use super::upstreams::{Upstream, is_only_url};
 use super::users::PRINCIPAL_BYTES_MAX;
-use super::{Document, Error, checks, images};
+use super::{Document, Error, Request, Resources, checks, images};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
@@ -89,6 +90,11 @@ impl Repository {
         (self != Self::default()).then(|| Record::Repository(Box::new(self)))
     }
 
+    /// Leaves only the readers that `latest` still has.
+    pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
+        self.readers.retain(|reader| latest.is_some_and(|latest| latest.readers.contains(reader)));
+    }
+
     /// The rule that lets its readers pull.
     pub(super) fn for_access(&self, name: &str) -> Option<Rule> {
         let has_parts = is_of_format(name) || self.upstream.is_some() || self.of_images().is_group();
@@ -113,6 +119,34 @@ impl Repository {
     }
 }
 
+// === impl Resources ===
+
+impl Resources {
+    /// Call this after an OCI repository was deleted. If that was the last of a repository, its readers end too, so that
+    /// a later one of that name is private.
+    pub async fn end_readers(&self, deleted: &RepositoryName) -> Result<(), Error> {
+        let name = gossamer_events::owner_key(deleted);
+        let has_own_readers = |repository: &&Repository| {
+            let serves_others =
+                !is_of_format(name) && (repository.upstream.is_some() || repository.of_images().is_group());
+            !repository.readers.is_empty() && !serves_others
+        };
+        if self.refresh().await?.repository(name).filter(has_own_readers).is_none()
+            || (is_of_format(name) && self.has_parts(name).await?)
+        {
+            return Ok(());
+        }
+        let edit = |draft: &mut Draft<'_>, _: &Caller<'_>| {
+            if let Some(mut repository) = draft.view().state.repository(name).cloned() {
+                repository.readers.clear();
+                draft.set(Kind::Repository, name, repository.into_record());
+            }
+            Ok(())
+        };
+        self.change(Request::of(&Principal::Core), &edit).await.map(drop)
+    }
+}
+
 // === impl Draft ===
 
 impl Draft<'_> {
@@ -133,7 +167,7 @@ impl Draft<'_> {
         let reached =
             wanted.upstream.as_ref().filter(|it| MirrorKind::of(name).is_none() || !is_only_url(it));
         let mut repository = Repository {
-            readers: wanted.readers.clone(),
+            readers: without_widening(&wanted.readers, &present.readers),
             upstream: reached.map(upstream).transpose()?,
             ..Repository::default()
         };
@@ -180,7 +214,9 @@ impl Draft<'_> {
                 return Err(Error::invalid(format!(
                     "{reader:.80} cannot be a reader: write a user, a group, a team, authenticated or anonymous, without wildcards"
                 )));
-            } else if let Some(mistake) = self.files.why_nobody(reader).filter(|_| !reader.starts_with(TEAM))
+            } else if !reader.starts_with(TEAM)
+                && reader != WITHOUT_TEAM_ROBOTS
+                && let Some(mistake) = self.files.why_nobody(reader)
             {
                 return Err(Error::invalid(mistake));
             } else if let Some(team) = team_of_reader(reader).filter(|_| !present.contains(reader))
@@ -254,7 +290,7 @@ impl Draft<'_> {
         }
     }
 
-    /// What a change needs besides `configure`, which a released rule gives to everyone who may push.
+    /// What a change needs besides `configure`.
     fn require_rights(
         &self,
         caller: &Caller<'_>,
@@ -289,6 +325,20 @@ impl Draft<'_> {
         }
         Ok(())
     }
+}
+
+/// In a file from before an upgrade, `authenticated` has left out the robots of teams. To let those in, it is added beside
+/// the narrower reader.
+fn without_widening(wanted: &[String], present: &[String]) -> Vec<String> {
+    let has = |readers: &[String], reader: &str| readers.iter().any(|it| it == reader);
+    let would_widen = has(present, WITHOUT_TEAM_ROBOTS)
+        && !has(present, AUTHENTICATED)
+        && !has(wanted, WITHOUT_TEAM_ROBOTS);
+    let meant = |reader: &String| match reader.as_str() {
+        AUTHENTICATED if would_widen => WITHOUT_TEAM_ROBOTS.to_owned(),
+        other => other.to_owned(),
+    };
+    wanted.iter().map(meant).collect()
 }
 
 /// The team that a reader such as `team/NAME` or `robot/NAME/ROBOT` belongs to.

@@ -27,6 +27,13 @@ pub(super) struct Rule {
 }
 
 impl Rule {
+    /// The `latest` rule for those whom both name. None if there is nobody.
+    pub(super) fn narrowed_to(&self, latest: &Self) -> Option<Self> {
+        let mut rule = latest.clone();
+        rule.principals.retain(|principal| self.principals.contains(principal));
+        (!rule.principals.is_empty()).then_some(rule)
+    }
+
     pub(super) fn for_access(&self) -> serde_json::Result<settings::Rule> {
         serde_json::from_value(json!(self))
     }

@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use gossamer_guards::{Guard, GuardSet, Scope};
 use gossamer_registry::immutable::ImmutableRules;
-use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares};
-use gossamer_server_access::access::defaults::SafeDefault;
+use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares, UNLIMITED_LOG};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
 use gossamer_server_access::access::teams::Teams;
 use gossamer_server_api::api;
 use gossamer_settings::images::Layout;
 
-use super::defaults;
 use super::plugins::Plugin;
 use super::repositories::{Repository, is_of_format};
 use super::rules::Rule;
@@ -57,7 +55,8 @@ pub(super) struct Entry {
 pub(super) struct State {
     pub(super) version: ResourcesVersion,
     pub(super) entries: BTreeMap<Key, Entry>,
-    pub(super) defaults: BTreeSet<SafeDefault>,
+    /// A migration notes that, so that the default limits delete no event of an earlier release.
+    pub(super) had_unlimited_log: bool,
     pub(super) wrapped: Wrapped,
     /// Those of `wrapped` that this core has.
     pub(super) keys: Keyring,
@@ -181,8 +180,7 @@ impl State {
         let version = ResourcesVersion::of(&rows);
         let key = |row: &ResourceRow| Some((row.name.clone(), serde_json::from_str(&row.record).ok()?));
         let wrapped = Wrapped(rows.iter().filter(|row| row.kind == secrets::KIND).filter_map(key).collect());
-        let of_defaults = rows.iter().filter(|row| row.kind == defaults::KIND);
-        let defaults = of_defaults.filter_map(|row| SafeDefault::named(&row.name)).collect();
+        let had_unlimited_log = rows.iter().any(|row| row.kind == UNLIMITED_LOG);
         let entry = |ResourceRow { kind, name, revision, record }| {
             let kind = Kind::ALL.into_iter().find(|known| known.word() == kind)?;
             Some(((kind, name), Entry { revision, record: Arc::new(Record::read(kind, &record)) }))
@@ -190,7 +188,7 @@ impl State {
         Self {
             version,
             entries: rows.into_iter().filter_map(entry).collect(),
-            defaults,
+            had_unlimited_log,
             wrapped,
             ..Self::default()
         }
@@ -239,18 +237,21 @@ impl State {
     pub(super) fn managed(&self) -> Managed {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
         let mut managed = Managed { teams, is_in_use: !self.entries.is_empty(), ..Managed::default() };
-        managed.defaults.clone_from(&self.defaults);
-        let has_robots = self.defaults.contains(&SafeDefault::RobotReaders);
         for ((kind, name), entry) in &self.entries {
             match &*entry.record {
                 Record::User(user) => user.add_to(name, &mut managed),
                 Record::Rule(rule) => managed.rules.extend(rule.for_access().ok()),
                 Record::Repository(repository) => {
-                    let rule =
-                        repository.for_access(name).map(|readers| managed.teams.share(readers, has_robots));
+                    let rule = repository.for_access(name).map(|readers| managed.teams.share(readers));
                     if is_of_format(name) { &mut managed.readers } else { &mut managed.rules }.extend(rule);
                 }
-                Record::Team(_) | Record::Webhook(_) | Record::Guard(_) | Record::Plugin(_) => {}
+                Record::Team(team) => {
+                    let former = team.former_owners.iter();
+                    managed
+                        .former_owners
+                        .extend(former.map(|(owner, at)| ((name.clone(), owner.clone()), *at)));
+                }
+                Record::Webhook(_) | Record::Guard(_) | Record::Plugin(_) => {}
                 Record::Unreadable => {
                     managed.unreadable.push(format!("the {} {name} cannot be read", kind.word()));
                     managed.ended.extend((*kind == Kind::User).then(|| (users::principal(name), DISABLED)));

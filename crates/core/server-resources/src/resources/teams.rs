@@ -6,15 +6,15 @@ use gossamer_access::accounts::Name;
 use gossamer_oci::RepositoryName;
 use gossamer_registry::management::{OwnedNames, TeamShare};
 use gossamer_server_access::access::Principal;
-use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::teams::{self, Binding, Role};
 use gossamer_server_api::api;
 use serde::{Deserialize, Serialize};
+use time::{Duration, OffsetDateTime};
 
-use super::Error;
 use super::draft::Draft;
 use super::state::{Kind, Record};
 use super::users::PRINCIPAL_BYTES_MAX;
+use super::{Error, InForce};
 
 const NAME_BYTES_MAX: usize = 64;
 const PATTERNS_MAX: usize = 64;
@@ -33,11 +33,17 @@ const COMMON_CLAIMS: &str = "aud base_ref branch build_branch build_commit build
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Team {
     repositories: Vec<String>,
+    /// When it got each of those patterns, in microseconds since 1970. Earlier releases have not recorded that.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    owned_since: BTreeMap<String, i64>,
     quota_bytes: Option<u64>,
     pub(super) members: BTreeMap<String, Role>,
     /// When each of its own robots has joined. The tokens of an earlier one with that name stay ended.
     robot_stamps: BTreeMap<String, String>,
     pub(super) bindings: Vec<Binding>,
+    /// When each ceased to be an owner, in seconds since 1970. The tokens that they have made for its robots are suspended.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) former_owners: BTreeMap<String, u64>,
 }
 
 // === impl Team ===
@@ -45,6 +51,37 @@ pub(super) struct Team {
 impl Team {
     fn owned(&self) -> Vec<OwnedNames> {
         self.repositories.iter().filter_map(|pattern| pattern.parse().ok()).collect()
+    }
+
+    /// Only a team with robots can have tokens.
+    fn note_former_owners(&mut self, earlier: &Self, now: u64) {
+        self.former_owners.clone_from(&earlier.former_owners);
+        for (member, _) in earlier.members.iter().filter(|(_, role)| **role == Role::Owner) {
+            if self.members.get(member) != Some(&Role::Owner) && !self.robot_stamps.is_empty() {
+                self.former_owners.insert(member.clone(), now);
+            }
+        }
+    }
+
+    /// Leaves only the access that `latest` still gives. The team of a deleted one keeps its repositories.
+    pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
+        let latest = latest.cloned().unwrap_or_default();
+        let has_same_stamp =
+            |member: &String| self.robot_stamps.get(member) == latest.robot_stamps.get(member);
+        let kept = self.members.iter().filter(|(member, _)| has_same_stamp(member));
+        let kept =
+            kept.filter_map(|(member, role)| Some((member.clone(), *role.min(latest.members.get(member)?))));
+        self.members = kept.collect();
+        if self.repositories.iter().any(|pattern| latest.repositories.contains(pattern)) {
+            self.repositories.retain(|pattern| latest.repositories.contains(pattern));
+            self.owned_since.retain(|pattern, _| latest.repositories.contains(pattern));
+        } else {
+            self.members.clear();
+        }
+        self.robot_stamps.retain(|robot, _| self.members.contains_key(robot));
+        let has_robot = |robot: &str| self.robot_stamps.keys().any(|it| it.rsplit('/').next() == Some(robot));
+        self.bindings.retain(|binding| latest.bindings.contains(binding) && has_robot(&binding.robot));
+        self.former_owners.extend(latest.former_owners);
     }
 
     pub(super) fn may_have_images(&self) -> bool {
@@ -81,6 +118,19 @@ impl Team {
     }
 }
 
+// === impl InForce ===
+
+impl InForce {
+    /// When the repository came to the team that owns it. None if no team does, or if that is not known.
+    pub fn owned_since(&self, repository: &str) -> Option<OffsetDateTime> {
+        let mut patterns = self.0.teams().flat_map(|(_, team)| &team.owned_since);
+        let has_it =
+            |pattern: &str| pattern.parse::<OwnedNames>().is_ok_and(|owned| owned.contains(repository));
+        let (_, since) = patterns.find(|(pattern, _)| has_it(pattern))?;
+        Some(OffsetDateTime::UNIX_EPOCH + Duration::microseconds(*since))
+    }
+}
+
 // === impl Draft ===
 
 impl Draft<'_> {
@@ -102,13 +152,11 @@ impl Draft<'_> {
             ..Team::default()
         };
         if team.repositories.is_empty() {
-            // A file that was applied before the default was adopted still means the same.
+            // A team of an earlier release has narrower patterns, and its file must not widen them.
             let is_new = present.repositories.is_empty();
             let had_names =
                 teams::default_patterns(name, true).iter().all(|it| present.repositories.contains(it));
-            let is_adopted = self.view().state.defaults.contains(&SafeDefault::TeamNames);
-            let has_names = is_adopted && (is_new || had_names);
-            team.repositories = teams::default_patterns(name, has_names);
+            team.repositories = teams::default_patterns(name, is_new || had_names);
         }
         if !is_administrator
             && (team.repositories != present.repositories || team.quota_bytes != present.quota_bytes)
@@ -118,6 +166,12 @@ impl Draft<'_> {
             ));
         }
         check_patterns(&team.repositories)?;
+        for pattern in &team.repositories {
+            let is_new = !present.repositories.contains(pattern);
+            let since =
+                if is_new { Some(self.now.microseconds) } else { present.owned_since.get(pattern).copied() };
+            team.owned_since.extend(since.map(|since| (pattern.clone(), since)));
+        }
         if wanted.members.len() > MEMBERS_MAX || wanted.bindings.len() > BINDINGS_MAX {
             return Err(Error::invalid(format!(
                 "a team has at most {MEMBERS_MAX} members and {BINDINGS_MAX} bindings"
@@ -146,6 +200,7 @@ impl Draft<'_> {
             }
             team.bindings.push(binding);
         }
+        team.note_former_owners(&present, self.now.seconds);
         if !present.repositories.iter().all(|pattern| team.repositories.contains(pattern)) {
             self.note_disowned(name);
         }

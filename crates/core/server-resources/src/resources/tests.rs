@@ -81,7 +81,7 @@ impl World {
             role_in: &role_in,
             rights: &self.rights,
         };
-        let now = Now { seconds: self.clock, stamp: self.clock.to_string() };
+        let now = Now { seconds: self.clock, microseconds: 0, stamp: self.clock.to_string() };
         let mut draft = Draft::new(&state, &self.files, &FORMATS, now);
         let outcome =
             edit(&mut draft, &caller).and_then(|()| draft.finish()).map_err(|error| error.to_string())?;

@@ -30,8 +30,11 @@ pub(super) struct User {
     /// When the user was last enabled again or released, in seconds since 1970. What was issued until then stays ended.
     pub(super) enabled_at: Option<u64>,
     line: Option<MovedLine>,
-    /// The user is deleted, and only `enabled_at` and `line` still count.
+    /// The user is deleted, and only `enabled_at`, `line` and `was_released` still count.
     is_removed: bool,
+    /// A user of this name was deleted. What `${user}` has given them goes to no namesake.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    was_released: bool,
 }
 
 /// A document's password replaces the present one, or is only the first.
@@ -64,6 +67,34 @@ impl User {
         managed.moved.extend(self.line.clone().map(|line| (name.to_owned(), line)));
         let ended = if self.is_disabled { Some(DISABLED) } else { self.enabled_at };
         managed.ended.extend(ended.map(|ended| (principal(name), ended)));
+        if self.was_released {
+            let earlier = principal(name).parse::<Principal>().ok();
+            managed.closed_namespaces.extend(earlier.and_then(|earlier| earlier.own_namespace()));
+        }
+    }
+
+    /// Leaves only the access that `latest` still gives, and takes its password.
+    pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
+        // Without a record, the catalog says nothing about the user, who may still be in a file or at a provider.
+        let removed =
+            Self { is_removed: !self.is_disabled, password_hash: None, groups: Vec::new(), ..self.clone() };
+        let mut narrowed = latest.cloned().unwrap_or(removed);
+        narrowed.groups.retain(|group| self.groups.contains(group));
+        narrowed.is_disabled |= self.is_disabled && !narrowed.is_removed;
+        *self = narrowed;
+    }
+
+    /// Only what keeps a user out whom a file or a provider still has.
+    pub(super) fn lock_out(&self) -> Option<Self> {
+        let Self { is_disabled, enabled_at, was_released, .. } = *self;
+        let is_removed = !is_disabled;
+        (is_disabled || enabled_at.is_some()).then(|| Self {
+            is_disabled,
+            enabled_at,
+            was_released,
+            is_removed,
+            ..Self::default()
+        })
     }
 
     fn set_disabled(&mut self, is_disabled: bool, now: u64) {
@@ -130,12 +161,21 @@ impl View<'_> {
         Some(document)
     }
 
+    fn has_personal_rule(&self) -> bool {
+        let stored = self.state.of_kind(Kind::Rule).filter_map(|(_, record)| {
+            if let Record::Rule(rule) = record { rule.for_access().ok() } else { None }
+        });
+        let mut all = stored.chain(self.files.settings.rules.iter().cloned());
+        all.any(|rule| rule.repositories.iter().any(|pattern| pattern.contains("${user}")))
+    }
+
     /// The record of the user as they are now, with the later edits of their line in the file.
     fn current_user(&self, name: &str) -> User {
         let mut user = self.state.user(name).cloned().unwrap_or_default();
         if self.is_of_file(name) {
             // Whatever the catalog had under this name must not come back when the line is removed.
-            return User { is_disabled: user.is_disabled, enabled_at: user.enabled_at, ..User::default() };
+            let User { is_disabled, enabled_at, was_released, .. } = user;
+            return User { is_disabled, enabled_at, was_released, ..User::default() };
         }
         let hash = self.account(name).map(|account| account.hash.as_str().to_owned());
         user.groups = self.user_document(name).map(|document| document.groups).unwrap_or_default();
@@ -216,7 +256,8 @@ impl Draft<'_> {
     /// A record that adds nothing to the file would keep its user after the line is removed.
     fn store_user(&mut self, name: &str, mut user: User) {
         user.is_removed |= self.view().is_of_file(name) && user.line.is_none() && !user.is_disabled;
-        let is_empty = user.is_removed && user.line.is_none() && user.enabled_at.is_none();
+        let is_empty =
+            user.is_removed && user.line.is_none() && user.enabled_at.is_none() && !user.was_released;
         self.set(Kind::User, name, (!is_empty).then_some(Record::User(user)));
     }
 
@@ -229,11 +270,13 @@ impl Draft<'_> {
             )));
         }
         user.set_disabled(false, self.now.seconds);
-        self.store_user(
-            name,
-            User { enabled_at: user.enabled_at, line: user.line, is_removed: true, ..User::default() },
-        );
-        if self.is_of_person(name) && !name.contains('/') && !self.view().is_of_file(name) {
+        let is_account = self.is_of_person(name) && !name.contains('/') && !self.view().is_of_file(name);
+        let User { enabled_at, line, was_released, .. } = user;
+        // That also suspends the tokens which the user has made for robots.
+        let enabled_at = if is_account { Some(self.now.seconds) } else { enabled_at };
+        self.store_user(name, User { enabled_at, line, was_released, is_removed: true, ..User::default() });
+        if is_account {
+            self.close_namespace(name);
             self.mark_released(name);
         }
         Ok(())
@@ -241,13 +284,32 @@ impl Draft<'_> {
 
     /// A lock-out stays, because the provider may still sign the user in.
     pub(super) fn delete_user_of_provider(&mut self, name: &str) {
-        let is_disabled = self.view().current_user(name).is_disabled;
+        let User { is_disabled, was_released, .. } = self.view().current_user(name);
         if is_disabled {
             self.notes.push(format!("{name} stays disabled until you run `gossamer user enable {name}`"));
         }
         let enabled_at = Some(self.now.seconds);
-        self.store_user(name, User { is_disabled, enabled_at, is_removed: !is_disabled, ..User::default() });
+        self.store_user(
+            name,
+            User { is_disabled, enabled_at, was_released, is_removed: !is_disabled, ..User::default() },
+        );
+        self.close_namespace(name);
         self.mark_released(name);
+    }
+
+    /// Without a rule for personal repositories, the user has had none.
+    fn close_namespace(&mut self, name: &str) {
+        if !self.view().has_personal_rule() {
+            return;
+        }
+        let mut user =
+            self.view().state.user(name).cloned().unwrap_or(User { is_removed: true, ..User::default() });
+        user.was_released = true;
+        self.set(Kind::User, name, Some(Record::User(user)));
+        self.notes.push(format!(
+            "the personal repositories of {name} stay stored, and `${{user}}` gives them to no namesake: hand them over with \
+             `gossamer rule set`"
+        ));
     }
 
     /// `known` is the account whose password the user has given.

@@ -41,6 +41,9 @@ pub(super) struct Webhook {
     /// Without the secret, and without what is only read.
     settings: api::WebhookResource,
     secret: Option<Sealed>,
+    /// The whole URL, if that is a secret. `settings` then have only its origin.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    url: Option<Sealed>,
     creation: Creation,
 }
 
@@ -56,6 +59,15 @@ struct Creation {
 
 pub(super) fn has_secret(webhook: &api::WebhookResource) -> bool {
     webhook.secret.is_some()
+}
+
+/// Without a signature, the URL is all that tells a receiver who sends.
+pub(super) fn has_secret_url(webhook: &api::WebhookResource) -> bool {
+    webhook.secret_url || webhook.unsigned
+}
+
+fn is_without_path(url: &str) -> bool {
+    url == without_path(url)
 }
 
 /// A change goes to the audit log, and to all members of the team.
@@ -81,23 +93,35 @@ fn purpose(name: &str, url: &str) -> Result<String, Error> {
     Ok(format!("webhook {name} {}", origin(url)?))
 }
 
+fn purpose_of_url(name: &str, url: &str) -> Result<String, Error> {
+    Ok(format!("url of {}", purpose(name, url)?))
+}
+
 // === impl Webhook ===
 
 impl Webhook {
     pub(super) fn document(&self, name: &str, revision: Option<String>) -> api::WebhookResource {
         let mut webhook = self.settings.clone();
         webhook.name = name.to_owned();
+        if has_secret_url(&webhook) {
+            webhook.url = without_path(&webhook.url);
+        }
         webhook.revision = revision;
         webhook.source = Some("catalog".to_owned());
         webhook
     }
 
     pub(super) fn secrets(&self) -> Vec<&Sealed> {
-        self.secret.iter().collect()
+        self.secret.iter().chain(&self.url).collect()
     }
 
-    /// A sentence, if requests cannot be signed for lack of the secret.
+    /// A sentence, if requests cannot be sent for lack of a secret.
     pub(super) fn lacks(&self, name: &str, keys: &Keyring) -> Option<String> {
+        if self.open_url(name, keys).is_none() {
+            return Some(format!(
+                "the webhook {name} lacks the path of its URL, so its events wait: run `gossamer webhook set {name} --url-file FILE`"
+            ));
+        }
         (!self.settings.unsigned && self.open_secret(name, keys).is_none()).then(|| {
             format!("the webhook {name} has no secret, so its events wait: run `gossamer webhook set {name} --secret-file FILE`")
         })
@@ -108,9 +132,40 @@ impl Webhook {
         keys.open(&purpose, self.secret.as_ref()?).map(|secret| secret.0)
     }
 
+    fn open_url(&self, name: &str, keys: &Keyring) -> Option<String> {
+        if !is_without_path(&self.settings.url) {
+            return Some(self.settings.url.clone());
+        }
+        keys.open(&purpose_of_url(name, &self.settings.url).ok()?, self.url.as_ref()?).map(|url| url.0)
+    }
+
+    /// Takes a secret URL out of the settings. Its origin alone stands for that of the `present` webhook.
+    fn seal_url(&mut self, name: &str, present: Option<&Self>, keys: &Keyring) -> Result<(), Error> {
+        let stored = present.and_then(|present| present.open_url(name, keys));
+        if is_without_path(&self.settings.url) {
+            let Some(stored) = stored.clone() else {
+                self.url = present.and_then(|present| present.url.clone());
+                return Ok(());
+            };
+            // Signing a webhook later must not reveal its URL.
+            self.settings.secret_url |= !self.settings.unsigned;
+            self.settings.url = stored;
+        }
+        if has_secret_url(&self.settings) {
+            let url = std::mem::take(&mut self.settings.url);
+            self.settings.url = without_path(&url);
+            self.url = match present.and_then(|present| present.url.as_ref()) {
+                Some(sealed) if stored.as_ref() == Some(&url) => Some(sealed.clone()),
+                Some(_) | None => Some(keys.seal(&purpose_of_url(name, &url)?, &api::Secret(url.clone()))?),
+            };
+        }
+        Ok(())
+    }
+
     /// Read as a table of the configuration is.
-    fn config(&self) -> Result<WebhookConfig, Error> {
+    fn config(&self, url: Option<String>) -> Result<WebhookConfig, Error> {
         let mut settings = self.settings.clone();
+        settings.url = url.unwrap_or(settings.url);
         settings.name.clone_from(&self.creation.sink);
         // Events name the parts of a format's repository.
         for pattern in &mut settings.repositories {
@@ -120,7 +175,8 @@ impl Webhook {
         }
         let mut table = json!(settings);
         if let Some(table) = table.as_object_mut() {
-            table.retain(|key, _| !["unsigned", "derived", "authority"].contains(&key.as_str()));
+            table
+                .retain(|key, _| !["unsigned", "secret_url", "derived", "authority"].contains(&key.as_str()));
             table.insert("secret_file".to_owned(), "".into());
         }
         serde_json::from_value(table).map_err(Error::invalid)
@@ -142,7 +198,7 @@ impl Webhook {
         };
         Ok(StoredWebhook {
             team: team.map(with_owned).transpose()?,
-            config: self.config()?,
+            config: self.config(self.open_url(name, &state.keys))?,
             secret: self.open_secret(name, &state.keys),
             authority: self.settings.authority.clone(),
             takes_derived: self.settings.derived.unwrap_or(true),
@@ -226,7 +282,8 @@ impl Draft<'_> {
             Some(secret) => Some(state.keys.seal(&purpose(name, &wanted.url)?, &secret)?),
             None => at_same_origin.filter(|_| !wanted.unsigned).and_then(|it| it.secret.clone()),
         };
-        let webhook = Webhook { settings, secret, creation };
+        let mut webhook = Webhook { settings, secret, url: None, creation };
+        webhook.seal_url(name, at_same_origin, &state.keys)?;
         let for_delivery = webhook.for_delivery(name, state)?;
         for_delivery.check().map_err(Error::Invalid)?;
         if let Some((team, owned)) = &for_delivery.team {

@@ -8,6 +8,7 @@ use super::formats::{Client, FormatChange, FormatPart};
 use super::mirrors::Knowledge;
 use super::repositories::{is_of_format, parse_name};
 use super::users::Passwords;
+use super::webhooks::has_secret_url;
 use super::{Document, Error, Kind, Request, Resources};
 
 /// The first release that exports the settings of yum, ostree and mirror.
@@ -30,6 +31,9 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         let wanted = self.with_blocked_digests(wanted, writing).await?;
         let wanted = wanted.as_slice();
+        if wanted.iter().any(|it| matches!(it, Document::Webhook(webhook) if has_secret_url(webhook))) {
+            self.store_keys().await?;
+        }
         let caches = self.caches_around(client, wanted).await?;
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
             match writing {

@@ -6,7 +6,6 @@ use futures::future::BoxFuture;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_registry::clean_up::{KeepRules, RuleSource};
 use gossamer_registry::{Error, Registry};
-use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::{Access, Action, Principal};
 use gossamer_server_resources::resources::Resources;
 
@@ -33,13 +32,8 @@ impl RuleSource for Source {
         })
     }
 
-    fn keeps_deleted(&self) -> bool {
-        // While the core stops, it keeps more rather than less.
-        self.access.upgrade().is_none_or(|access| access.has_default(SafeDefault::Undo))
-    }
-
-    fn replaces_scans(&self) -> bool {
-        self.deletes && self.access.upgrade().is_some_and(|access| access.has_default(SafeDefault::Scans))
+    fn allows_deletes(&self) -> bool {
+        self.deletes
     }
 
     fn may_delete<'a>(&'a self, repository: &'a RepositoryName, tag: &'a Tag) -> BoxFuture<'a, bool> {

@@ -150,7 +150,8 @@ async fn open_resources(
         bundled: settings.program.bundled.keys().map(ToString::to_string).collect(),
     };
     let wrapping_keys = Box::new(move || issuer.wrapping_keys());
-    let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined };
+    let withdrawals = resources::Withdrawals::in_data(&settings.data);
+    let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined, withdrawals };
     match Resources::open(registry.clone(), Arc::clone(access), surroundings).await {
         Ok(resources) => Ok(resources),
         Err(resources::Error::Registry(error)) => Err(error.into()),

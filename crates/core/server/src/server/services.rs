@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_node::Presence;
-use gossamer_server_access::access::defaults::SafeDefault;
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_delivery::fanout::{self, Fanout, retention};
 use gossamer_server_gateway::gateway::{Gateway, Memory};
@@ -228,8 +227,8 @@ impl Delivery {
         drop(local.fanout.set(fanout.clone())); // set only here
         let (trimmer, log) =
             retention::Trimmer::new(local.registry.clone(), local.settings.retention.clone());
-        let access = Arc::clone(&local.access);
-        let trimmer = trimmer.with_default_limits(move || access.has_default(SafeDefault::EventLog));
+        let resources = Arc::clone(&local.resources);
+        let trimmer = trimmer.with_default_limits(move || !resources.keeps_all_events());
         background.tasks().spawn(trimmer.run(background.closing()));
         Self { fanout, log }
     }

@@ -63,11 +63,9 @@ impl Setup {
                 if token.is_some() {
                     warn!("The join token is not used, because there is `ca`");
                 }
-                settings.enter_below(root, &registry).await?;
+                settings.enter_below(root).await?;
             }
-            None => {
-                settings.enter(entering::token(token, settings.join_file.as_deref())?, own, &registry).await?
-            }
+            None => settings.enter(entering::token(token, settings.join_file.as_deref())?, own).await?,
         }
         let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
             .await

@@ -41,7 +41,6 @@ impl Settings {
         settings.mesh_listen = any_port.into();
         settings.cluster.listen = any_port.into();
         settings.access.mode = Mode::Open;
-        settings.safe_defaults = true;
         settings.program.awaited = awaited;
         settings
     }

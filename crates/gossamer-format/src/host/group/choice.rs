@@ -24,7 +24,13 @@ pub(super) struct Choice<'a> {
     pub(super) owners: Vec<&'a Member>,
     /// In the order in which they are asked.
     pub(super) upstreams: Vec<&'a Member>,
+    /// The last of `upstreams`, which are no source of the package. They supply only a version that a client names.
+    pub(super) fallbacks: Vec<&'a Member>,
     pub(super) recorded: Recorded<'a>,
+    /// The upstreams that are recorded beside the first source.
+    pub(super) further_sources: Vec<&'a Member>,
+    /// Whether a purge has freed the name since it was recorded.
+    pub(super) is_freed: bool,
     /// What the group that is asked has recorded itself.
     pub(super) record: Option<Stored>,
     members: &'a [Member],
@@ -123,10 +129,16 @@ impl Group {
         let owners = self.owners(package, &publications, &recorded, records.own.as_ref()).await?;
         let mut upstreams = member::upstreams(&self.members, package, &publications, recorded.upstream());
         upstreams.retain(|member| recorded.allows(member));
+        let record = records.all.iter().find(|record| record.name == package);
+        let mut further_sources = upstreams.clone();
+        further_sources.retain(|member| record.is_some_and(|it| it.mark.has_further(member, package)));
         Ok(Choice {
+            further_sources,
+            is_freed: false,
             package: package.to_owned(),
             owners,
             upstreams,
+            fallbacks: Vec::new(),
             publications,
             recorded,
             record: records.own,
@@ -202,7 +214,7 @@ impl<'a> Choice<'a> {
             return Ok(());
         }
         let reason = format!(
-            "{} came from a source that this group no longer has, and another may be a stranger's; `{}` names a new one",
+            "{} belongs to a source that this group no longer has, and another may be a stranger's; `{}` names a new one",
             self.package,
             self.assignment()
         );

@@ -106,6 +106,7 @@ impl Group {
             Source::Index(index) | Source::Path { index: Some(index) } => index.as_str(),
             Source::Local | Source::Path { index: None } | Source::Listing => "",
         };
+        let index = download.package_index.as_deref().unwrap_or(index);
         self.settle_source(choice, index).boxed().await?;
         let upstreams = self.worth_asking(download, choice).await?;
         let mut first = None;
@@ -127,7 +128,7 @@ impl Group {
                     Found::Arriving(_) => true,
                 };
                 if is_version {
-                    self.remember_upstream(choice, member).boxed().await?;
+                    self.remember_upstream(choice, member, index).boxed().await?;
                 }
                 if is_version && self.is_merged(choice, member) {
                     self.remember_file(&download.name, member).boxed().await?;

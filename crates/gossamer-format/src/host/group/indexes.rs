@@ -72,8 +72,10 @@ impl Group {
         for owner in suppliers {
             choice.note(owner, "answers with what it has published");
         }
-        if let Some(index) = &lookup.upstream {
-            self.settle_source(choice, index).boxed().await?;
+        match &lookup.upstream {
+            Some(index) if lookup.is_of_one_version => self.keep_with_source(choice, index).boxed().await?,
+            Some(index) => self.settle_source(choice, index).boxed().await?,
+            None => {}
         }
         let (suppliers, failure) = self.upstreams_with(lookup, choice).await?;
         if let Some(failure) = failure {
@@ -142,6 +144,9 @@ impl Group {
         let upstreams = if lookup.upstream.is_some() { choice.upstreams.clone() } else { Vec::new() };
         for &member in &upstreams {
             if suppliers.first().is_some_and(|first| !self.unites(first.member, member, package)) {
+                continue;
+            }
+            if choice.fallbacks.contains(&member) && !(lookup.is_of_one_version && suppliers.is_empty()) {
                 continue;
             }
             let may_hide = !choice.may_read(member)
@@ -263,6 +268,7 @@ impl Group {
                     let mut choice = self.choose_among(&package, names).await?;
                     if shares.iter().any(|(member, _)| Some(*member) != choice.recorded.upstream()) {
                         self.keep_with_source(&mut choice, index).await?;
+                        choice.upstreams.retain(|member| !choice.fallbacks.contains(member));
                     }
                     self.unite(&choice, shares).await?
                 }

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
+use super::reservations::Reservation;
 use super::short;
 use crate::host::settings::Settings;
 use crate::host::store::Repository;
@@ -18,6 +19,8 @@ pub(super) struct Step {
     pub(super) merged: Vec<String>,
     /// Whether it is or was a group, and so may have records of the sources of names.
     pub(super) keeps_records: bool,
+    /// What its former members had reserved.
+    pub(super) formerly_reserved: Arc<[Reservation]>,
 }
 
 /// A repository with the groups that lead to it.
@@ -235,6 +238,7 @@ mod tests {
             names: list(4, "other"),
             merged: list(8, "p"),
             keeps_records: false,
+            formerly_reserved: Arc::default(),
         }
     }
 

@@ -55,7 +55,7 @@ pub(super) struct Stored {
 #[derive(Default)]
 pub(super) struct Records<'a> {
     pub(super) all: Vec<Record<'a>>,
-    /// That of the group that is asked, for the name itself.
+    /// The record that the group that is asked has of the name itself.
     pub(super) own: Option<Stored>,
 }
 
@@ -157,7 +157,8 @@ impl Shared {
         }
         let mut first = query("", OWNERS)?;
         first.limit = Some(NonZeroUsize::MIN);
-        let is_so = !self.as_plugin.list_files(repository.metadata(), &first).await?.files.is_empty();
+        let has_names = !self.as_plugin.list_files(repository.metadata(), &first).await?.files.is_empty();
+        let is_so = has_names || !self.former_reservations(repository).await?.is_empty();
         self.cache.put(repository.as_str(), 0, HasRecords { until: now + LEASE, is_so });
         Ok(is_so)
     }
@@ -176,25 +177,36 @@ impl Group {
         }
     }
 
-    /// A client gets a version from the upstream of this member.
-    pub(super) async fn remember_upstream(&self, choice: &Choice<'_>, member: &Member) -> Result<()> {
+    /// A client gets a version from the upstream of this member. Returns the further sources that are recorded with it.
+    pub(super) async fn remember_upstream<'a>(
+        &self,
+        choice: &Choice<'a>,
+        member: &Member,
+        index: &str,
+    ) -> Result<Vec<&'a Member>> {
         let package = choice.package.as_str();
-        if package.is_empty() || !choice.publications.is_empty() {
-            return Ok(());
+        if package.is_empty() || !choice.publications.is_empty() || choice.fallbacks.contains(&member) {
+            return Ok(Vec::new());
         }
-        // Of merged upstreams, the first that was used stays the source.
+        if !choice.is_freed
+            && choice.record.as_ref().is_some_and(|it| it.mark.is_of_upstream(member, package))
+        {
+            return Ok(Vec::new());
+        }
+        // The first of several merged upstreams that was used stays the source.
         if let Some(source) = choice.recorded.upstream()
             && source != member
             && choice.record.is_some()
             && choice.upstreams.contains(&source)
             && self.remote(source).await?.has_served(package).await?
         {
-            return Ok(());
+            return Ok(Vec::new());
         }
+        let further = self.further_sources(choice, member, Some(index)).await?;
         if let Some(mark) = Mark::of_upstream(member, package) {
-            self.record(package, choice.record.as_ref(), mark).await;
+            self.record(package, choice.record.as_ref(), mark.with_further(&further, package)).await;
         }
-        Ok(())
+        Ok(further)
     }
 
     /// Where several upstreams supply a package, each file has a source of its own.
@@ -206,7 +218,7 @@ impl Group {
         }
         let stored = self.record_of_file(file).await?;
         if stored.as_ref().is_none_or(|stored| stored.mark != mark) {
-            let put = put_as(format!("{FILES}{}", hashed(file)), stored.as_ref(), &mark)?;
+            let put = put_as(source_file(file), stored.as_ref(), &mark)?;
             // A full disk must not stop downloads.
             if let Err(error) = self.commit_records(&[put]).await {
                 warn!(repository = %self.repository, file, %error, "Cannot record the source of a file");
@@ -223,7 +235,7 @@ impl Group {
     }
 
     async fn record_of_file(&self, file: &str) -> Result<Option<Stored>> {
-        let row = self.host.row(self.repository.metadata(), &format!("{FILES}{}", hashed(file))).await?;
+        let row = self.host.row(self.repository.metadata(), &source_file(file)).await?;
         row.as_ref().map(Stored::read).transpose()
     }
 
@@ -248,7 +260,7 @@ impl Group {
     }
 
     /// False if another request has written one of them first.
-    async fn commit_records(&self, puts: &[PutFile]) -> Result<bool> {
+    pub(super) async fn commit_records(&self, puts: &[PutFile]) -> Result<bool> {
         for puts in puts.chunks(Commit::CHANGES_MAX) {
             let mut commit = self.host.commit("index")?;
             commit.changes.extend(puts.iter().cloned().map(Into::into));
@@ -281,13 +293,19 @@ impl Shared {
                 changed.extend(self.member(&inclusion.repository).ok());
             }
         }
-        if changed.is_empty() {
+        if stored.includes == new.includes && stored.assigned == new.assigned {
             return Ok(());
         }
-        if let Some(group) = unless_broken(Group::read(self, repository, Arc::new(stored)).await)? {
-            unless_broken(as_plugin(group.record_sources_in(&changed)).await)?;
+        let Some(before) = unless_broken(Group::read(self, repository, Arc::new(stored)).await)? else {
+            return Ok(());
+        };
+        let new = Arc::new(new.clone());
+        as_plugin(self.require_same_files(repository, &new)).await?;
+        let after = Group::read(self, repository, new).await?;
+        if !changed.is_empty() {
+            unless_broken(as_plugin(before.record_sources_in(&changed)).await)?;
         }
-        Ok(())
+        before.keep_reservations_for(&after).await
     }
 
     /// Has every group record the names that it gets from this repository.
@@ -349,7 +367,8 @@ impl Group {
                     && self.is_first_to_have_served(&choice, member).await?
                     && let Some(mark) = Mark::of_upstream(member, &name)
                 {
-                    puts.push(put(&name, None, &mark)?);
+                    let further = self.further_sources(&choice, member, None).await?;
+                    puts.push(put(&name, None, &mark.with_further(&further, &name))?);
                 }
             }
         }
@@ -399,6 +418,10 @@ fn put_as(name: String, stored: Option<&Stored>, mark: &Mark) -> Result<PutFile>
     let mut put = row::put(&row::of_content(record, b""))?;
     put.expected = Some(stored.map_or(Expected::Absent, |stored| Expected::Manifest(stored.manifest)));
     Ok(put)
+}
+
+fn source_file(file: &str) -> String {
+    format!("{FILES}{}", hashed(file))
 }
 
 fn file_name(package: &str) -> String {

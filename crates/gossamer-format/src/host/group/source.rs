@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::member::{self, Member, Publication};
+use super::reservations;
 use crate::host::store::hashed;
 
 /// Stands for a source in a record. It consists of hashes, because all readers of the group can pull the record.
@@ -13,7 +14,13 @@ use crate::host::store::hashed;
 #[serde(untagged)]
 pub(super) enum Mark {
     Publisher(String),
-    Upstream { member: String, url: String },
+    Upstream {
+        member: String,
+        url: String,
+        /// In a format that merges upstreams, the other members that had the package at its first use.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        further: Vec<String>,
+    },
 }
 
 /// What one group has recorded.
@@ -46,28 +53,44 @@ pub(super) struct RecordedUpstream<'a> {
 
 impl Mark {
     pub(super) fn of_publisher(member: &Member, name: &str) -> Self {
-        Self::Publisher(hashed(&format!("{} {name}", member.name())))
+        Self::Publisher(hash_of(member, name))
     }
 
     /// None if the member has no upstream.
     pub(super) fn of_upstream(member: &Member, name: &str) -> Option<Self> {
         let upstream = member.settings.upstream.as_ref()?;
         let url = member.settings.cache_of.as_ref().unwrap_or(upstream);
-        Some(Self::Upstream {
-            member: hashed(&format!("{} {name}", member.name())),
-            url: hashed(&format!("{url} {name}")),
-        })
+        let url = hashed(&format!("{url} {name}"));
+        Some(Self::Upstream { member: hash_of(member, name), url, further: Vec::new() })
+    }
+
+    pub(super) fn with_further(mut self, sources: &[&Member], name: &str) -> Self {
+        if let Self::Upstream { further, .. } = &mut self {
+            *further = sources.iter().map(|source| hash_of(source, name)).collect();
+        }
+        self
+    }
+
+    pub(super) fn has_further(&self, source: &Member, name: &str) -> bool {
+        matches!(self, Self::Upstream { further, .. } if further.contains(&hash_of(source, name)))
+    }
+
+    /// Whether the first source is this member, with the URL that it has now.
+    pub(super) fn is_of_upstream(&self, member: &Member, name: &str) -> bool {
+        Self::of_upstream(member, name) == Some(self.clone().with_further(&[], name))
     }
 
     /// The member that it stands for. Another cache of the same upstream is the same source.
     pub(super) fn find<'a>(&self, members: &'a [Member], name: &str) -> Option<&'a Member> {
         let concerned = member::concerned(members, name);
-        let Self::Upstream { member: recorded_member, url: recorded_url } = self else {
+        let Self::Upstream { member: recorded_member, url: recorded_url, .. } = self else {
             return concerned.into_iter().find(|member| Self::of_publisher(member, name) == *self);
         };
         let mut with_same_url = None;
         for candidate in concerned {
-            let Some(Self::Upstream { member, url }) = Self::of_upstream(candidate, name) else { continue };
+            let Some(Self::Upstream { member, url, .. }) = Self::of_upstream(candidate, name) else {
+                continue;
+            };
             if member == *recorded_member {
                 return Some(candidate);
             }
@@ -114,13 +137,17 @@ impl<'a> Recorded<'a> {
                 continue;
             }
             if !is_publisher {
-                let has_moved = Mark::of_upstream(member, name).as_ref() != Some(mark);
+                let has_moved = !mark.is_of_upstream(member, name);
                 decided = Self::Upstream(RecordedUpstream { member, group, has_moved });
             } else if publications.iter().all(|it| it.member.is_within(&group.repository)) {
                 decided = Self::Publisher(member);
             }
         }
-        decided
+        let is_unpublished = publications.is_empty() && !package.is_empty();
+        match reservations::former_holder(members, package) {
+            Some(group) if is_unpublished => Self::Gone { assignees: assignees(members, group, package) },
+            Some(_) | None => decided,
+        }
     }
 
     pub(super) fn upstream(&self) -> Option<&'a Member> {
@@ -131,6 +158,10 @@ impl<'a> Recorded<'a> {
     pub(super) fn allows(&self, member: &Member) -> bool {
         if let Self::Gone { assignees } = self { assignees.contains(&member) } else { true }
     }
+}
+
+fn hash_of(member: &Member, name: &str) -> String {
+    hashed(&format!("{} {name}", member.name()))
 }
 
 /// The members to whom the group, or one that includes it, assigns the name.

@@ -15,12 +15,10 @@ use crate::host::proxy::Remote;
 use crate::host::settings::{LEASE, Settings};
 use crate::host::store::Repository;
 use crate::host::{Shared, notes};
-use crate::{Error, Result, rules};
+use crate::{Error, File, Result, rules};
 
 /// The header in which a core names the group that has passed an upload on.
 pub const GROUP: &str = "gossamer-group";
-/// Where a core lists the registry's safe defaults. Cores before 0.4.0 have none.
-const DEFAULTS_PATH: &str = "/gossamer/v1/defaults";
 /// Where a core tells whether the team of a group may read a member. Older cores do not.
 const GRANT_PATH: &str = "/gossamer/v1/grant";
 const READS_AT_ONCE: usize = 8;
@@ -42,8 +40,7 @@ pub(super) struct Loss {
 /// The rule for repositories that are no groups, and have none of their own.
 pub fn hiding_uploads_of_variable() -> Result<Option<HidingUploads>, PluginError> {
     // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
-    // served from an upstream, unless the repository says otherwise: `warn` or `refuse`. Without the variable, a
-    // registry with the safe default `hiding-uploads` refuses it, and any other warns.
+    // served from an upstream, unless the repository says otherwise: `warn` or `refuse`, which is the default.
     match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
         "" => Ok(None),
         "warn" => Ok(Some(HidingUploads::Warn)),
@@ -59,7 +56,7 @@ impl Shared {
         self: &Arc<Self>,
         repository: &Repository,
         package: &str,
-        versions: BTreeSet<String>,
+        files: &[File],
         through: &str,
     ) -> Result<Option<String>> {
         if let Ok(through) = self.repository(through)
@@ -77,7 +74,7 @@ impl Shared {
         if !as_plugin(self.is_local(repository, package)).await? {
             warning = self.admit_new_name(repository, package, &groups).await?;
         }
-        let of_versions = as_plugin(self.admit_versions(repository, package, &versions, &groups)).await?;
+        let of_versions = as_plugin(self.admit_versions(repository, package, files, &groups)).await?;
         let warning = warning.or(of_versions);
         if let Some(warning) = &warning {
             warn!(%repository, package, warning, "A new name or version is in use elsewhere");
@@ -91,9 +88,9 @@ impl Shared {
     pub(in crate::host) async fn refusal_of_copy(
         self: &Arc<Self>,
         repository: &Repository,
-        package: &str,
-        version: String,
+        file: &File,
     ) -> Result<Option<String>> {
+        let package = file.package.as_str();
         as_plugin(async {
             let groups = self.groups_with(repository, package).await?;
             if !self.is_local(repository, package).await? {
@@ -106,7 +103,7 @@ impl Shared {
                     )));
                 }
             }
-            match self.admit_versions(repository, package, &[version].into(), &groups).await {
+            match self.admit_versions(repository, package, std::slice::from_ref(file), &groups).await {
                 Err(refusal) if refusal.status() == 409 => Ok(Some(refusal.to_string())),
                 admitted => admitted.map(|_| None),
             }
@@ -114,15 +111,27 @@ impl Shared {
         .await
     }
 
-    /// Of a merged, reserved or assigned name, a published version takes the place of the upstream's, whose checksum lock
-    /// files have.
+    /// If a name is merged, reserved or assigned, a published version can take the place of the upstream's or of another
+    /// member's, whose checksum lock files have.
     async fn admit_versions(
         self: &Arc<Self>,
         repository: &Repository,
         package: &str,
-        versions: &BTreeSet<String>,
+        files: &[File],
         groups: &[Group],
     ) -> Result<Option<String>> {
+        for group in groups {
+            if let Some(File { version, .. }) = group.contradicted(repository, package, files).await?
+                && self.binds(&group.repository, repository).await?
+            {
+                return Err(Error::conflict(format!(
+                    "another member of a group that includes {} has released {package} {version}, and its users would get \
+                     other content: choose another version, or run `gossamer package delete --forget` on that one",
+                    short(repository)
+                )));
+            }
+        }
+        let versions: BTreeSet<_> = files.iter().map(|file| file.version.clone()).collect();
         let mut warning = None;
         for (remote, rule) in self.upstreams_beside(repository, package, groups).await? {
             let served = remote.served_versions(package).await?;
@@ -158,7 +167,7 @@ impl Shared {
         if settings.includes.is_empty()
             && let Some(remote) = self.remote(repository, Arc::clone(&settings)).await?
         {
-            beside.push((remote, self.hiding_rule(&settings).await?));
+            beside.push((remote, self.hiding_rule(&settings)));
         }
         for group in groups {
             let mut upstreams = member::concerned(&group.members, package);
@@ -173,7 +182,7 @@ impl Shared {
         Ok(beside)
     }
 
-    /// Whether a group may keep a member from changing. That of a team which has lost its access may not.
+    /// Whether a group may keep a member from changing. The group of a team which has lost its access may not.
     pub(super) async fn binds(&self, group: &Repository, member: &Repository) -> Result<bool> {
         if group == member {
             return Ok(true);
@@ -185,18 +194,9 @@ impl Shared {
         serde_json::from_slice(&answer).map_err(|error| unknown(error.to_string()))
     }
 
-    /// The rule of a repository that is no group. Few uploads need it, so the core is asked each time.
-    async fn hiding_rule(&self, settings: &Settings) -> Result<HidingUploads> {
-        if let Some(rule) = settings.hiding_uploads.or(self.hiding_uploads) {
-            return Ok(rule);
-        }
-        let unknown =
-            |reason: String| Error::new(503, format!("cannot read the registry's defaults: {reason}"));
-        let answer = self.as_plugin.reader()(DEFAULTS_PATH.to_owned()).await.map_err(unknown)?;
-        let defaults = answer.map(|answer| serde_json::from_slice::<Vec<String>>(&answer)).transpose();
-        let defaults = defaults.map_err(|error| unknown(error.to_string()))?.unwrap_or_default();
-        let refuses = defaults.iter().any(|name| name == "hiding-uploads");
-        Ok(if refuses { HidingUploads::Refuse } else { HidingUploads::Warn })
+    /// The rule of a repository that is no group.
+    pub(in crate::host) fn hiding_rule(&self, settings: &Settings) -> HidingUploads {
+        settings.hiding_uploads.or(self.hiding_uploads).unwrap_or(HidingUploads::Refuse)
     }
 
     /// The upstream of a repository that is no group, unless the name is reserved.
@@ -295,7 +295,7 @@ impl Shared {
             && remote.is_exclusive(package)
             && remote.has_served(package).await?
         {
-            losses.push(Loss { repository: repository.clone(), rule: self.hiding_rule(&settings).await? });
+            losses.push(Loss { repository: repository.clone(), rule: self.hiding_rule(&settings) });
         }
         for group in groups {
             if group.loses(repository, package).await? && self.binds(&group.repository, repository).await? {

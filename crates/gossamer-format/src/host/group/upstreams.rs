@@ -12,7 +12,7 @@ impl Group {
     /// package at an upstream.
     pub(super) async fn keep_with_source<'a>(&'a self, choice: &mut Choice<'a>, index: &str) -> Result<()> {
         let package = choice.package.clone();
-        if choice.upstreams.len() < 2 || package.is_empty() || self.host.description.merges_upstreams {
+        if choice.upstreams.len() < 2 || package.is_empty() {
             return Ok(());
         }
         let Recorded::Upstream(RecordedUpstream { member, group, has_moved }) = choice.recorded else {
@@ -23,10 +23,17 @@ impl Group {
             return Ok(());
         }
         let (rivals, others): (Vec<&Member>, Vec<&Member>) = choice.upstreams.iter().partition(|other| {
-            **other != member && other.is_within(&group.repository) && !self.unites(member, other, &package)
+            **other != member && other.is_within(&group.repository) && !member.merges_with(other, &package)
         });
-        // A purge frees the name.
-        if rivals.is_empty() || !(has_moved || self.remote(member).await?.keeps(&package, index).await?) {
+        if rivals.is_empty() {
+            return Ok(());
+        }
+        choice.is_freed = !(has_moved || self.remote(member).await?.keeps(&package, index).await?);
+        if choice.is_freed {
+            return Ok(());
+        }
+        if self.host.description.merges_upstreams {
+            choice.put_sources_before(&rivals);
             return Ok(());
         }
         choice.upstreams = others;
@@ -42,13 +49,12 @@ impl Group {
         let is_open = matches!(choice.recorded, Recorded::Nothing)
             && choice.publications.is_empty()
             && !choice.package.is_empty()
-            && !index.is_empty()
-            && !self.host.description.merges_upstreams;
+            && !index.is_empty();
         if is_open
             && let Some(member) = self.unrecorded_source(choice, index).await?
             && let Some(group) = self.members.last()
         {
-            self.remember_upstream(choice, member).await?;
+            choice.further_sources = self.remember_upstream(choice, member, index).await?;
             choice.recorded = Recorded::Upstream(RecordedUpstream { member, group, has_moved: false });
         }
         self.keep_with_source(choice, index).await
@@ -56,6 +62,9 @@ impl Group {
 
     async fn unrecorded_source<'a>(&self, choice: &Choice<'a>, index: &str) -> Result<Option<&'a Member>> {
         let package = choice.package.as_str();
+        if self.host.description.merges_upstreams {
+            return self.first_that_has_served(choice).await;
+        }
         for (position, &member) in choice.upstreams.iter().enumerate().skip(1) {
             if !self.remote(member).await?.keeps(package, index).await? {
                 continue;
@@ -78,9 +87,8 @@ impl Group {
         if !member.settings.offline || package.is_empty() || !choice.publications.is_empty() {
             return Ok(remote);
         }
-        let is_recorded = choice.recorded.upstream() == Some(member)
-            && choice.upstreams.len() == 1
-            && !self.host.description.merges_upstreams;
+        let is_alone = choice.upstreams.len() - choice.fallbacks.len() == 1;
+        let is_recorded = choice.recorded.upstream() == Some(member) && is_alone;
         let is_assigned = member.path().any(|group| member.is_assigned_by(group, package));
         let is_source = is_recorded || is_assigned || member.is_limited() || self.members.len() == 1;
         Ok(if is_source { remote.into_source() } else { remote })

@@ -1,6 +1,7 @@
 //! The clean-up of what was fetched from an upstream. The files can be fetched again, with the same content.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use gossamer_sdk::lifecycle::{Entry, Item, Newest, Origin, names_pre_release};
 use tracing::info;
@@ -18,9 +19,22 @@ fn without_suffix(version: &str) -> &str {
 }
 
 impl Shared {
+    /// The fetched versions that the upstream has withdrawn, as patterns. Only a purge deletes those.
+    pub(in crate::host) async fn irreplaceable(
+        self: &Arc<Self>,
+        repository: &Repository,
+    ) -> Result<Vec<String>> {
+        let settings = Arc::new(self.settings(repository).await?);
+        let mut patterns = settings.relisted.clone();
+        if let Some(remote) = self.remote(repository, settings).await? {
+            patterns.extend(remote.all_withdrawn().await?);
+        }
+        Ok(patterns)
+    }
+
     /// Indexes have no version, and stay for an outage.
     pub(super) async fn count_fetched(
-        &self,
+        self: &Arc<Self>,
         repository: &Repository,
         newest: &mut Newest<usize>,
     ) -> Result<()> {
@@ -30,15 +44,14 @@ impl Shared {
         let part = part(repository, FETCHED)?;
         let rule = newest.rule().clone();
         let mut found = Vec::new();
-        let relisted = self.settings(repository).await?.relisted;
+        let irreplaceable = self.irreplaceable(repository).await?;
         let mut visit = |Row { file, manifest, .. }| {
-            // It cannot be fetched again.
-            let is_relisted = relisted.iter().any(|pattern| self.is_named(pattern, &file));
+            let is_irreplaceable = irreplaceable.iter().any(|pattern| self.is_named(pattern, &file));
             let File { name, package, version, .. } = file;
             let Some((upstream, name)) = name.split_once('/').filter(|_| !version.is_empty()) else { return };
             let entry = Entry {
                 group: upstream.to_owned(),
-                is_protected: is_relisted || rule.protects(&package, &[&version, name]),
+                is_protected: is_irreplaceable || rule.protects(&package, &[&version, name]),
                 package,
                 version,
                 ..Entry::default()

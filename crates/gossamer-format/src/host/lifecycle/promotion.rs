@@ -76,8 +76,7 @@ impl Shared {
         let keep = self.keeping(target).await?;
         let mut warnings = Vec::new();
         for (name, package) in packages {
-            let promoted = package.selected.iter().map(|file| file.version.clone()).collect();
-            warnings.extend(self.admit_name(target, &name, promoted, "").await?);
+            warnings.extend(self.admit_name(target, &name, &package.selected, "").await?);
             self.admit_trees(target, &package.selected).await?;
             let present = self.rows(target.content(), &name, "").await?;
             let keep = keep.clone();

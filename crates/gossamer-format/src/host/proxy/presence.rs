@@ -15,6 +15,14 @@ impl Remote {
         Ok(self.find_in(index, &package_key(package)).await?.is_some())
     }
 
+    /// Whether the stored index has any version of the package. The upstream is not asked.
+    pub(in crate::host) async fn has_listed(&self, package: &str, index: &str) -> Result<bool> {
+        let Some(stored) = self.stored_index(&self.index_name(index, package)).await? else {
+            return Ok(false);
+        };
+        self.lists(stored, package).await
+    }
+
     /// Asks the upstream for the download's index, but not for its file.
     pub(in crate::host) async fn has_package(&self, download: &Download, package: &str) -> Result<bool> {
         let Some(name) = self.index_of(download) else { return Ok(false) };

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use gossamer_server::Settings;
 use gossamer_server::backup::{
-    Attachments, ENCRYPTED, Error, ProgressCallback, RestoreReport, Scope, Snapshot, Target,
+    Attachments, ENCRYPTED, Error, ProgressCallback, RestoreReport, RestoredAccess, Scope, Snapshot, Target,
 };
 use serde::Serialize;
 
@@ -31,6 +31,8 @@ struct Report {
     restore: RestoreReport,
     #[serde(skip_serializing_if = "Option::is_none")]
     configuration: Option<PutBack>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    access: Option<RestoredAccess>,
     #[serde(skip)]
     identity: SavedIdentity,
 }
@@ -76,7 +78,14 @@ pub(in crate::command) async fn restore(
             key => restore_to(snapshot, &config, key, (scope, progress)).map_err(Refused::take_back),
         }
     });
-    let report = report.await.context("the restore did not finish")?;
+    let mut report = report.await.context("the restore did not finish")?;
+    if report.restore.registry.is_some() {
+        let access = Settings::read(&path)?.withdraw_again().await;
+        report.access = Some(
+            access
+                .context("the registry is restored, but its access is not checked until the core starts")?,
+        );
+    }
     if report.restore.founds_mesh {
         admit_agent_to_new_mesh(&path).await.context(
             "the registry is restored, but its agent has no new token; `gossamer token create --agent` makes one",
@@ -152,7 +161,7 @@ fn restore_to(
     let restore = settings.restore_with(snapshot, files, scope, progress);
     private.record(settings.data());
     match restore {
-        Ok(restore) => Ok(Report { restore, configuration, identity }),
+        Ok(restore) => Ok(Report { restore, configuration, identity, access: None }),
         Err(error) => {
             let is_foreign = matches!(error, Error::OtherMesh { .. } | Error::OtherCore(_) | Error::Occupied);
             Err(Refused { error: error.into(), foreign: configuration.filter(|_| is_foreign).map(Box::new) })
@@ -197,12 +206,27 @@ fn needs_config(snapshot: &Snapshot, config: &Path) -> anyhow::Error {
     Failure::new(Class::Failed, message).advise(advice).into()
 }
 
-fn print_text(Report { restore, configuration, identity }: &Report, config: &Path) {
+fn print_access(access: Option<&RestoredAccess>) {
+    let (heading, lines) = match access {
+        Some(RestoredAccess::WithdrawnAgain(lines)) => {
+            ("Access that was taken away after that time stays so:", lines)
+        }
+        Some(RestoredAccess::Unchecked(lines)) => (
+            "The data directory has no record of later changes of access. Check these, which are as they were then:",
+            lines,
+        ),
+        None => return,
+    };
+    if !lines.is_empty() {
+        println!("{heading}");
+        lines.iter().for_each(|line| println!("  {line}"));
+    }
+}
+
+fn print_text(Report { restore, configuration, identity, access }: &Report, config: &Path) {
     if let Some(registry) = &restore.registry {
         println!("Restored {} to {}.", describe(&restore.snapshot), registry.place);
-        println!(
-            "Access tokens that were revoked after that time work again: revoke them once the core runs."
-        );
+        print_access(access.as_ref());
         registry.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
     }
     let sentence = match identity {

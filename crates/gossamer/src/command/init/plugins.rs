@@ -11,9 +11,6 @@ use serde_json::json;
 use super::layout::Layout;
 use crate::bundled::Bundled;
 
-/// The formats in which a published name hides the upstream's.
-const WITH_UPSTREAMS: [&str; 8] = ["cargo", "gems", "go", "helm", "maven", "npm", "nuget", "pypi"];
-
 /// What the agent's token needs for them. Their names imply their media types.
 pub(in crate::command) fn grant(plugins: &[&Bundled]) -> impl Iterator<Item = GrantPattern> {
     plugins.iter().filter_map(|plugin| GrantPattern::of_plugin(plugin.name).ok())
@@ -66,14 +63,8 @@ pub(in crate::command) fn manifest(directory: &Path, plugin: &Bundled) -> PathBu
 }
 
 pub(in crate::command) fn write_manifest(layout: &Layout, plugin: &Bundled) -> io::Result<()> {
-    let mut document = vec![
-        ("name", json!(plugin.name)),
-        ("command", json!([layout.program()?, "plugin", "run", plugin.name])),
-    ];
-    if WITH_UPSTREAMS.contains(&plugin.name) {
-        document.push(("environment", json!([{ "name": "GOSSAMER_HIDING_UPLOADS", "value": "refuse" }])));
-    }
-    let document = serde_json::Value::from_iter(document);
+    let command = json!([layout.program()?, "plugin", "run", plugin.name]);
+    let document = json!({ "name": plugin.name, "command": command });
     gossamer_disk::replace(
         &manifest(&layout.directory, plugin),
         format!("{document:#}\n").as_bytes(),

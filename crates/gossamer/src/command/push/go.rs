@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_oci::escape;
@@ -19,6 +20,9 @@ use crate::api::Api;
 use crate::cli::Output;
 use crate::command::managed::Managed;
 use crate::print;
+
+/// How many ignored files a refusal names.
+const NAMED_MAX: usize = 10;
 
 /// go's limit.
 const MODULE_BYTES_MAX: u64 = 500 << 20;
@@ -67,6 +71,7 @@ fn pack(directory: &Path, version: &str) -> anyhow::Result<(String, File)> {
     let language = go_mod.as_deref().and_then(|text| Go::directive(text, "go"));
     let mut files = module_files(directory, language.is_some_and(is_since_1_24))?;
     ensure!(!files.is_empty(), "{} has no files", directory.display());
+    refuse_ignored(directory, &files)?;
     if let Some(license) = inherited_license(directory) {
         files.entry("LICENSE".into()).or_insert(license);
     }
@@ -134,10 +139,34 @@ fn is_vendored(name: &str, since_1_24: bool) -> bool {
     name.split_once("/vendor/").is_some_and(|(_, rest)| !since_1_24 || rest.contains('/'))
 }
 
+/// What Git ignores may be a secret, and a version never changes. Leaving it out could lose generated code.
+fn refuse_ignored(directory: &Path, files: &BTreeMap<String, PathBuf>) -> anyhow::Result<()> {
+    if root_of_checkout(directory).is_none() {
+        return Ok(());
+    }
+    let mut git = Command::new("git");
+    git.current_dir(directory).args(["ls-files", "-z", "--others", "--ignored", "--exclude-standard"]);
+    let unknown = "cannot ask git which files of this checkout it ignores; push a copy without .git";
+    let listed = git.output().context(unknown)?;
+    ensure!(listed.status.success(), "{unknown}: {}", String::from_utf8_lossy(&listed.stderr).trim());
+    let listed = String::from_utf8_lossy(&listed.stdout);
+    let ignored: Vec<_> = listed.split('\0').filter(|name| files.contains_key(*name)).collect();
+    ensure!(
+        ignored.is_empty(),
+        "the module would have {} files that Git ignores, such as {}: remove them, or `git add --force` those that belong in it",
+        ignored.len(),
+        ignored.get(..NAMED_MAX).unwrap_or(&ignored).join(", ")
+    );
+    Ok(())
+}
+
+fn root_of_checkout(directory: &Path) -> Option<PathBuf> {
+    directory.canonicalize().ok()?.ancestors().find(|above| above.join(".git").exists()).map(Path::to_owned)
+}
+
 /// go gives a module in a subdirectory the LICENSE at the root of its Git repository.
 fn inherited_license(directory: &Path) -> Option<PathBuf> {
-    let directory = directory.canonicalize().ok()?;
-    let license = directory.ancestors().find(|above| above.join(".git").exists())?.join("LICENSE");
+    let license = root_of_checkout(directory)?.join("LICENSE");
     license.symlink_metadata().ok()?.is_file().then_some(license)
 }
 
@@ -160,4 +189,29 @@ fn write_zip(prefix: &str, files: &BTreeMap<String, PathBuf>) -> anyhow::Result<
 
 fn unreadable(path: &Path) -> String {
     format!("cannot read {}", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkout_with_a_file_that_git_ignores_is_refused() {
+        let checkout = tempfile::tempdir().unwrap();
+        let git = |arguments: &[&str]| {
+            assert!(
+                Command::new("git").current_dir(&checkout).args(arguments).output().unwrap().status.success()
+            );
+        };
+        let module = checkout.path().join("lib");
+        fs::create_dir(&module).unwrap();
+        fs::write(checkout.path().join(".gitignore"), ".env\n").unwrap();
+        fs::write(module.join("go.mod"), "module example.org/lib\n").unwrap();
+        fs::write(module.join(".env"), "").unwrap();
+        pack(&module, "v1.0.0").unwrap();
+        git(&["init"]);
+        assert!(pack(&module, "v1.0.0").unwrap_err().to_string().contains("such as .env"));
+        git(&["add", "--force", "lib/.env"]);
+        pack(&module, "v1.0.0").unwrap();
+    }
 }

@@ -14,7 +14,7 @@ use crate::command::access_token;
 use crate::command::answer::{items, text};
 use crate::command::resource::{self, Fields, Resource};
 use crate::exit::{Class, Failure};
-use crate::logins::Logins;
+use crate::logins::{Login, Logins};
 use crate::print;
 
 /// `accounts` is a file to import.
@@ -158,6 +158,11 @@ async fn passwd(options: UserPassword, api: &Api, output: Output) -> anyhow::Res
             Ok(())
         };
         user(api, name).change(edit).await?;
+        if let Some(new) =
+            new.get("password").and_then(Value::as_str).filter(|_| own == Some(name) && !temporary)
+        {
+            log_in_again(api, name, new).await?;
+        }
         return say(&name, "changed", output);
     }
     let is_own = own == Some(name) || old_password_file.is_some();
@@ -171,7 +176,9 @@ async fn passwd(options: UserPassword, api: &Api, output: Output) -> anyhow::Res
     };
     let new = password::read(password.password_file.as_deref())?;
     change_own(api, name, &old, &new).await?;
-    remember(api, name, &new)?;
+    if own == Some(name) {
+        log_in_again(api, name, &new).await?;
+    }
     say(&name, "changed", output)
 }
 
@@ -189,15 +196,15 @@ pub(in crate::command) async fn change_own(
     resource::call::<ResourceChanges>(api, request).await.map(drop)
 }
 
-/// Keeps the login working.
-fn remember(api: &Api, name: &str, password: &str) -> anyhow::Result<()> {
+/// The stored login ends with the old password.
+async fn log_in_again(api: &Api, name: &str, password: &str) -> anyhow::Result<()> {
     let mut logins = Logins::read()?;
-    let token = logins.cores.get_mut(api.address()).and_then(|login| login.token.as_mut());
-    if let Some(token) = token.filter(|token| token.starts_with(&format!("{name}:"))) {
-        *token = format!("{name}:{password}");
-        logins.write().context("the password is changed, but the login still has the old one")?;
-    }
-    Ok(())
+    let is_in_use = |login: &&mut Login| login.token.is_some() && login.token.as_deref() == api.token();
+    let Some(login) = logins.cores.get_mut(api.address()).filter(is_in_use) else { return Ok(()) };
+    login.token = Some(format!("{name}:{password}"));
+    let failed = "the password is changed, so run `gossamer login` again";
+    crate::command::login::replace_password(api.address(), login).await.context(failed)?;
+    logins.write().map(drop).context(failed)
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {

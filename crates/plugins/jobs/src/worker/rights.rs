@@ -57,7 +57,7 @@ impl Worker {
 async fn permission_without_push(deployer: Option<Deployer>) -> Permission {
     let Some(deployer) = deployer else { return Permission::Granted };
     let rights = deployer.rights(BTreeSet::new()).await.ok();
-    rights.and_then(|rights| rights.why_disabled()).map_or(Permission::Granted, Permission::Refused)
+    rights.and_then(|rights| rights.why_locked_out()).map_or(Permission::Granted, Permission::Refused)
 }
 
 impl View {
@@ -70,7 +70,7 @@ impl View {
         match self.last_check.as_ref()? {
             Err(error) => Some(error.to_string()),
             Ok(rights) => rights.deployer().filter(|_| rights.is_deployer_removed()).map(|deployer| {
-                format!("pushes start nothing: {deployer}, who deployed the project, is no longer a user; deploy it again")
+                format!("no run starts: {deployer}, who deployed the project, is no longer a user; deploy it again")
             }),
         }
     }

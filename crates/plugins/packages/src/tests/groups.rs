@@ -233,6 +233,8 @@ async fn an_upload_that_would_hide_served_versions_is_refused_until_the_name_is_
     assert_eq!([status(&npm, "a", "1.0.0").await, status(&npm, "a", "2.0.0").await], [200, 404]);
 
     include(&npm, "all", &[]).await;
+    publish(&npm, "public/c", "3.0.0", "").await.is_refused(409, "--merge c");
+    npm.set("public", json!({ "hiding_uploads": "warn" })).await;
     let answer = publish(&npm, "public/c", "3.0.0", "").await;
     assert_eq!(answer.status, 201);
     assert!(answer.header("warning").contains("--merge c") && npm.findings().await.contains("npm/public: c"));
@@ -491,4 +493,54 @@ async fn a_served_version_that_its_upstream_has_dropped_lets_no_stranger_in() {
     assert_eq!([status(&npm, "a", "1.0.0").await, status(&npm, "a", "9.0.0").await], [200, 404]);
     npm.purge("vendor", "a").await;
     assert_eq!(versions(&npm, "all/a").await, ["1.0.0", "9.0.0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reserved_names_of_a_removed_member_go_to_no_upstream_until_they_are_assigned() {
+    let (npm, vendor, upstream) = group().await;
+    include(&npm, "outer", &["all"]).await;
+    for name in ["own-a", "own-b", "left-pad"] {
+        offer(&upstream, name, &[("9.0.0", DAY)]);
+    }
+    assert_eq!(status(&npm, "left-pad", "9.0.0").await, 200);
+    npm.set("shop", json!({ "reserved": ["own-*", "left-*"] })).await;
+    include(&npm, "all", &["vendor", "public", "shop=own-*"]).await;
+    include(&npm, "all", &["vendor", "public"]).await;
+    for path in ["all/own-a", "all/own-a/-/own-a-9.0.0.tgz", "outer/own-a", "all/left-pad"] {
+        npm.get(path).await.is_refused(403, "--assign MEMBER=");
+    }
+    assert_never_asked(&vendor, &["own"]);
+    assert_never_asked(&upstream, &["own"]);
+
+    npm.set("all", json!({ "assigned": ["npm/public=own-b"] })).await;
+    assert_eq!([status(&npm, "own-a", "9.0.0").await, status(&npm, "own-b", "9.0.0").await], [403, 200]);
+
+    include(&npm, "all", &["vendor", "public", "shop"]).await;
+    npm.get("all/own-a").await.is_refused(404, "reserves its name");
+    npm.set("shop", json!({ "reserved": [] })).await;
+    assert_eq!(status(&npm, "left-pad", "9.0.0").await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_that_share_a_name_cannot_give_one_of_its_versions_two_contents() {
+    let (npm, ..) = group().await;
+    publish(&npm, "shop/a", "1.0.0", "first").await.ok();
+    npm.set("all", json!({ "assigned": ["npm/shop=a", "npm/other=a"] })).await;
+    publish(&npm, "other/a", "1.0.0", "second").await.is_refused(409, "has released a 1.0.0");
+    npm.promote("shop", "other", &[]).await.ok();
+
+    publish(&npm, "shop/a", "2.0.0", "first").await.ok();
+    npm.delete("shop", json!({ "package": "a", "version": "2.0.0" })).await.ok();
+    publish(&npm, "other/a", "2.0.0", "second").await.is_refused(409, "--forget");
+    publish(&npm, "other/a", "2.0.0", "first").await.ok();
+
+    publish(&npm, "shop/a", "3.0.0", "first").await.ok();
+    publish(&npm, "third/a", "3.0.0", "second").await.ok();
+    include(&npm, "inner", &["shop", "third"]).await;
+    npm.set("all", json!({ "includes": ["npm/inner"], "assigned": ["npm/shop=a", "npm/third=a"] })).await;
+    let reversed = json!({ "includes": ["npm/third", "npm/shop"] });
+    for group in ["all", "inner"] {
+        npm.try_set(group, reversed.clone()).await.is_refused(409, "other content");
+    }
+    assert_eq!(npm.get("all/a/-/a-3.0.0.tgz").await.ok(), npm_tarball("a", "3.0.0", "first"));
 }

@@ -418,6 +418,67 @@ async fn a_group_merges_upstreams_but_no_version_gets_past_the_one_that_withhold
     assert_never_asked(&second, &["acme"]);
 }
 
+/// `all` includes `team`, whose upstream is the public one, and `vendor`, in this order or the reverse.
+async fn with_vendor(members: [&str; 2]) -> (Instance, Upstream, Upstream) {
+    let (maven, public) = with_upstream().await;
+    let vendor = Upstream::start();
+    maven.set("vendor", json!({ "upstream": vendor.url("") })).await;
+    maven.set("team", json!({ "refresh_seconds": 0 })).await;
+    maven.set("all", json!({ "includes": members })).await;
+    vendor.put("g/a/maven-metadata.xml", TWO_VERSIONS);
+    for version in ["1", "2"] {
+        offer(&vendor, "a", version, None);
+    }
+    (maven, public, vendor)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upstream_that_gains_a_package_after_its_first_use_is_not_listed_and_is_asked_last() {
+    for members in [["maven/team", "maven/vendor"], ["maven/vendor", "maven/team"]] {
+        let (maven, public, _vendor) = with_vendor(members).await;
+        maven.get("all/g/a/1/a-1.pom").await.ok();
+        public.put("g/a/maven-metadata.xml", TWO_VERSIONS.replace(">1<", ">99<"));
+        for version in ["2", "99"] {
+            offer(&public, "a", version, None);
+        }
+        assert_eq!(listed(&maven, "team/g/a", "version").await, "2 99");
+        assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2");
+        maven.get("all/g/a/2/a-2.pom").await.ok();
+        assert_eq!(public.count("g/a/2/a-2.pom"), 0);
+
+        maven.set("vendor", json!({ "offline": true })).await;
+        maven.get("all/g/a/99/a-99.pom").await.is_refused(503, "--online");
+        maven.set("vendor", json!({ "offline": false })).await;
+        maven.get("all/g/a/99/a-99.pom").await.ok();
+        assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2", "a build has named that version");
+        maven.set("all", json!({ "merged": ["g:a"] })).await;
+        assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2 99");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_earlier_upstream_that_has_the_package_at_its_first_use_stays_a_source() {
+    let (maven, public, _vendor) = with_vendor(["maven/vendor", "maven/team"]).await;
+    public.put("g/a/maven-metadata.xml", TWO_VERSIONS.replace(">1<", ">3<"));
+    for version in ["2", "3"] {
+        offer(&public, "a", version, None);
+    }
+    for path in ["all/g/a/3/a-3.pom", "all/g/a/2/a-2.pom"] {
+        maven.get(path).await.ok();
+    }
+    assert_eq!(public.count("g/a/2/a-2.pom"), 0);
+    assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2 3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_use_of_a_snapshot_keeps_the_releases_of_an_earlier_upstream() {
+    let (maven, snapshots, _vendor) = with_vendor(["maven/vendor", "maven/team"]).await;
+    let path = "g/a/3-SNAPSHOT/a-3-20240101.120000-1.pom";
+    snapshots.put(path, pom("g", "a", "3-SNAPSHOT", ""));
+    maven.get(&format!("all/{path}")).await.ok();
+    assert_eq!(listed(&maven, "all/g/a", "release").await, "2");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_checksum_does_not_vouch_for_an_empty_file_or_a_message() {
     let (maven, upstream) = with_upstream().await;

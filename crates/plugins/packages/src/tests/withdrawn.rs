@@ -103,3 +103,17 @@ async fn a_snapshot_of_gems_lists_it_and_bundler_reads_the_gem_anew() {
     as_time_passes(gems.call("POST", "snapshot", "own", fields)).await.ok();
     gems.get("own/gems/a-1.gem").await.is_refused(404, "");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_clean_up_spares_the_last_copy_of_a_withdrawn_version() {
+    let (npm, upstream) = with_upstream().await;
+    offer(&upstream, "a", &[("1.0.0", DAY), ("2.0.0", DAY), ("3.0.0", DAY)]);
+    for version in ["1.0.0", "2.0.0", "3.0.0"] {
+        npm.get(&format!("team/a/-/a-{version}.tgz")).await.ok();
+    }
+    offer(&upstream, "a", &[("2.0.0", DAY), ("3.0.0", DAY)]);
+    assert_eq!(versions(&npm, "team/a").await, ["2.0.0", "3.0.0"]);
+    let rule = json!({ "keep": { "versions": 1, "only": "fetched" } });
+    let deleted = npm.call("PUT", "retention", "team", rule).await.text();
+    assert!(deleted.contains("a-2.0.0.tgz") && !deleted.contains("a-1.0.0.tgz"), "{deleted}");
+}

@@ -153,6 +153,13 @@ pub(super) fn named(project: &str, name: &str) -> File {
     File::new(name, project, version(name).map_or_else(|| name.to_owned(), |version| version.to_string()))
 }
 
+/// A file that is about to be published.
+pub(crate) fn arriving(name: &crate::filename::FileName, content: &gossamer_sdk::Digest) -> File {
+    let mut file = File::new(name.as_str(), name.project.as_str(), name.version.to_string());
+    file.checksums.insert(content.algorithm().as_str().to_owned(), content.hex());
+    file
+}
+
 pub(super) fn files(project: &str, entries: impl IntoIterator<Item: Borrow<Entry>>) -> Result<Vec<File>> {
     let mut files = Vec::new();
     for entry in entries {

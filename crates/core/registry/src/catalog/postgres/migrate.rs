@@ -3,10 +3,10 @@
 use super::super::sql::{Connection, Result};
 use crate::Error;
 use crate::catalog::fault::Fault;
-use crate::catalog::{binding, released};
+use crate::catalog::{binding, released, safe_defaults};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 17] = [
+const STEPS: [&str; 18] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -24,10 +24,13 @@ const STEPS: [&str; 17] = [
     include_str!("identities.sql"),
     include_str!("deleted.sql"),
     include_str!("released.sql"),
+    include_str!("../ended_teams.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.
 const RELEASED: i64 = 17;
+/// The step with which the switches of the safe defaults end.
+const SAFE_DEFAULTS: i64 = 18;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
@@ -73,6 +76,8 @@ fn take(connection: &Connection) -> Result<std::result::Result<(), Error>> {
         connection.execute(step)?;
         if version == RELEASED {
             released::fill(connection)?;
+        } else if version == SAFE_DEFAULTS {
+            safe_defaults::migrate(connection)?;
         }
         connection.execute(&format!("INSERT INTO schema_version (version) VALUES ({version})"))?;
     }

@@ -62,6 +62,12 @@ impl CollectionCatalog for SqlCatalog {
         self.select(sql, params![], |row| Ok((parsed(row, "repository")?, time(row, "at")?)))
     }
 
+    fn is_spared(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM repositories r JOIN downloads d ON d.repository = r.id
+            WHERE r.name = ?1 AND d.manifest = ?2 AND d.content = 'spared'";
+        Ok(!self.select(sql, params![repository.as_str(), manifest.to_string()], |_| Ok(()))?.is_empty())
+    }
+
     fn is_restorable(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error> {
         let sql =
             "SELECT 1 FROM deleted_manifests WHERE repository = ?1 AND digest = ?2 AND deleted_by <> 'upkeep'

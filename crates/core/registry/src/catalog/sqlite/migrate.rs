@@ -6,10 +6,10 @@ use tracing::warn;
 use super::{SqliteConnection, statistics};
 use crate::Error;
 use crate::catalog::fault::Fault;
-use crate::catalog::{binding, released, sql};
+use crate::catalog::{binding, released, safe_defaults, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 20] = [
+const STEPS: [&str; 21] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -30,10 +30,13 @@ const STEPS: [&str; 20] = [
     include_str!("identities.sql"),
     include_str!("deleted.sql"),
     include_str!("released.sql"),
+    include_str!("../ended_teams.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.
 const RELEASED: i64 = 20;
+/// The step with which the switches of the safe defaults end.
+const SAFE_DEFAULTS: i64 = 21;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
@@ -76,6 +79,8 @@ fn take(catalog: &SqliteConnection, version: i64, step: &str) -> sql::Result<()>
     transaction.execute_batch(step)?;
     if version == RELEASED {
         released::fill(catalog)?;
+    } else if version == SAFE_DEFAULTS {
+        safe_defaults::migrate(catalog)?;
     }
     transaction.pragma_update(None, "user_version", version)?;
     Ok(transaction.commit()?)

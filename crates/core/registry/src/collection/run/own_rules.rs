@@ -22,7 +22,7 @@ impl Registry {
         is_dry_run: bool,
     ) -> Result<Cleaned, Error> {
         keep_rules.by_name.retain(|_, rule| *rule != KeepRule::default());
-        if keep_rules.all_mut().any(|rule| rule.unused_for.is_some()) {
+        if keep_rules.all_mut().any(|rule| rule.goes_by_use()) {
             self.flush_downloads().await?;
         }
         let is_left_to_file = name
@@ -65,13 +65,13 @@ impl Registry {
     /// A full disk takes no counts of downloads, and must still be collected.
     pub(super) async fn rules_to_collect_by(&self, warnings: &mut Vec<String>) -> Result<KeepRules, Error> {
         let mut rules = self.keep_rules().await?;
-        if rules.all_mut().any(|rule| rule.unused_for.is_some())
+        if rules.all_mut().any(|rule| rule.goes_by_use())
             && let Err(error) = self.flush_downloads().await
         {
             warnings.push(format!(
-                "rules with unused_for delete nothing while downloads cannot be stored: {error}"
+                "rules with unused_for or untagged_for delete nothing while downloads cannot be stored: {error}"
             ));
-            for rule in rules.all_mut().filter(|rule| rule.unused_for.is_some()) {
+            for rule in rules.all_mut().filter(|rule| rule.goes_by_use()) {
                 *rule = KeepRule::default();
             }
         }

@@ -9,7 +9,7 @@ use crate::testing::{digest_of, stamp};
 #[tokio::test]
 async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what_is_pushed_in_between() {
     let rules = vec![rule(json!({ "repositories": "a", "keep_newest": 0 }))];
-    let policy = Arc::new(CollectionPolicy { grace_seconds: 0, rules });
+    let policy = Arc::new(CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules });
     let fixture = Fixture::with(|config| config.collection = (*policy).clone()).await;
     let files: Vec<_> = (0..190).map(|number| number.to_string()).collect();
     fixture.store_files("a", &files, "x").await;

@@ -26,6 +26,7 @@ fn inventory(tags: &[impl AsRef<str>]) -> Inventory {
         .map(|(tag, second)| (tag.parse().unwrap(), digest(tag), THEN + Duration::seconds(second)))
         .collect();
     Inventory {
+        spared: Default::default(),
         repository: name("ci/app"),
         active: THEN,
         has_uploads: false,

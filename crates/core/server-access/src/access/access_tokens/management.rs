@@ -172,6 +172,8 @@ impl Access {
             stamp,
             is_of_login: false,
             is_exchanged: false,
+            is_for_password: false,
+            resumed: None,
         };
         Ok((Listed { id, token, ended: None }, text))
     }
@@ -296,6 +298,27 @@ impl Access {
         Some(Listed { id: id.to_owned(), token: AccessToken::clone(&token), ended: None })
     }
 
+    /// Makes the principal answer for a robot's token in place of its creator, who has left. It needs the right to create one.
+    pub async fn resume_access_token_as(
+        &self,
+        principal: &Principal,
+        id: &str,
+    ) -> Result<Listed, TokenError> {
+        let stored = if is_id(id) { self.store.get::<AccessToken>(id).await? } else { None };
+        let mut stored = stored.ok_or(TokenError::Unknown)?;
+        let robot = stored.record.owner.strip_prefix(ROBOT).ok_or(TokenError::Unknown)?;
+        if matches!(principal, Principal::Scoped(_)) {
+            return Err(TokenError::Forbidden("a token cannot resume another: log in without it".to_owned()));
+        }
+        self.robot_owner(principal, robot).await?;
+        stored.record.resumed = Some((principal.name().into_owned(), now()));
+        if !self.store.update(&mut stored).await? {
+            return Err(TokenError::Conflict("the token has just changed: try again".to_owned()));
+        }
+        let ended = self.token_owner(&stored.record).await.err().map(|refusal| refusal.into_reason());
+        Ok(Listed { id: stored.id, token: stored.record, ended })
+    }
+
     /// Its owner, an administrator and the token itself may revoke it. For others it does not exist.
     #[doc(hidden)]
     pub async fn revoke_access_token(
@@ -316,7 +339,7 @@ impl Access {
             || self.manages_robot(principal, &token.owner)
             || self.may_everywhere(principal, Action::Administer).await
         {
-            self.store.remove::<AccessToken>(id).await?;
+            self.store.revoke(id, &token).await?;
             Ok(token)
         } else if self.may_observe(principal).await {
             Err(lacking(principal, "revoke the access tokens of others"))

@@ -58,7 +58,7 @@ impl Access {
     }
 
     /// Revokes those that have been unused for the longest time, so that there is room for one more.
-    async fn limit_logins(&self, owner: &str) -> Result<(), StoreError> {
+    pub(super) async fn limit_logins(&self, owner: &str) -> Result<(), StoreError> {
         let mut tokens = self.store.page::<AccessToken>(Some(owner), "").await?;
         tokens.retain(|stored| stored.record.is_of_login);
         tokens.sort_by_key(|stored| {
@@ -78,7 +78,7 @@ impl Access {
         let Some(token) = token.filter(|token| token.hash == hash && token.is_of_login) else {
             return Ok(None);
         };
-        self.store.remove::<AccessToken>(id).await?;
+        self.store.revoke(id, &token).await?;
         Ok(Some(Listed { id: id.to_owned(), token, ended: Some("revoked".to_owned()) }))
     }
 }

@@ -16,14 +16,9 @@ impl Rule {
             ));
         }
         let pattern = self.principals.iter().find(|it| it.contains('*') && Syntax::Rule.matches(it, &name));
-        // The next user's groups are not known yet.
-        let may_mean = self.principals.iter().any(|it| it == "authenticated" || it.starts_with("group/"));
-        let own = self.repositories.iter().find(|repository| repository.contains(OWN_NAMESPACE));
-        if let Some((own, namespace)) = own.zip(user.own_namespace())
-            && (may_mean || pattern.is_some())
-        {
-            let own = own.replace(OWN_NAMESPACE, &namespace);
-            return Some(format!("can give {own} to the next {name}: move or delete what is stored there"));
+        // `${user}` never stands for the name again.
+        if self.repositories.iter().all(|it| it.contains(OWN_NAMESPACE)) && !self.repositories.is_empty() {
+            return None;
         }
         pattern.map(|pattern| format!("still matches {name}, by {pattern}"))
     }

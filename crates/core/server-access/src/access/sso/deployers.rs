@@ -66,7 +66,7 @@ impl Access {
         &self,
         deployer: &Principal,
         stamp: &str,
-    ) -> Result<Option<Principal>, String> {
+    ) -> Result<Option<Principal>, Refusal> {
         let name = deployer.name();
         if self.rules.load().issuer_of(&name).is_err() {
             return Ok(None);
@@ -74,7 +74,7 @@ impl Access {
         if self.rules.load().managed.is_disabled(deployer) {
             return Ok(None);
         }
-        let user = self.signed_in(&name).await.map_err(Refusal::into_reason)?;
+        let user = self.signed_in(&name).await?;
         if user.stamp != stamp || self.rules.load().admit(&user.principal()).is_err() {
             return Ok(None);
         }

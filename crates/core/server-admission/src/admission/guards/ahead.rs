@@ -7,7 +7,6 @@ use gossamer_guards::{Guard, Severity, ecosystems};
 use gossamer_oci::{Digest, RepositoryName};
 use gossamer_registry::identity::Origin;
 use gossamer_server_access::access::Delegation;
-use gossamer_server_access::access::defaults::SafeDefault;
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -25,13 +24,12 @@ impl Guards {
             names.extend(self.coverage(&part, None).await.ok()?.repositories());
         }
         let guards = self.of_names(&self.in_force(), &names);
-        let hides_malware = self.access.has_default(SafeDefault::HideMalware);
-        if !guards.iter().any(|active| hides_malware || active.guard.hide_refused) {
+        if guards.is_empty() {
             return None;
         }
         let now = OffsetDateTime::now_utc();
         let edition = self.sources.current().await.ok().map(|edition| edition.id);
-        let mut state = format!("{hides_malware} {edition:?} {names:?}");
+        let mut state = format!("{edition:?} {names:?}");
         for active in guards {
             let ended = active.guard.waivers.iter().filter(|waiver| waiver.until <= now).count();
             state += &format!(" {} {ended}", active.fingerprint);
@@ -48,8 +46,7 @@ impl Guards {
         let state = self.hiding_state(delegation.repository()).await.unwrap_or_default();
         let coverage = self.coverage(part, Some(delegation.repository())).await?;
         let hides_all = coverage.guards.iter().any(|active| active.guard.hide_refused);
-        let hides_any = hides_all || self.access.has_default(SafeDefault::HideMalware);
-        let Some(format) = part.plugin().filter(|_| hides_any && coverage.can_refuse(part)) else {
+        let Some(format) = part.plugin().filter(|_| coverage.can_refuse(part)) else {
             return Ok(Hiding { state, ..Hiding::default() });
         };
         let guards = coverage.guards.iter().map(|active| narrowed(&active.guard, format.as_str(), packages));

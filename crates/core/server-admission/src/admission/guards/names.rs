@@ -2,7 +2,7 @@
 
 use gossamer_events::owner_key;
 use gossamer_guards::calls::{NAME_PATH, NameQuery};
-use gossamer_oci::RepositoryName;
+use gossamer_oci::{Digest, RepositoryName};
 use http::StatusCode;
 use serde_json::json;
 
@@ -10,18 +10,19 @@ use super::Guards;
 use crate::problem::Problem;
 
 impl Guards {
-    /// Why the part must not get this version, which would take the place of an upstream's.
+    /// Why the part must not get this version, which would take the place of an upstream's or of another member's.
     pub async fn refusal_of_name(
         &self,
         part: &RepositoryName,
-        package: &str,
-        version: &str,
+        (package, version): (&str, &str),
+        file: Option<(String, Digest)>,
     ) -> Result<Option<String>, Problem> {
         let Some(format) = part.plugin() else { return Ok(None) };
         let query = NameQuery {
             repository: owner_key(part).to_owned(),
             package: package.to_owned(),
             version: version.to_owned(),
+            file,
         };
         let answer = self.formats.ask(&format, NAME_PATH, json!(query).to_string().into()).await;
         let cause = match answer.map(|answer| serde_json::from_slice(&answer)) {

@@ -23,6 +23,8 @@ pub(super) struct Cached {
     pub(super) is_whole: bool,
     /// A rule of `repo keep` decides when it is too old. It still has to fit.
     pub(super) is_left_to_rule: bool,
+    /// Its upstream does not confirm that it has it, so it goes only for room.
+    pub(super) is_last_copy: bool,
     /// It stays, whatever its age and size.
     pub(super) is_protected: bool,
 }
@@ -51,6 +53,7 @@ impl Cached {
             blobs: Vec::new(),
             is_whole: false,
             is_left_to_rule: false,
+            is_last_copy: false,
             is_protected: false,
         }
     }
@@ -64,8 +67,10 @@ pub(super) fn plan(cached: &[Cached], Limits { now, oldest, bytes_max }: Limits)
         if let Some(subject) = one.subject {
             attachments.entry(subject).or_default().push(at);
         }
-        let is_recent =
-            one.is_protected || one.is_left_to_rule || oldest.is_none_or(|oldest| one.pulled >= oldest);
+        let is_recent = one.is_protected
+            || one.is_left_to_rule
+            || one.is_last_copy
+            || oldest.is_none_or(|oldest| one.pulled >= oldest);
         if (one.subject.is_none() || one.is_used_alone) && is_recent {
             // The pull of an attachment is one of its subject, too.
             let top = one.subject.unwrap_or(at);

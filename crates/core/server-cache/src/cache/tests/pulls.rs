@@ -128,3 +128,19 @@ async fn a_scan_keeps_no_image_in_the_cache() {
     proxied.manifest(&reference).await.unwrap();
     assert!(last_pull().await > pulled);
 }
+
+#[tokio::test(start_paused = true)]
+async fn age_evicts_an_image_only_if_the_upstream_confirms_that_it_has_it() {
+    for is_down in [false, true] {
+        let hub = Hub::start("tag_seconds = 0").await;
+        hub.push("app:1", &["layer"]);
+        hub.pull("app:1").await;
+        hub.until_idle().await;
+        if is_down {
+            hub.upstream.go_down();
+        }
+        let (app, tag) = hub.split("app:1");
+        app.cache.evict(time::OffsetDateTime::now_utc() + time::Duration::days(31)).await.unwrap();
+        assert_eq!(app.stored(&tag).await.unwrap().is_some(), is_down);
+    }
+}

@@ -87,6 +87,20 @@ pub(super) async fn revoke(
     Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
 }
 
+pub(super) async fn resume(
+    State(admin): State<Arc<Admin>>,
+    Extension(principal): Extension<Principal>,
+    resources: Option<Extension<Arc<Resources>>>,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let resumed = admin.gateway.access.resume_access_token_as(&principal, &id).await;
+    let answer = describe(resumed.map_err(|error| problem(&principal, &error))?);
+    if let Some(resources) = resources {
+        resources.record_token(&principal, "change", &answer).await;
+    }
+    Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
+}
+
 pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::AccessToken {
     let AccessToken { name, owner, created_by, repositories, rights, created, expires, last_used, .. } =
         token;

@@ -12,6 +12,7 @@ use gossamer_oci::RepositoryName;
 use gossamer_registry::Error;
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
+use gossamer_server_resources::resources::Resources;
 use http::StatusCode;
 use http::request::Parts;
 
@@ -44,10 +45,11 @@ enum Purpose {
 pub(super) async fn list(
     State(admin): State<Arc<Admin>>,
     Extension(by): Extension<Principal>,
+    parts: Parts,
     wanted: QueryOf<api::DeletionsQuery>,
 ) -> Result<Json<api::Deletions>, Problem> {
     let api::DeletionsQuery { repository, name, .. } = query(wanted)?;
-    let Found { mut all, is_partial } = find(&admin, &by, &repository, Purpose::Undo).await?;
+    let Found { mut all, is_partial } = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
     if let Some(name) = name {
         all = all.iter().filter_map(|named| named.narrowed(&name)).collect();
     }
@@ -62,7 +64,7 @@ pub(super) async fn undo(
     wanted: BodyOf<api::NamedDeletions>,
 ) -> Result<Json<api::UndoneDeletions>, Problem> {
     let api::NamedDeletions { repository, names, .. } = body(wanted)?;
-    let found = find(&admin, &by, &repository, Purpose::Undo).await?;
+    let found = find(&admin, &by, &parts, &repository, Purpose::Undo).await?;
     let settings = DeletedSettings::find(&admin, &parts, &repository, &found.all).await?;
     let restores_settings = names == ["*"] && !settings.is_empty();
     let (selected, unknown) = select(&by, found.all, &names).await?;
@@ -124,7 +126,7 @@ pub(super) async fn drop_for_good(
     let mut answer = api::DroppedDeletions::default();
     let (mut copies, mut sharing) = (BTreeSet::new(), BTreeSet::new());
     loop {
-        let found = find(&admin, &by, &repository, Purpose::Drop).await?;
+        let found = find(&admin, &by, &parts, &repository, Purpose::Drop).await?;
         let (selected, _) = select(&by, found.all, &names).await?;
         let mut by_part = BTreeMap::<_, [Vec<_>; 2]>::new();
         for named in &selected {
@@ -162,11 +164,23 @@ pub(super) async fn drop_for_good(
     Ok(Json(answer))
 }
 
-async fn find(admin: &Admin, by: &Principal, repository: &str, purpose: Purpose) -> Result<Found, Problem> {
+async fn find(
+    admin: &Admin,
+    by: &Principal,
+    parts: &Parts,
+    repository: &str,
+    purpose: Purpose,
+) -> Result<Found, Problem> {
     let gateway = &admin.gateway;
     let name: RepositoryName = repository.parse().map_err(bad)?;
     if !gateway.access.may_on_whole(by, Action::Delete, &name).await {
         return Err(Problem::missing(&Missing::new(by, Action::Delete, Some(&name))));
+    }
+    // What an earlier owner has deleted is not for the next team.
+    let mut since =
+        parts.extensions.get::<Arc<Resources>>().and_then(|it| it.in_force().owned_since(repository));
+    if since.is_some() && gateway.access.may_everywhere(by, Action::Administer).await {
+        since = None;
     }
     let _turn = turn(by).await?;
     let mut found = Found { all: Vec::new(), is_partial: false };
@@ -180,6 +194,7 @@ async fn find(admin: &Admin, by: &Principal, repository: &str, purpose: Purpose)
         {
             let (mut rows, is_partial) =
                 gateway.registry.deletions(stored.clone()).await.map_err(|error| failed(&error))?;
+            rows.retain(|row| since.is_none_or(|since| row.at >= since) || row.principal == by.name());
             rows.retain(|row| !row.is_lost || purpose == Purpose::Drop);
             rows.retain(|row| row.tag.as_ref().is_none_or(|tag| !gateway.access.is_settings(&stored, tag)));
             found.all.extend(named(&place, rows));

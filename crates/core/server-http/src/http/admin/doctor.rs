@@ -117,13 +117,10 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
     plugins::leave_out_starved(&admin, &starved, &mut findings);
     let explained: Vec<_> = observations.unheard.iter().copied().chain(starved).collect();
     reach::add_unreachable(&admin, &explained, &mut findings);
-    let missing = resources.iter().flat_map(|resources| resources.missing_defaults());
-    let missing_defaults = missing.map(|it| (it.name().to_owned(), it.effect().to_owned())).collect();
     let heard = observations.reports.len();
     let unheard = texts(&observations.unheard);
     let observations = json(&observations);
-    Ok(Fields::<api::Diagnosis> { findings, warnings, missing_defaults, heard, unheard, observations }
-        .build())
+    Ok(Fields::<api::Diagnosis> { findings, warnings, heard, unheard, observations }.build())
 }
 
 /// A fault of this core, in the form of the cluster's findings.

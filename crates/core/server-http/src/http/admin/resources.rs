@@ -68,7 +68,6 @@ pub(in crate::http) fn router(
     router
         .route("/api/v1/export", get(boxed(&with_formats, export)))
         .route("/api/v1/apply", post(boxed(&with_formats, apply)).layer(large))
-        .route("/api/v1/defaults/{name}", axum::routing::put(boxed(resources, adopt_default)))
         .route("/api/v1/plugin-rollouts/{name}", post(boxed(resources, roll_out)))
         .route("/api/v1/import-users", post(boxed(resources, import)).layer(large))
         .route("/api/v1/rebind-users", post(boxed(resources, rebind)))
@@ -156,14 +155,6 @@ async fn export(
         fields.insert("advisories".to_owned(), json!(sources));
     }
     Ok(Json(exported))
-}
-
-async fn adopt_default(
-    State(resources): State<Arc<Resources>>,
-    Extension(by): Extension<Principal>,
-    Path(name): Path<String>,
-) -> Changes {
-    resources.adopt_default(&by, &name).await.map(Json).map_err(|error| problem(&by, error))
 }
 
 async fn apply(

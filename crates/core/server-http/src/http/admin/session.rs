@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use gossamer_access::jws::TOKEN_BYTES_MAX;
-use gossamer_server_access::access::defaults::SafeDefault;
+use gossamer_server_access::access::access_tokens::TokenError;
 use gossamer_server_access::access::teams::{self, Role};
 use gossamer_server_access::access::{Access, Action, Login, Principal};
 use gossamer_server_api::{Fields, api};
@@ -27,6 +27,25 @@ pub(super) async fn begin(
 ) -> Result<Json<api::Session>, Problem> {
     let access = &admin.gateway.access;
     issue(access, &login(access, &extensions)).await.map(Json)
+}
+
+/// For a client that would otherwise have to store a password.
+pub(super) async fn begin_lasting(
+    State(admin): State<Arc<Admin>>,
+    extensions: Extensions,
+) -> Result<Json<api::Session>, Problem> {
+    let access = &admin.gateway.access;
+    let login = login(access, &extensions);
+    let (token, seconds) = match access.create_token_for_password(&login).await {
+        Ok(Some(created)) => created,
+        // An operator must be able to log in while the catalog takes nothing.
+        Ok(None) | Err(TokenError::Unavailable(_)) => return issue(access, &login).await.map(Json),
+        Err(error) => return Err(access_tokens::problem(&login.principal, &error)),
+    };
+    let mut session = describe(access, &login).await;
+    session.token = Some(token);
+    session.seconds = Some(seconds);
+    Ok(Json(session))
 }
 
 pub(super) async fn end(
@@ -70,7 +89,7 @@ async fn describe(access: &Access, login: &Login) -> api::Session {
     };
     let mut team_patterns = Vec::new();
     if may_administer {
-        team_patterns = teams::default_patterns("{team}", access.has_default(SafeDefault::TeamNames));
+        team_patterns = teams::default_patterns("{team}", true);
     }
     Fields::<api::Session> {
         principal: principal.name().into_owned(),

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Extension, State};
 use gossamer_node::Chain;
 use gossamer_server_access::access::{Action, Principal};
+use gossamer_server_access::access::{Refusal, RefusalKind};
 use gossamer_server_base::warn;
 use gossamer_wire::feed::{DeployerQuery, DeployerRights, PUSHES_MAX};
 use http::StatusCode;
@@ -39,7 +40,11 @@ pub(super) async fn answer(
     let Some(Deployer { user, stamp, deployed_at }) = deployer else { return Ok(Json(rights)) };
     rights.deployer = Some(user.name().into_owned());
     let current = match stamp {
-        Some(stamp) => feed.access.current_signed_in(&user, &stamp).await,
+        Some(stamp) => match feed.access.current_signed_in(&user, &stamp).await {
+            // Pushes wait for a user who may sign in again. A run without a push would go on after an error.
+            Err(refusal) if refusal.kind == RefusalKind::Ended && repositories.is_empty() => Ok(None),
+            current => current.map_err(Refusal::into_reason),
+        },
         None => feed.access.current_deployer(&user, deployed_at).await,
     };
     let Some(deployer) = current.map_err(|reason| Problem::new(StatusCode::SERVICE_UNAVAILABLE, reason))?

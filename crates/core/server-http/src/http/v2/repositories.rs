@@ -3,10 +3,13 @@
 
 pub(in crate::http) mod images;
 
+use std::sync::Arc;
+
 use gossamer_events::Sequence;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 use gossamer_registry::deleted::{DeletedBy, Keepers};
 use gossamer_server_access::access::Action;
+use gossamer_server_resources::resources::Resources;
 use gossamer_settings::images::{NOTES, below};
 use http::request::Parts;
 
@@ -41,7 +44,13 @@ async fn delete_checked(call: &Call<'_>, repository: &RepositoryName) -> Result<
         }
         image_groups::record_publisher(call.registry(), layout, repository).await?;
     }
-    Ok(call.registry().delete_repository(repository, manifests::author(call)).await?)
+    let deleted = call.registry().delete_repository(repository, manifests::author(call)).await?;
+    if let Some(resources) = call.parts.extensions.get::<Arc<Resources>>() {
+        let unended =
+            |error| Failure::NotYet(format!("{repository} is deleted, but its readers stay: {error}"));
+        Box::pin(resources.end_readers(repository)).await.map_err(unended)?;
+    }
+    Ok(deleted)
 }
 
 /// Deleted manifests, each with a tag that it had: first those that were named, and then those that went with them.
@@ -56,7 +65,7 @@ pub(in crate::http) async fn require_undo(state: V2, parts: &Parts, named: &Name
         call.refuse(call.check(Action::Update, &named.stored, Some(tag)).await).await?;
     }
     match named.own_release() {
-        Some(release) => hiding::require_no_package_hidden(&call, &named.stored, release).await,
+        Some(release) => hiding::require_no_package_hidden(&call, &named.stored, release, None).await,
         None => Ok(()),
     }
 }

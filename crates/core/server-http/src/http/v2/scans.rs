@@ -1,4 +1,4 @@
-//! Removes the scans whose place a push takes, in a registry that has that default.
+//! Removes the scans whose place a push takes.
 
 use gossamer_guards::Scan;
 use gossamer_node::Chain;

@@ -126,8 +126,8 @@ fn what_files_and_patterns_still_grant_is_listed() {
     world.put(Kind::Rule, "some", rule("oidc/company/s*", "s/**")).unwrap();
     let left = left_after(&mut world, SAM);
     let starts = [
+        "the personal repositories of oidc/company/sam stay stored",
         "rule 2 of access.rules still names oidc/company/sam",
-        "rule 3 of access.rules can give users/sam/** to",
         "the rule some still matches oidc/company/sam, by oidc/company/s*",
     ];
     assert_eq!(left.len(), starts.len(), "{left:?}");

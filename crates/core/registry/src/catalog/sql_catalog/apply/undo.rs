@@ -203,6 +203,10 @@ impl<'a> Target<'a> {
             stand_ins.extend(record.stand_in.as_ref().map(|tag| self.tagged(tag)).transpose()?.flatten());
         }
         writes.execute("DELETE FROM deleted_manifests WHERE repository = ?1 AND digest = ?2", [name, &text]);
+        let is_named = matches!(self.undo.selection, Selection::Named { .. });
+        if is_named && wanted.was_cleaned_up() {
+            activity::spare(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
+        }
         activity::count_as_used(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
         writes.run(self.connection)?;
         let upkeep = Stamp::of_collector(self.undo.stamp.at);

@@ -32,7 +32,8 @@ pub(in crate::catalog::sql_catalog) fn ages(
     let mut page = AgesPage::default();
     let Some(id) = repository_id(connection, part)? else { return Ok(page) };
     let sql = "SELECT t.name, t.digest, t.moved, coalesce(max(s.latest), t.moved) AS shared,
-            coalesce((SELECT max(d.latest) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest), t.moved) AS own
+            coalesce((SELECT max(d.latest) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest), t.moved) AS own,
+            (SELECT count(*) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest AND d.content = 'spared') AS spared
         FROM (SELECT name, digest, moved FROM tags WHERE repository = ?1 AND name > ?2 ORDER BY name LIMIT ?3) t
         LEFT JOIN manifest_references r ON r.repository = ?1 AND r.manifest = t.digest
         LEFT JOIN (SELECT content, max(latest) AS latest FROM downloads
@@ -41,8 +42,9 @@ pub(in crate::catalog::sql_catalog) fn ages(
     let empty = Digest::sha256(b"").to_string();
     connection.prepare_cached(sql)?.each(params![id, after, limit(AGES_PAGE), empty], |row| {
         let downloaded = time(row, "own")?.max(time(row, "shared")?);
-        page.manifests
-            .push((row.get("digest")?, retention::ages(time(row, "moved")?, Some(downloaded), now)));
+        let mut ages = retention::ages(time(row, "moved")?, Some(downloaded), now);
+        ages.is_spared = row.get::<i64>("spared")? > 0;
+        page.manifests.push((row.get("digest")?, ages));
         if page.manifests.len() == AGES_PAGE {
             page.next = Some(row.get("name")?);
         }

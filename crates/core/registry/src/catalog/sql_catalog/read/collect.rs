@@ -115,6 +115,7 @@ fn empty_inventory(
         .prepare_cached("SELECT 1 FROM uploads WHERE repository = ?1 LIMIT 1")?
         .exists([repository.as_str()])?;
     let inventory = Inventory {
+        spared: Default::default(),
         repository: repository.clone(),
         active,
         has_uploads,
@@ -186,6 +187,10 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
             "SELECT manifest, max(latest) AS latest FROM downloads WHERE repository = ?1 GROUP BY manifest",
         )?
         .query_map([id], |row| Ok((parsed(row, "manifest")?, time(row, "latest")?)))?
+        .collect::<sql::Result<_>>()?;
+    inventory.spared = connection
+        .prepare_cached("SELECT manifest FROM downloads WHERE repository = ?1 AND content = 'spared'")?
+        .query_map([id], |row| parsed(row, "manifest"))?
         .collect::<sql::Result<_>>()?;
     inventory.untagged = connection
         .prepare_cached("SELECT digest, at FROM untagged WHERE repository = ?1")?

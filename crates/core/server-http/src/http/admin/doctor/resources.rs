@@ -107,13 +107,23 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // groups. Those count, but only at cores with that file.
         warnings.push(finding_of(&here, "account-overridden", &[evidence], advice));
     }
-    if access.lets_developers_configure() {
+    if access.settings().update_includes_configure {
         let evidence =
-            "access.policy is never asked about `configure`, so whoever may publish can change settings";
-        let advice = "Take the lines about `configure` and `included_in` over from policies/authz.rego.";
-        // Warning `policy-lacks-configure`: There are teams, or `update_includes_configure` is off, and the operator's
-        // access policy does not know the right `configure`.
-        warnings.push(finding_of(&here, "policy-lacks-configure", &[evidence.to_owned()], advice));
+            "access.update_includes_configure lets whoever may publish change a repository's settings";
+        let advice = "Give the right `configure` to those who need it, and remove the key.";
+        // Warning `unsafe-setting`: A key of the core's configuration turns a protection off.
+        warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], advice));
+    }
+    if admin.gateway.registry.has_short_undo() {
+        let evidence = "registry.collection.undo_seconds gives deletions up in less than seven days";
+        warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], "Remove the key."));
+    }
+    if resources.is_some_and(Resources::keeps_all_events) {
+        let evidence = "the event log had no limit before an upgrade, and still keeps every event";
+        let advice = "Set a limit in [retention] of core.toml, such as `events = 1_000_000`.";
+        // Warning `event-log-unlimited`: The registry is from a release whose event log had no limit, and `[retention]`
+        // sets none.
+        warnings.push(finding_of(&here, "event-log-unlimited", &[evidence.to_owned()], advice));
     }
     warnings
 }

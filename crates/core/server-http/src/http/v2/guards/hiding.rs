@@ -56,14 +56,15 @@ pub(super) async fn require_nothing_hidden(
 pub(in crate::http::v2) async fn require_no_package_hidden(
     call: &Call<'_>,
     part: &RepositoryName,
-    (package, version): (&str, &str),
+    release: (&str, &str),
+    file: Option<(String, gossamer_oci::Digest)>,
 ) -> Result<(), Failure> {
     let declared = call.state.guard.access().and_then(|access| access.part(part));
     if !declared.is_some_and(|declared| declared.is_immutable()) {
         return Ok(());
     }
     let Some(admission) = call.parts.extensions.get::<Admission>() else { return Ok(()) };
-    match Box::pin(admission.guards().refusal_of_name(part, package, version)).await {
+    match Box::pin(admission.guards().refusal_of_name(part, release, file)).await {
         Ok(None) => Ok(()),
         Ok(Some(reason)) => Err(Failure::Conflict(reason)),
         Err(problem) => Err(Failure::NotYet(problem.detail().to_owned())),

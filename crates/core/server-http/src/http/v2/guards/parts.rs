@@ -33,10 +33,11 @@ pub(super) async fn require_push(call: &Call<'_>, put: &mut PutManifest) -> Resu
     if let Some(manifest) = manifest.clone() {
         let stored =
             StoredManifest { digest: super::pushes::digest(put), content: put.content.clone(), manifest };
-        if let (Identity { package: Some(release), origin: Origin::Own, .. }, _) =
+        if let (Identity { package: Some(release), origin: Origin::Own, .. }, file) =
             Identity::of_manifest(&put.repository, &stored)
         {
-            hiding::require_no_package_hidden(call, &put.repository, (&release.name, &release.version))
+            let file = file.map(|file| (file.name.as_str().to_owned(), file.digest));
+            hiding::require_no_package_hidden(call, &put.repository, (&release.name, &release.version), file)
                 .await?;
         }
     }

@@ -198,5 +198,5 @@ pub(super) async fn may_write(call: &Call<'_>, repository: &RepositoryName) -> b
 pub(in crate::http::v2) fn proxied(call: &Call<'_>, repository: &RepositoryName) -> Option<Proxied> {
     let proxied = call.parts.extensions.get::<Caches>()?.of(repository)?.proxied(repository)?;
     let is_scan = matches!(call.user(), Principal::Plugin(_)) || is_scanner(call.user());
-    Some(if is_scan && call.registry().replaces_scans() { proxied.without_use() } else { proxied })
+    Some(if is_scan { proxied.without_use() } else { proxied })
 }

@@ -25,6 +25,7 @@ pub(super) struct Wanted {
 pub(super) struct Record {
     pub(super) pushed: i64,
     pub(super) is_attachment: bool,
+    is_by_rule: bool,
     at: i64,
 }
 
@@ -124,14 +125,15 @@ impl Reader<'_> {
         parameters: impl Parameters,
     ) -> sql::Result<Vec<(Digest, i64)>> {
         let sql = format!(
-            "SELECT digest, at, subject, media_type, pushed FROM deleted_manifests
+            "SELECT digest, at, subject, media_type, pushed, deleted_by FROM deleted_manifests
             WHERE repository = ?1 AND deleted_by <> 'upkeep' AND {condition}"
         );
         let mut added = Vec::new();
         self.connection.prepare_cached(&sql)?.each(parameters, |row| {
             let digest = parsed(row, "digest")?;
             let is_attachment = row.get::<Option<String>>("subject")?.is_some();
-            let record = Record { pushed: row.get("pushed")?, is_attachment, at: row.get("at")? };
+            let is_by_rule = row.get::<String>("deleted_by")? == "rule";
+            let record = Record { pushed: row.get("pushed")?, is_attachment, is_by_rule, at: row.get("at")? };
             let wanted = self.wanted.entry(digest).or_insert(Wanted::of(parsed(row, "media_type")?));
             added.extend(wanted.record.is_none().then_some((digest, record.at)));
             wanted.record = Some(record);
@@ -164,6 +166,11 @@ impl Reader<'_> {
 }
 
 impl Wanted {
+    pub(super) fn was_cleaned_up(&self) -> bool {
+        self.record.as_ref().is_some_and(|record| record.is_by_rule)
+            || self.tags.values().any(|tag| tag.by == DeletedBy::Rule)
+    }
+
     fn of(media_type: MediaType) -> Self {
         Self { media_type, record: None, tags: BTreeMap::new() }
     }

@@ -1,0 +1,226 @@
+//! Keeps a restore from bringing back access that was withdrawn after the backup.
+//!
+//! A core keeps a copy of the latest users, teams, rules, readers and guards outside its catalog. Revisions only grow, so
+//! a catalog that has an earlier one of a resource has gone back in time. It then loses the access that the copy lacks.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use gossamer_disk::Readers;
+use gossamer_guards::Guard;
+use gossamer_registry::Registry;
+use gossamer_registry::credentials::CredentialQuery;
+use gossamer_registry::management::{ResourceChange, ResourceRow, ResourceWrite};
+use gossamer_server_access::access::Principal;
+use gossamer_server_access::access::revocations::Revocations;
+use gossamer_server_api::api;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+
+use super::state::{Kind, Record, State};
+use super::{ATTEMPTS_MAX, Error, history_entry};
+
+const KINDS: [Kind; 5] = [Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard];
+
+/// The record in a core's data directory.
+#[derive(Clone, Debug)]
+pub struct Withdrawals {
+    directory: PathBuf,
+}
+
+/// Its JSON is a stored format.
+#[derive(Default, Serialize, Deserialize)]
+struct Latest {
+    /// The newest revision that the core has seen, also of a resource that is deleted since.
+    newest: u64,
+    /// Each with its kind, name, revision and record.
+    rows: Vec<(String, String, u64, String)>,
+}
+
+impl Withdrawals {
+    pub fn in_data(data: &Path) -> Self {
+        Self { directory: data.join("withdrawals") }
+    }
+
+    pub fn revocations(&self) -> Revocations {
+        Revocations(self.directory.join("revocations"))
+    }
+
+    /// One for each registry: an empty catalog that a core has started on by mistake must not pass for a deletion of all.
+    fn file(&self, registry: &Registry) -> PathBuf {
+        self.directory.join(format!("{}.json", registry.origin()))
+    }
+
+    fn read(&self, registry: &Registry) -> io::Result<Option<Latest>> {
+        let file = self.file(registry);
+        let damaged =
+            |error| io::Error::other(format!("{} is damaged, so delete it: {error}", file.display()));
+        match fs::read(&file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            content => serde_json::from_slice(&content?).map(Some).map_err(damaged),
+        }
+    }
+
+    /// Blocks.
+    pub(super) fn save(&self, registry: &Registry, rows: &[ResourceRow]) -> io::Result<()> {
+        let seen = self.read(registry)?.unwrap_or_default().newest;
+        let newest = rows.iter().map(|row| row.revision).fold(seen, u64::max);
+        let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
+        let rows =
+            rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect();
+        fs::create_dir_all(&self.directory)?;
+        gossamer_disk::replace(
+            &self.file(registry),
+            &serde_json::to_vec(&Latest { newest, rows })?,
+            Readers::Owner,
+        )
+    }
+
+    /// Withdraws again what the catalog has got back. Returns what that concerns, or None if there is no record of this
+    /// registry. It reads files, so call it before any request is served.
+    pub async fn apply(&self, registry: &Registry) -> Result<Option<Vec<String>>, Error> {
+        let owners = self.revocations().apply(registry).await?;
+        let Some(Latest { newest, rows }) = self.read(registry).map_err(gossamer_registry::Error::from)?
+        else {
+            return Ok(None);
+        };
+        let rows = rows.into_iter().map(|(kind, name, revision, record)| ResourceRow {
+            kind,
+            name,
+            revision,
+            record,
+        });
+        let latest = State::read(rows.collect());
+        for _ in 0..ATTEMPTS_MAX {
+            let present = State::read(registry.resources().await?);
+            let narrowed = narrowed(&present, &latest, newest);
+            let mut concerned: Vec<_> =
+                narrowed.iter().map(|(kind, name, _)| format!("{} {name}", kind.word())).collect();
+            if narrowed.is_empty() || registry.change_resources(as_change(&present, narrowed)).await? {
+                concerned.extend(
+                    BTreeSet::from_iter(owners).iter().map(|owner| format!("tokens and sessions of {owner}")),
+                );
+                return Ok(Some(concerned));
+            }
+        }
+        Err(Error::contended())
+    }
+}
+
+/// What gives access in a registry, for an operator to check.
+pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
+    let state = State::read(registry.resources().await?);
+    let managed = state.managed();
+    let mut lines = BTreeSet::from_iter(managed.accounts.keys().map(|name| format!("user {name}")));
+    for ((kind, name), entry) in &state.entries {
+        let grants = match &*entry.record {
+            Record::Team(_) | Record::Rule(_) | Record::Guard(_) => true,
+            Record::Repository(repository) => repository.for_access(name).is_some(),
+            Record::User(_) | Record::Webhook(_) | Record::Plugin(_) | Record::Unreadable => false,
+        };
+        lines.extend(grants.then(|| format!("{} {name}", kind.word())));
+    }
+    let mut after = "token/".to_owned();
+    loop {
+        let query = CredentialQuery::Range { after, before: "token0".to_owned(), owner: None, limit: 1000 };
+        let rows = registry.credentials(query).await?;
+        let Some(last) = rows.last() else { return Ok(lines.into_iter().collect()) };
+        after = last.key.clone();
+        lines.extend(rows.iter().map(|row| format!("tokens of {}", row.owner)));
+    }
+}
+
+fn as_change(present: &State, narrowed: Vec<(Kind, String, Option<Record>)>) -> ResourceChange {
+    let mut change = ResourceChange { expected: present.version, writes: Vec::new(), history: Vec::new() };
+    let shares = present.shares();
+    for (kind, name, record) in narrowed {
+        let mut described = api::ResourceChange::default();
+        if record.is_some() { "change" } else { "delete" }.clone_into(&mut described.action);
+        kind.word().clone_into(&mut described.kind);
+        described.name.clone_from(&name);
+        let team = kind.team(&name, &shares);
+        change.history.push(history_entry(&described, team, &Principal::Core, OffsetDateTime::now_utc()));
+        change.writes.push(ResourceWrite {
+            kind: kind.word(),
+            name,
+            record: record.as_ref().map(Record::text),
+        });
+    }
+    change
+}
+
+/// The resources of `present` that `latest` has changed or deleted, without the access that went with that. Pure.
+pub(super) fn narrowed(present: &State, latest: &State, newest: u64) -> Vec<(Kind, String, Option<Record>)> {
+    let keys: BTreeSet<_> = present.entries.keys().chain(latest.entries.keys()).collect();
+    let present_newest = present.entries.values().map(|entry| entry.revision).max().unwrap_or_default();
+    let mut changes = Vec::new();
+    for (kind, name) in keys.into_iter().filter(|(kind, _)| KINDS.contains(kind)) {
+        let [old, new] = [present, latest].map(|state| state.entry(*kind, name));
+        let has_gone_back = match (old, new) {
+            (Some(old), Some(new)) => old.revision < new.revision,
+            (Some(old), None) => old.revision <= newest,
+            // Another core may have deleted it since. That leaves no revision, so in doubt the restriction returns.
+            (None, Some(new)) => present_newest < new.revision,
+            (None, None) => false,
+        };
+        let [old, new] = [old, new].map(|entry| entry.map(|entry| &*entry.record));
+        let record = if has_gone_back { narrowed_record(old, new) } else { old.cloned() };
+        if record.as_ref() != old && record != Some(Record::Unreadable) {
+            changes.push((*kind, name.clone(), record));
+        }
+    }
+    changes
+}
+
+fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record> {
+    let Some(mut record) = old.cloned() else {
+        return match new? {
+            Record::Guard(guard) => {
+                Some(Record::Guard(Box::new(tightened(Guard::empty(&guard.name), guard))))
+            }
+            Record::User(user) => user.lock_out().map(Record::User),
+            Record::Team(_)
+            | Record::Rule(_)
+            | Record::Repository(_)
+            | Record::Webhook(_)
+            | Record::Plugin(_)
+            | Record::Unreadable => None,
+        };
+    };
+    match (&mut record, new) {
+        (Record::User(user), Some(Record::User(latest))) => user.narrow_to(Some(latest)),
+        (Record::User(user), _) => user.narrow_to(None),
+        (Record::Team(team), Some(Record::Team(latest))) => team.narrow_to(Some(latest)),
+        (Record::Team(team), _) => team.narrow_to(None),
+        (Record::Repository(repository), Some(Record::Repository(latest))) => {
+            repository.narrow_to(Some(latest))
+        }
+        (Record::Repository(repository), _) => repository.narrow_to(None),
+        (Record::Rule(rule), Some(Record::Rule(latest))) => {
+            return rule.narrowed_to(latest).map(Record::Rule);
+        }
+        (Record::Rule(_), _) => return None,
+        (Record::Guard(guard), Some(Record::Guard(latest))) => {
+            **guard = tightened(Guard::clone(guard), latest)
+        }
+        (Record::Guard(_) | Record::Webhook(_) | Record::Plugin(_) | Record::Unreadable, _) => {}
+    }
+    if let Record::Repository(repository) = record { repository.into_record() } else { Some(record) }
+}
+
+/// The latest guard, with all that the earlier one has refused, and only the waivers that both have.
+fn tightened(earlier: Guard, latest: &Guard) -> Guard {
+    let mut guard = latest.clone();
+    guard.waivers.retain(|waiver| earlier.waivers.contains(waiver));
+    guard.refuse.extend(earlier.refuse);
+    let lifted = earlier.blocks.into_iter().filter(|block| !latest.blocks.iter().any(|it| it.is_same(block)));
+    guard.blocks.extend(lifted);
+    if guard.signers.is_empty() {
+        guard.signers = earlier.signers;
+    }
+    if guard.scanners.is_empty() {
+        guard.scanners = earlier.scanners;
+    }
+    guard
+}

@@ -1,0 +1,116 @@
+//! Keeps a released file's content the same in a group that has assigned its package to several members.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::Group;
+use super::member::Member;
+use crate::host::Shared;
+use crate::host::settings::Settings;
+use crate::host::store::{Repository, Rows};
+use crate::{Error, File, Kind, Result};
+
+/// The SHA-256 of each released file, by its name.
+type Checksums = BTreeMap<String, String>;
+
+impl Shared {
+    /// Judges the `new` settings of a group for it, and for the groups that include it.
+    pub(super) async fn require_same_files(
+        self: &Arc<Self>,
+        changed: &Repository,
+        new: &Arc<Settings>,
+    ) -> Result<()> {
+        for before in self.groups_with(changed, "").await? {
+            let after = before.with_changed(changed, new).await?;
+            let assigns = after.members.iter().any(|member| !member.settings.assigned.is_empty());
+            if assigns && self.binds(&before.repository, changed).await? {
+                before.require_same_files_in(&after).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Group {
+    /// One of the publisher's new files that gives a version other content than another member has released. A file
+    /// without a name stands for those that the publisher has deleted of its version.
+    pub(super) async fn contradicted(
+        &self,
+        publisher: &Repository,
+        package: &str,
+        files: &[File],
+    ) -> Result<Option<File>> {
+        let is_assignee = |member: &Member| member.path().any(|group| member.is_assigned_by(group, package));
+        if !self.members.iter().any(|member| member.repository == *publisher && is_assignee(member)) {
+            return Ok(None);
+        }
+        let own = self.host.own_rows(publisher, package).await?;
+        let mut others = self.choose(package).await?.owners;
+        others.retain(|owner| owner.repository != *publisher && is_assignee(owner));
+        for other in others {
+            let theirs = self.host.own_rows(&other.repository, package).await?;
+            for file in files.iter().filter(|file| is_released(file)) {
+                let [own, theirs] = [&own, &theirs].map(|rows| self.released_of(rows, &file.version));
+                let arriving = if file.name.is_empty() { own.clone() } else { vec![file] };
+                if arriving.iter().any(|arriving| contradicts(arriving, &theirs, !own.is_empty())) {
+                    return Ok(Some(file.clone()));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// With those that were deleted.
+    fn released_of<'a>(&self, rows: &'a Rows, version: &str) -> Vec<&'a File> {
+        let files = rows.all.iter().map(|row| &row.file);
+        files.filter(|file| is_released(file) && self.host.is_same_version(&file.version, version)).collect()
+    }
+
+    /// Refuses new settings under which another of a package's members would come first with other content.
+    async fn require_same_files_in(&self, after: &Self) -> Result<()> {
+        let names = after.names().await?;
+        for (package, _) in names.published.iter().filter(|(_, publishers)| publishers.len() > 1) {
+            let owners = after.choose_among(package, &names).await?.owners;
+            if owners.len() < 2 {
+                continue;
+            }
+            let old = self.checksums(&self.choose(package).await?.owners, package).await?;
+            let new = after.checksums(&owners, package).await?;
+            if let Some(name) =
+                old.keys().find(|name| new.get(*name).is_some_and(|it| Some(it) != old.get(*name)))
+            {
+                return Err(Error::conflict(format!(
+                    "the users of a group would get other content for {name}, which two members have: first delete that \
+                     version of {package} in one of them with `gossamer package delete`"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// The first of the owners that has a file counts.
+    async fn checksums(&self, owners: &[&Member], package: &str) -> Result<Checksums> {
+        let mut checksums = Checksums::new();
+        for owner in owners {
+            let rows = self.host.own_rows(&owner.repository, package).await?;
+            for file in rows.files().filter(|file| is_released(file)) {
+                checksums.entry(file.name.clone()).or_insert_with(|| file.checksum("sha256").to_owned());
+            }
+        }
+        Ok(checksums)
+    }
+}
+
+fn is_released(file: &File) -> bool {
+    matches!(file.kind, Kind::Immutable | Kind::Once)
+}
+
+/// `theirs` is the other member's copy of the file's version. A publisher that has the version may add files to it.
+fn contradicts(file: &File, theirs: &[&File], has_version: bool) -> bool {
+    let checksum = file.checksum("sha256");
+    let namesake = theirs.iter().find(|it| it.name == file.name).map(|it| it.checksum("sha256"));
+    match namesake {
+        Some(other) if !other.is_empty() && !checksum.is_empty() => other != checksum,
+        Some(_) | None => !theirs.is_empty() && !has_version,
+    }
+}

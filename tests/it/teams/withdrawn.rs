@@ -1,0 +1,151 @@
+//! Access that was taken away comes back only when somebody grants it anew.
+
+use super::*;
+
+async fn pull(person: &Person<'_>, repository: &str) -> u16 {
+    person.status(Method::GET, &format!("/v2/{repository}/manifests/1")).await
+}
+
+fn owner<'a>(admin: &Person<'a>, team: &str, name: &str) -> Person<'a> {
+    let owner = admin.add_user(name);
+    admin.run(&format!("team add {team} user/{name} --role owner"));
+    owner
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_robot_tokens_of_a_leaver_wait_until_somebody_takes_them_over() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    assert_eq!(admin.push("shop/web", "1", "").await, 201);
+    let otto = owner(&admin, "shop", "otto");
+    let stranger = admin.add_user("eve");
+    let of_otto = otto.token("access-token create of-otto --robot ci --team shop");
+    for (name, leave) in
+        [("ann", "user disable ann"), ("ben", "user delete ben"), ("cat", "team remove shop user/cat")]
+    {
+        let robot = owner(&admin, "shop", name)
+            .token(&format!("access-token create of-{name} --robot ci --team shop"));
+        assert_eq!(pull(&robot, "shop/web").await, 200);
+        let said = String::from_utf8(admin.output(leave).stderr).unwrap();
+        let resume = format!("access-token resume of-{name} --owner robot/shop/ci");
+        assert!(said.contains(&resume), "{said}");
+        assert_eq!(pull(&robot, "shop/web").await, 401, "{leave}");
+        stranger.is_refused(&resume, "administer");
+        otto.run(&resume);
+        assert_eq!(pull(&robot, "shop/web").await, 200, "{leave}");
+    }
+    assert_eq!(pull(&of_otto, "shop/web").await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_namesake_of_a_user_a_team_or_a_repository_inherits_nothing() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("rule set personal --principals user/* --repositories users/${user}/** --rights *");
+    assert_eq!(admin.add_user("sam").push("users/sam/private", "1", "").await, 201);
+    admin.run("user delete sam");
+    let sam = admin.add_user("sam");
+    assert_eq!(pull(&sam, "users/sam/private").await, 403);
+    admin.run("rule set sam --principals user/sam --repositories users/sam/** --rights *");
+    assert_eq!(pull(&sam, "users/sam/private").await, 200);
+
+    let bob = admin.add_user("bob");
+    admin.run("repo set users/sam/private --readers user/bob");
+    assert_eq!(pull(&bob, "users/sam/private").await, 200);
+    assert!(sam.status(Method::DELETE, "/api/v1/repositories/users/sam/private").await < 300);
+    assert_eq!(sam.push("users/sam/private", "1", "later").await, 201);
+    assert_eq!(pull(&bob, "users/sam/private").await, 403);
+
+    admin.run("team create shop");
+    let olga = owner(&admin, "shop", "olga");
+    assert_eq!(olga.push("shop/merger", "1", "").await, 201);
+    olga.run("repo delete shop/merger --yes");
+    assert!(olga.run("activity shop").contains("merger"));
+    admin.run("team delete shop --yes");
+    admin.run("team create shop");
+    let nina = owner(&admin, "shop", "nina");
+    assert!(!nina.run("activity shop").contains("merger"));
+    nina.is_refused("repo undo shop/merger 1", "is not among");
+    assert!(admin.run("activity").contains("merger"));
+    admin.run("repo undo shop/merger 1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_stores_a_token_that_makes_others_and_can_be_revoked() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.add_user("bob");
+    let bob = Person::with(&mesh, "");
+    let log_in = || {
+        bob.run(&format!("login {} --user bob --password-file bob", mesh.base()));
+        let stored = std::fs::read(mesh.path("home/gossamer/logins.json")).unwrap();
+        let stored: Value = serde_json::from_slice(&stored).unwrap();
+        assert!(!stored.to_string().contains("bob-password"), "{stored}");
+        Person::with(&mesh, stored["cores"][mesh.base()]["token"].as_str().unwrap())
+    };
+    let copy = log_in();
+    bob.run("access-token create laptop --repositories shop/**");
+    bob.run("logout");
+    assert!(!copy.may_log_in().await);
+
+    let copy = log_in();
+    let tokens = admin.json("access-token list --owner user/bob")["tokens"].take();
+    let login = tokens.as_array().unwrap().iter().find(|token| token["name"] != "laptop").unwrap();
+    admin.run(&format!("access-token revoke {}", login["id"].as_str().unwrap()));
+    assert!(!copy.may_log_in().await);
+
+    let copy = log_in();
+    std::fs::write(mesh.path("new"), "another-password").unwrap();
+    bob.run("user passwd --old-password-file bob --password-file new");
+    assert!(bob.run("whoami").starts_with("user/bob") && !copy.may_log_in().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    for repository in ["shop/web", "shop/bad"] {
+        assert_eq!(admin.push(repository, "1", repository).await, 201);
+    }
+    let names = ["stays", "disabled", "deleted", "removed", "changed"];
+    let mut logins = Vec::from_iter(names.map(|name| owner(&admin, "shop", name).credentials));
+    logins.extend(["reader", "ruled"].map(|name| admin.add_user(name).credentials));
+    admin.run("repo set shop/web --readers user/reader");
+    admin.run("rule set ruled --principals user/ruled --repositories shop/** --rights pull");
+    logins.push(admin.run("access-token create ci --robot ci --team shop"));
+    admin.run("backup saved --config core.toml");
+    for command in [
+        "user disable disabled",
+        "user delete deleted",
+        "team remove shop user/removed",
+        "user passwd changed --password-file stays",
+        "repo set shop/web --remove --readers user/reader",
+        "rule delete ruled",
+        "access-token revoke ci --owner robot/shop/ci",
+        "block add image shop/bad:1 --reason malware",
+    ] {
+        admin.run(command);
+    }
+
+    assert!(mesh.core().stop().success());
+    std::fs::rename(mesh.path("core/registry"), mesh.path("set-aside")).unwrap();
+    let said = Person::admin(&mesh).run("restore saved --config core.toml");
+    assert!(said.contains("rule ruled") && said.contains("robot/shop/ci"), "{said}");
+    mesh.start_core();
+    let mut statuses = Vec::new();
+    for login in &logins {
+        statuses.push(pull(&Person::with(&mesh, login), "shop/web").await);
+    }
+    assert_eq!(statuses, [200, 401, 401, 403, 401, 403, 403, 401]);
+    assert_eq!(pull(&Person::with(&mesh, "changed:stays-password"), "shop/web").await, 200);
+    assert_eq!(pull(&Person::admin(&mesh), "shop/bad").await, 403);
+
+    assert!(mesh.core().stop().success());
+    for directory in ["core/registry", "core/withdrawals"] {
+        std::fs::remove_dir_all(mesh.path(directory)).unwrap();
+    }
+    let said = Person::admin(&mesh).run("restore saved --config core.toml");
+    assert!(said.contains("no record") && said.contains("user disabled"), "{said}");
+}
