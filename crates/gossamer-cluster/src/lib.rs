@@ -12,6 +12,7 @@ mod examiner;
 mod golden;
 pub mod membership;
 mod meter;
+pub mod mismatches;
 mod rendezvous;
 mod shell;
 mod sightings;

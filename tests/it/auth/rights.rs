@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::stage::{ADMIN, Core, Stage, basic, bearer};
 
 /// Each user is named after its rights, which it has on the repositories below `t` of every plugin.
+/// Here those include settings; `formats/promises/roles.rs` tries the right `configure`.
 const USERS: [&str; 10] = [
     "list",
     "pull",
@@ -92,7 +93,8 @@ impl Mesh {
             "\"artifacts/*/u/**\", \"artifacts/*/v/**\", \"artifacts/**/testing/**\"",
             vec!["*"],
         );
-        let core = stage.start(&format!("{access}\nrules = [\n{rules}{others}]"));
+        let core =
+            stage.start(&format!("update_includes_configure = true\n{access}\nrules = [\n{rules}{others}]"));
         let wish = json!({ "plugin": plugin, "media_types": ["*"], "ttl_seconds": 600 });
         command.env("GOSSAMER_JOIN", core.join_token(&wish).await).env("GOSSAMER_DATA", stage.path("plugin"));
         command.env("GOSSAMER_LISTEN", "127.0.0.1:0").env("GOSSAMER_BIND", "127.0.0.1:0");

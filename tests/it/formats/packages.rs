@@ -41,7 +41,7 @@ impl World {
             location /v2/ { error_page 404 @unknown; } location @unknown { return 404 '{}'; } }";
         world.processes.push(world.nginx(HOST, &format!("{core}\n{mirror}")));
         world.sh(&format!(
-            "gossamer access-token create tests --repositories '**' --rights pull,push,delete >token
+            "gossamer access-token create tests --repositories '**' --rights pull,push,delete,configure >token
             gossamer login {URL} --token-file token; echo export TOKEN=$(cat token) CURL_CA_BUNDLE=$HOME/ca.crt >>env"
         ));
         world

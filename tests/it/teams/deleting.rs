@@ -386,6 +386,8 @@ async fn a_teams_rule_gains_stored_content_only_after_somebody_has_seen_the_list
     let mesh = TestMesh::start_private(PROGRAMS, NO_GRACE, "").await.plugin("npm").await;
     let admin = Person::admin(&mesh);
     admin.run("team create shop");
+    admin.is_refused("repo keep team:shop --unused-for 90d --yes", "--only fetched");
+    admin.run("repo keep team:shop --unused-for 90d --only both --yes");
     admin.run("repo keep team:shop 1 --yes");
     for version in ["1.0.0", "2.0.0"] {
         assert_eq!(admin.push("web/site", version, version).await, 201);

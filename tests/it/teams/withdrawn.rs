@@ -40,7 +40,7 @@ async fn the_robot_tokens_of_a_leaver_wait_until_somebody_takes_them_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_namesake_of_a_user_a_team_or_a_repository_inherits_nothing() {
-    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
     let admin = Person::admin(&mesh);
     admin.run("rule set personal --principals user/* --repositories users/${user}/** --rights *");
     assert_eq!(admin.add_user("sam").push("users/sam/private", "1", "").await, 201);
@@ -56,6 +56,13 @@ async fn a_namesake_of_a_user_a_team_or_a_repository_inherits_nothing() {
     assert!(sam.status(Method::DELETE, "/api/v1/repositories/users/sam/private").await < 300);
     assert_eq!(sam.push("users/sam/private", "1", "later").await, 201);
     assert_eq!(pull(&bob, "users/sam/private").await, 403);
+
+    admin.run("rule set files --principals user/sam --repositories static/demo --rights pull,push,delete");
+    sam.run("push static --repo demo sam");
+    admin.run("repo set static/demo --readers user/bob");
+    sam.run("repo delete static/demo --yes");
+    admin.run("push static --repo demo sam");
+    assert_eq!(bob.status(Method::GET, "/artifacts/static/demo/file/sam").await, 403);
 
     admin.run("team create shop");
     let olga = owner(&admin, "shop", "olga");
@@ -92,8 +99,13 @@ async fn a_login_stores_a_token_that_makes_others_and_can_be_revoked() {
     let copy = log_in();
     let tokens = admin.json("access-token list --owner user/bob")["tokens"].take();
     let login = tokens.as_array().unwrap().iter().find(|token| token["name"] != "laptop").unwrap();
+    let session: Value =
+        copy.request(Method::POST, "/api/v1/session").send().await.unwrap().json().await.unwrap();
     admin.run(&format!("access-token revoke {}", login["id"].as_str().unwrap()));
-    assert!(!copy.may_log_in().await);
+    assert!(
+        !copy.may_log_in().await
+            && !Person::with(&mesh, session["token"].as_str().unwrap()).may_log_in().await
+    );
 
     let copy = log_in();
     std::fs::write(mesh.path("new"), "another-password").unwrap();
@@ -122,7 +134,7 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
         "team remove shop user/removed",
         "user passwd changed --password-file stays",
         "repo set shop/web --remove --readers user/reader",
-        "rule delete ruled",
+        "rule set ruled --principals user/ruled --repositories other/** --rights *",
         "access-token revoke ci --owner robot/shop/ci",
         "block add image shop/bad:1 --reason malware",
     ] {

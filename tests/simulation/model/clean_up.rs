@@ -30,7 +30,7 @@ impl Model {
 
     pub(super) fn clean_up(&mut self, repo: Repo, has_grace: bool) {
         let Some((_, rule)) = self.rule_of(repo) else { return };
-        let now = self.now;
+        let (now, earlier) = (self.now, self.at(repo).deleted.len());
         if repo.0 == Kind::Image {
             let images = self.surplus_images(repo, rule, has_grace);
             self.at_mut(repo).delete(now, |image| images.contains(&image.build));
@@ -38,6 +38,7 @@ impl Model {
             let files = self.surplus_files(repo, self.at(repo), rule);
             self.at_mut(repo).delete_versions(now, |file| files.contains(&(file.item(), file.is_fetched)));
         }
+        self.at_mut(repo).deleted.iter_mut().skip(earlier).for_each(|deletion| deletion.is_by_rule = true);
     }
 
     /// A format also cleans up every hour, by a timer that a wait does not move. This step takes the place of that.
@@ -69,7 +70,7 @@ impl Model {
         for (is_fetched, package) in
             origins.iter().flat_map(|it| crate::names::Package::ALL.iter().map(|p| (*it, p)))
         {
-            let is_spared = |item: &Item| is_fetched && self.is_spared_as_relisted(repo, *item);
+            let is_spared = |item: &Item| is_fetched && self.is_irreplaceable(repo, *item);
             let highest_first = package
                 .items()
                 .rev()
@@ -77,7 +78,10 @@ impl Model {
                 .filter_map(|item| repository.find(item, is_fetched));
             let is_latest =
                 |file: &Artifact| !is_fetched && repository.latest.get(package) == Some(&file.item().1);
-            let files = self.beyond(rule, highest_first).into_iter().filter(|file| !is_latest(file));
+            let files = self
+                .beyond(rule, highest_first)
+                .into_iter()
+                .filter(|file| !is_latest(file) && !file.is_spared);
             surplus.extend(files.map(|file| (file.item(), is_fetched)));
         }
         surplus
@@ -88,7 +92,7 @@ impl Model {
             return BTreeSet::new();
         }
         let (mut untagged, mut tagged): (Vec<_>, Vec<_>) =
-            self.at(repo).live.iter().partition(|it| it.names.is_empty());
+            self.at(repo).live.iter().filter(|it| !it.is_spared).partition(|it| it.names.is_empty());
         tagged.retain(|image| !self.has_immutable_tag(repo, image));
         tagged.sort_by_key(|image| Reverse(image.names.values().max()));
         untagged.retain(|image| {

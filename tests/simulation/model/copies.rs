@@ -182,6 +182,7 @@ impl Model {
             let then = self.backup.as_ref().unwrap().1[&repo].clone();
             let repository = self.at_mut(repo);
             for mut artifact in then.live {
+                artifact.is_spared = false;
                 let present = |item: &Item| repository.find(*item, artifact.is_fetched);
                 let is_same = |present: &Artifact| {
                     present.build == artifact.build

@@ -101,7 +101,6 @@ impl Model {
         self.check_mutable(repo, |_| true)?;
         // A group of images includes a prefix, which stays.
         refuse_if(repo.0 != Kind::Image && self.is_bound_by_group(repo), "a group includes it")?;
-        skip_if(self.may_keep_readers(who, repo))?;
         Ok(!self.at(repo).live.is_empty())
     }
 
@@ -157,6 +156,9 @@ impl Model {
             let (free, taken): (BTreeMap<_, _>, _) =
                 artifact.names.clone().into_iter().partition(|(name, _)| *name == item || is_free(name));
             let mut deletion = repository.deleted.remove(position);
+            let is_live_and_spared =
+                repo.0 == Kind::Image && repository.image(artifact.build).is_some_and(|it| it.is_spared);
+            artifact.is_spared = deletion.is_by_rule || is_live_and_spared;
             if deletion.was_latest {
                 repository.latest.entry(item.0).or_insert(item.1);
             }

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::repository::{Artifact, Repository};
-use super::rights::Right;
 use super::{Model, Verdict, quota};
-use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team, Who};
+use crate::names::{Item, Kind, Package, Place, Repo, Scope, Team};
 use crate::step::{Change, Deleting, Operation, Setting, Step};
 
 const UNDO_HOURS: u64 = 7 * 24;
@@ -124,14 +123,12 @@ impl Model {
         self.upstream.is_down || (cache.0.has_groups() && !is_offered && self.at(cache).has_fetched(package))
     }
 
-    /// `formats/upstreams.md`: a clean-up spares what is relisted, except in Python.
-    pub(super) fn is_spared_as_relisted(&self, repo: Repo, item: Item) -> bool {
-        repo.1 == Place::Shop && repo.0 != Kind::Pypi && self.settings.relisted.contains(&(repo.0, item))
-    }
-
-    /// `formats/repositories.md`, "Deleting a repository": its readers stay unless the user may change its settings.
-    pub(super) fn may_keep_readers(&self, who: Who, repo: Repo) -> bool {
-        !self.may(who, Right::Configure, repo) && self.settings.readers.iter().any(|(read, _)| *read == repo)
+    /// `operating/retention.md`: a clean-up spares what is relisted, and what the upstream has withdrawn.
+    pub(super) fn is_irreplaceable(&self, repo: Repo, item: Item) -> bool {
+        let key = (repo.0, item);
+        let is_withdrawn =
+            self.settings.upstreams.contains(&repo.0) && !self.upstream.offers.contains_key(&key);
+        repo.1 == Place::Shop && (is_withdrawn || self.settings.relisted.contains(&key))
     }
 
     /// `reference/storage.md`, "What is live": beyond a quota, deleted and replaced blobs go in the background. A

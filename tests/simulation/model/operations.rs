@@ -21,7 +21,9 @@ impl Model {
             Operation::Apply => self.settings = self.exported.clone().unwrap(),
             Operation::Backup => self.backup = Some((self.settings.clone(), self.repositories.clone())),
             Operation::Restore => {
+                let latest = std::mem::take(&mut self.settings);
                 (self.settings, self.repositories) = self.backup.clone().unwrap();
+                self.settings.withdraw_again(&latest);
                 self.served_from.clear();
                 // A backup has only what is live.
                 self.repositories.values_mut().for_each(|repository| repository.deleted.clear());

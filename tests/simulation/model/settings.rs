@@ -26,6 +26,26 @@ pub(super) struct Settings {
 }
 
 impl Settings {
+    /// A restore brings back no access that the `latest` settings lack, and lifts none of their blocks.
+    pub fn withdraw_again(&mut self, latest: &Self) {
+        self.roles.retain(|member, _| latest.roles.contains_key(member));
+        for (member, role) in &mut self.roles {
+            *role = latest.roles[member].min(*role);
+        }
+        self.rules.retain(|user, (repo, _)| latest.rules.get(user).is_some_and(|(other, _)| other == repo));
+        for (user, (_, grant)) in &mut self.rules {
+            *grant = match (*grant, latest.rules[user].1) {
+                (Grant::All, other) | (other, Grant::All) => other,
+                (one, other) if one == other => one,
+                (_, _) => Grant::Pull,
+            };
+        }
+        self.readers.retain(|reader| latest.readers.contains(reader));
+        self.blocked_images.retain(|(scope, tag, _)| !latest.blocks.contains(&(*scope, Kind::Image, *tag)));
+        self.blocked_images.extend(&latest.blocked_images);
+        self.blocks.extend(&latest.blocks);
+    }
+
     /// A guard outlasts its repository.
     pub fn reset(&mut self, repo: Repo) {
         self.readers.retain(|(other, _)| *other != repo);

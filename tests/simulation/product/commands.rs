@@ -166,6 +166,7 @@ fn arguments_of_rule(rule: Keep) -> String {
         rule.has_untagged_for.then(|| format!(" --untagged-for {}h", Keep::HOURS)),
         rule.protect.map(|version| format!(" --protect *{version}*")),
         rule.is_only_fetched.then(|| " --only fetched".to_owned()),
+        (rule.has_older_than && !rule.is_only_fetched).then(|| " --only both".to_owned()),
     ];
     arguments.into_iter().flatten().collect()
 }

@@ -20,6 +20,7 @@ const ORIGINS = [
   ["", "own ones, and with a time also fetched ones"],
   ["own", "only own ones"],
   ["fetched", "only fetched ones"],
+  ["both", "own and fetched ones"],
 ];
 
 /** @param {KeepRule} rule */
@@ -27,7 +28,7 @@ export function kept(rule) {
   const sentences = [
     keptVersions(rule),
     rule.untagged_for && `Deletes images that have had no tag for ${rule.untagged_for}.`,
-    rule.only && `Deletes only ${rule.only} versions.`,
+    rule.only && rule.only !== "both" && `Deletes only ${rule.only} versions.`,
   ];
   return sentences.filter(Boolean).join(" ") || "No rule.";
 }

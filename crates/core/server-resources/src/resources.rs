@@ -217,10 +217,6 @@ impl Resources {
         access: Arc<Access>,
         Surroundings { formats, wrapping_keys, defined, withdrawals }: Surroundings,
     ) -> Result<Self, Error> {
-        // A restore may have been interrupted, or was one of the database itself.
-        for concerned in withdrawals.apply(&registry).await?.into_iter().flatten() {
-            warn!(concerned, "The catalog has gone back in time, so access was withdrawn again");
-        }
         access.note_revocations_in(withdrawals.revocations());
         let mut state = State { defined: Arc::new(defined), ..State::default() };
         state.layout = Arc::new(state.image_layout());
@@ -235,6 +231,7 @@ impl Resources {
             changing: Mutex::default(),
             hashing: Mutex::default(),
         };
+        resources.withdraw_again().await?;
         resources.refresh().await?;
         // The file still has the user, so a core starts on a full disk.
         if let Err(error) = resources.move_first_user().await {
@@ -303,6 +300,14 @@ impl Resources {
         self.refresh().await.map(InForce)
     }
 
+    /// A restore may have been interrupted, or was one of the database itself.
+    async fn withdraw_again(&self) -> Result<(), Error> {
+        for concerned in self.withdrawals.apply(&self.registry).await?.into_iter().flatten() {
+            warn!(concerned, "The catalog has gone back in time, so access was withdrawn again");
+        }
+        Ok(())
+    }
+
     async fn refresh(&self) -> Result<Arc<State>, Error> {
         self.refresh_with(&Keyring::default()).await
     }
@@ -315,6 +320,9 @@ impl Resources {
             present.wrapped.open(&Keyring::default(), &[&present.keys, learned]) != present.keys;
         if version == present.version && !has_new_keys {
             return Ok(present);
+        }
+        if version.newest() < present.version.newest() {
+            self.withdraw_again().await?;
         }
         let rows = self.registry.resources().await?;
         let registry = self.registry.clone();

@@ -424,6 +424,7 @@ async fn a_node_with_another_protocol_number_is_refused_with_both_numbers_and_th
         assert_explains(connecting.await.unwrap().closed().await.to_string());
     }
     assert_eq!(one.cluster.view().others().count(), 0);
+    assert_explains(crate::mismatches::recent().concat());
 
     let tls = pinned_client_config(mesh.authority.pin(), &[alpn::JOIN]).unwrap();
     let joining = join_call(endpoint.local_addr().unwrap(), tls, "join", Bytes::new());

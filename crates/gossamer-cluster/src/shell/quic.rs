@@ -2,10 +2,7 @@
 
 use std::{
     net::{SocketAddr, UdpSocket},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::Arc,
     time::Duration,
 };
 
@@ -15,12 +12,11 @@ use quinn::{Connection, Endpoint, EndpointConfig, TransportConfig, VarInt, crypt
 use quinn_proto::HashedConnectionIdGenerator;
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
-use tracing::warn;
 
 use crate::{
     calls::CALL_BYTES_MAX,
     error::StartError,
-    meter,
+    meter, mismatches,
     welcome::{Unwelcome, until_barred},
 };
 
@@ -222,10 +218,9 @@ pub(crate) fn require_same_number(connection: &Connection) -> Result<(), Mismatc
     let Some(earlier) = number.filter(|number| *number != alpn::NUMBER) else { return Ok(()) };
     let mismatch = Mismatch { earlier };
     meter::refused("protocol");
-    // Such a node keeps trying, so the warnings become rarer.
-    static COUNT: AtomicU64 = AtomicU64::new(1);
-    if COUNT.fetch_add(1, Ordering::Relaxed).is_power_of_two() {
-        warn!(address = %connection.remote_address(), reason = %mismatch, "Refused a node of another release");
+    // A node without a certificate could be anybody.
+    if let Some(peer) = peer_of(connection) {
+        mismatches::note(&peer.id.role, &mismatch);
     }
     connection.close(VarInt::from_u32(Close::Mismatch as u32), mismatch.to_string().as_bytes());
     Err(mismatch)

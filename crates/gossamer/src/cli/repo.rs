@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
-use gossamer_server::api::{Period, VersionOrigin};
+use gossamer_server::api::{Origins, Period};
 
 use super::GuardFlags;
 
@@ -119,9 +119,9 @@ pub(crate) struct RepoKeep {
     /// Also delete the images that have been without a tag and unused for this long, such as `7d`.
     #[arg(long, group = "rule", value_name = "DURATION")]
     pub untagged_for: Option<Period>,
-    /// Delete only `own` versions, which were published here, or only `fetched` ones.
+    /// Delete only `own` versions, which were published here, only `fetched` ones, or `both`.
     #[arg(long, group = "rule", value_name = "ORIGIN")]
-    pub only: Option<VersionOrigin>,
+    pub only: Option<Origins>,
     /// Only list what would be deleted.
     #[arg(long, requires = "rule")]
     pub dry_run: bool,

@@ -14,6 +14,6 @@ pub use decision::{Ages, Entry, names_pre_release};
 #[doc(hidden)]
 pub use protection::numeric_order;
 #[doc(hidden)]
-pub use rule::{KeepRule, Origin, Period};
+pub use rule::{KeepRule, Origin, Origins, Period};
 #[doc(hidden)]
 pub use warnings::Contents;

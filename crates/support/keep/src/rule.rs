@@ -38,9 +38,22 @@ pub struct KeepRule {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub untagged_for: Option<Period>,
-    /// Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones.
+    /// Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+    /// a time for a team or a pattern must say it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub only: Option<Origin>,
+    pub only: Option<Origins>,
+}
+
+/// The versions that a rule is for, by where they have come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Origins {
+    /// Those that were published here.
+    Own,
+    /// Those that were fetched from an upstream.
+    Fetched,
+    Both,
 }
 
 /// Where a version has come from.
@@ -111,7 +124,7 @@ impl KeepRule {
 
     /// Whether it can delete versions of this origin. A count alone has always been for own ones.
     pub fn covers(&self, origin: Origin) -> bool {
-        self.only.map_or(origin == Origin::Own || self.has_time(), |only| only == origin)
+        self.only.map_or(origin == Origin::Own || self.has_time(), |only| only.contains(origin))
     }
 
     /// Whether a recent use keeps something.
@@ -168,24 +181,35 @@ impl fmt::Display for KeepRule {
             kept.push(format!("what matches {}", self.protect.join(" or ")));
         }
         kept.extend(self.untagged_for.iter().map(|time| format!("images without a tag for {}", time.text)));
-        kept.extend(self.only.map(|only| match only {
-            Origin::Own => "all that was fetched".to_owned(),
-            Origin::Fetched => "all that was published here".to_owned(),
+        kept.extend(self.only.and_then(|only| match only {
+            Origins::Own => Some("all that was fetched".to_owned()),
+            Origins::Fetched => Some("all that was published here".to_owned()),
+            Origins::Both => None,
         }));
         f.write_str(&kept.join(", and "))
     }
 }
 
-// === impl Origin ===
+// === impl Origins ===
 
-impl FromStr for Origin {
+impl Origins {
+    pub fn contains(self, origin: Origin) -> bool {
+        matches!(
+            (self, origin),
+            (Self::Both, _) | (Self::Own, Origin::Own) | (Self::Fetched, Origin::Fetched)
+        )
+    }
+}
+
+impl FromStr for Origins {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
             "own" => Ok(Self::Own),
             "fetched" => Ok(Self::Fetched),
-            _ => Err("write own or fetched".to_owned()),
+            "both" => Ok(Self::Both),
+            _ => Err("write own, fetched or both".to_owned()),
         }
     }
 }

@@ -3,7 +3,7 @@
 use gossamer_guards::Versions;
 
 use crate::protection::{is_range, numeric_order, split_image, split_range};
-use crate::{KeepRule, Origin};
+use crate::{KeepRule, Origins};
 
 /// What the repositories of a rule can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,10 +22,10 @@ impl KeepRule {
             warnings.push("--untagged-for does nothing here, because it is for images.".to_owned());
         }
         match self.only {
-            Some(Origin::Fetched) if !contents.fetched => {
+            Some(Origins::Fetched) if !contents.fetched => {
                 warnings.push("The rule deletes nothing here, because nothing is fetched.".to_owned());
             }
-            Some(Origin::Own) if !contents.own => {
+            Some(Origins::Own) if !contents.own => {
                 warnings.push("The rule deletes nothing here, because all is fetched.".to_owned());
             }
             Some(_) | None => {}

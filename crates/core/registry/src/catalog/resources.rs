@@ -13,7 +13,8 @@ pub struct ResourceRow {
     pub record: String,
 }
 
-/// Tells one state of all resources from another. A write raises the newest revision, and a delete lowers the count.
+/// Tells one state of all resources from another. Every change raises the newest revision: a delete does so in a row
+/// of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResourcesVersion {
     count: u64,
@@ -37,6 +38,10 @@ pub struct ResourceChange {
 }
 
 impl ResourcesVersion {
+    pub fn newest(self) -> u64 {
+        self.newest
+    }
+
     /// `rows` are all that there are.
     pub fn of(rows: &[ResourceRow]) -> Self {
         let newest = rows.iter().map(|row| row.revision).max().unwrap_or_default();
@@ -83,6 +88,12 @@ pub(super) fn apply(connection: &Connection, change: &ResourceChange) -> sql::Re
                 writes.execute("DELETE FROM resources WHERE kind = ?1 AND name = ?2", params![kind, name])
             }
         }
+    }
+    if change.writes.iter().any(|write| write.record.is_none()) {
+        let sql =
+            "INSERT INTO resources (kind, name, revision, record) VALUES ('latest-deletion', '', ?1, '{}')
+            ON CONFLICT (kind, name) DO UPDATE SET revision = excluded.revision";
+        writes.execute(sql, params![revision]);
     }
     writes.run(connection)?;
     history::append(connection, &change.history)?;

@@ -107,7 +107,7 @@ impl OwnRule {
             (entry, *tagged)
         };
         let origin = if self.is_cache { Origin::Fetched } else { Origin::Own };
-        if self.keep.only.is_some_and(|only| only != origin) {
+        if self.keep.only.is_some_and(|only| !only.contains(origin)) {
             return attached;
         }
         // A tagged platform belongs to the indexes that list it: it is not counted, and stays while one of them does.

@@ -157,6 +157,14 @@ impl Access {
         }
     }
 
+    /// What was issued to a token for a password does not name that token, and ends as with a logout.
+    pub(super) async fn revoke(&self, id: &str, token: &AccessToken) -> Result<(), StoreError> {
+        if token.is_for_password {
+            self.log_out(id, token.owner.clone(), now() + super::tokens::SESSION_SECONDS).await?;
+        }
+        self.store.revoke(id, token).await
+    }
+
     /// For a token that was issued to this access token.
     pub(super) async fn resume_access_token(&self, id: &str) -> Result<Login, Refusal> {
         let token = self.store.recent::<AccessToken>(id).await?;

@@ -130,10 +130,14 @@ impl Access {
         let Some((id, until)) = session.zip(login.until) else { return Ok(false) };
         // The token that stands for a password has the id of its session.
         if let Some(stored) = self.store.get::<AccessToken>(id).await? {
-            self.store.revoke(id, &stored.record).await?;
+            return self.revoke(id, &stored.record).await.map(|()| true);
         }
-        let logout = Logout { owner: login.principal.name().into_owned(), until };
-        self.store.put_for_good(id, logout).await.map(|()| true)
+        self.log_out(id, login.principal.name().into_owned(), until).await.map(|()| true)
+    }
+
+    /// Ends the tokens that were issued to the session with this id.
+    pub(super) async fn log_out(&self, id: &str, owner: String, until: u64) -> Result<(), StoreError> {
+        self.store.put_for_good(id, Logout { owner, until }).await
     }
 }
 

@@ -1,6 +1,6 @@
 //! The clean-up of images, and what was deleted.
 
-pub use gossamer_keep::{KeepRule, Origin as VersionOrigin, Period, calls::PUSHED_HEADER};
+pub use gossamer_keep::{KeepRule, Origin as VersionOrigin, Origins, Period, calls::PUSHED_HEADER};
 
 requests! {
     struct CleanUp {

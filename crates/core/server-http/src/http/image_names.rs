@@ -78,6 +78,10 @@ pub(super) fn provide(router: Router, resources: &Arc<Resources>, is_for_clients
         {
             images.provide_to(&mut request, is_for_clients);
         }
+        // The readers of a repository end with it, at whichever listener it is deleted.
+        if request.method() == http::Method::DELETE {
+            request.extensions_mut().insert(Arc::clone(&resources));
+        }
         request
     }))
 }

@@ -31,8 +31,7 @@ impl Resources {
         if before.wide.is_empty() || owned(present) == owned(next) {
             return Ok(());
         }
-        let mut after = InForce(Arc::new(next.clone())).keep_rules();
-        after.wide.retain(|name, rule| before.wide.get(name) == Some(rule));
+        let after = InForce(Arc::new(next.clone())).keep_rules();
         let mut gained = BTreeSet::new();
         let mut last = String::new();
         loop {
@@ -77,6 +76,9 @@ impl Resources {
 }
 
 fn gains_rule(before: &KeepRules, after: &KeepRules, name: &str) -> bool {
-    let [old, new] = [before, after].map(|rules| rules.inherited(name).map(|(_, rule)| rule));
-    !after.by_name.contains_key(name) && new.is_some_and(|rule| !rule.keeps_all()) && new != old
+    let Some((scope, rule)) = after.inherited(name) else { return false };
+    !after.by_name.contains_key(name)
+        && !rule.keeps_all()
+        && before.wide.get(scope) == Some(rule)
+        && before.inherited(name).is_none_or(|(_, earlier)| earlier != rule)
 }

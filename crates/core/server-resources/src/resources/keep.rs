@@ -23,6 +23,10 @@ impl Resources {
         } else if deletes && self.is_snapshot(name).await? {
             return Err(Error::Conflict(format!("{name} is a snapshot, and keeps all that it has")));
         }
+        let stored = self.stored_repository(name).await?.keep;
+        if let Some(rule) = rules.wide.get(name).filter(|rule| stored.as_ref() != Some(rule)) {
+            require_origins(name, rule)?;
+        }
         rules.teams = Arc::new(self.in_force().0.shares());
         let cleaned = self.registry.clean_up(name, rules, true).await?;
         if self.access.may_everywhere(by, Action::Administer).await {
@@ -101,6 +105,10 @@ impl Draft<'_> {
         }
         super::images::check(wanted).map_err(|error| error.about(Kind::Repository, name))?;
         wanted.keep.iter().try_for_each(|rule| rule.check(false)).map_err(invalid)?;
+        let stored = self.view().state.repository(name).and_then(|stored| stored.keep.as_ref());
+        if let Some(rule) = wanted.keep.as_ref().filter(|rule| stored != Some(rule)) {
+            require_origins(name, rule).map_err(|error| error.about(Kind::Repository, name))?;
+        }
         let record = Repository::of_rules(wanted).into_record();
         self.grown.extend((!caller.is_administrator && record.is_some()).then(|| name.to_owned()));
         self.set(Kind::Repository, name, record);
@@ -121,4 +129,17 @@ impl Draft<'_> {
             Scope::Team(_) | Scope::Pattern(_) | Scope::Repository(_) => Ok(()),
         }
     }
+}
+
+/// A time is often meant for caches, and the rule of a team or a pattern also covers releases that nobody has seen yet.
+fn require_origins(name: &str, rule: &api::KeepRule) -> Result<(), Error> {
+    let reaches_formats =
+        name.starts_with("team:") || name.starts_with("artifacts/") || name.starts_with('*');
+    if reaches_formats && rule.has_time() && rule.only.is_none() {
+        return Err(Error::invalid(
+            "a rule with a time for many repositories must say what it deletes: add --only fetched to trim caches, --only own, \
+             or --only both",
+        ));
+    }
+    Ok(())
 }

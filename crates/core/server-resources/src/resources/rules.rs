@@ -1,5 +1,7 @@
 //! Rules: what `access.rules` can say, under a name. Pure.
 
+use std::collections::BTreeSet;
+
 use gossamer_access::accounts::Name;
 use gossamer_server_access::access::settings;
 use gossamer_server_api::api;
@@ -27,11 +29,25 @@ pub(super) struct Rule {
 }
 
 impl Rule {
-    /// The `latest` rule for those whom both name. None if there is nobody.
+    /// Only what `latest` names too. None if that leaves nothing.
     pub(super) fn narrowed_to(&self, latest: &Self) -> Option<Self> {
-        let mut rule = latest.clone();
-        rule.principals.retain(|principal| self.principals.contains(principal));
-        (!rule.principals.is_empty()).then_some(rule)
+        let common = |own: &[String], other: &[String]| {
+            Vec::from_iter(own.iter().filter(|it| other.contains(it)).cloned())
+        };
+        let actions: BTreeSet<_> = self.actions.iter().chain(&latest.actions).collect();
+        let rule = Self {
+            principals: common(&self.principals, &latest.principals),
+            repositories: common(&self.repositories, &latest.repositories),
+            actions: actions.into_iter().filter(|it| self.grants(it) && latest.grants(it)).cloned().collect(),
+        };
+        // A rule without repositories is one for the mesh as a whole.
+        let has_place = !rule.repositories.is_empty() || self.repositories == latest.repositories;
+        (has_place && !rule.principals.is_empty() && !rule.actions.is_empty()).then_some(rule)
+    }
+
+    fn grants(&self, action: &str) -> bool {
+        let is_in_star = !["administer", "deploy", "observe"].contains(&action);
+        self.actions.iter().any(|own| own == action || (own == "*" && is_in_star))
     }
 
     pub(super) fn for_access(&self) -> serde_json::Result<settings::Rule> {

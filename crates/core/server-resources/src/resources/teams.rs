@@ -63,7 +63,8 @@ impl Team {
         }
     }
 
-    /// Leaves only the access that `latest` still gives. The team of a deleted one keeps its repositories.
+    /// Leaves only the access that `latest` still gives. A team that has lost a pattern since keeps that and loses its
+    /// members, because repositories without their team would get another clean-up and other guards.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
         let latest = latest.cloned().unwrap_or_default();
         let has_same_stamp =
@@ -72,10 +73,7 @@ impl Team {
         let kept =
             kept.filter_map(|(member, role)| Some((member.clone(), *role.min(latest.members.get(member)?))));
         self.members = kept.collect();
-        if self.repositories.iter().any(|pattern| latest.repositories.contains(pattern)) {
-            self.repositories.retain(|pattern| latest.repositories.contains(pattern));
-            self.owned_since.retain(|pattern, _| latest.repositories.contains(pattern));
-        } else {
+        if !self.repositories.iter().all(|pattern| latest.repositories.contains(pattern)) {
             self.members.clear();
         }
         self.robot_stamps.retain(|robot, _| self.members.contains_key(robot));

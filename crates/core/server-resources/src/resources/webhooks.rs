@@ -111,6 +111,12 @@ impl Webhook {
         webhook
     }
 
+    /// Whether `latest` is still this webhook, with the same URL.
+    pub(super) fn has_receiver_of(&self, latest: &Self) -> bool {
+        (&self.creation, &self.settings.url, &self.url)
+            == (&latest.creation, &latest.settings.url, &latest.url)
+    }
+
     pub(super) fn secrets(&self) -> Vec<&Sealed> {
         self.secret.iter().chain(&self.url).collect()
     }
@@ -372,11 +378,15 @@ fn check_settings(wanted: &api::WebhookResource) -> Result<(), Error> {
     Ok(())
 }
 
-/// False only if two components at the same place, both without wildcards, differ.
+/// False only if two components at the same place differ before the first wildcard of either.
 fn may_overlap(one: &str, other: &str) -> bool {
     let pairs = one.split('/').zip(other.split('/'));
     let mut aligned = pairs.take_while(|(one, other)| !one.contains("**") && !other.contains("**"));
-    aligned.all(|(one, other)| one == other || one.contains('*') || other.contains('*'))
+    let may_match = |pattern: &str, other: &str| {
+        let other = other.split('*').next().unwrap_or_default();
+        pattern.split_once('*').is_some_and(|(start, _)| other.starts_with(start))
+    };
+    aligned.all(|(one, other)| one == other || may_match(one, other) || may_match(other, one))
 }
 
 fn check_limits_of_team(WebhookConfig { timeout_ms, retry, .. }: &WebhookConfig) -> Result<(), Error> {

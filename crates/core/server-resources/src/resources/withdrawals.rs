@@ -1,6 +1,6 @@
 //! Keeps a restore from bringing back access that was withdrawn after the backup.
 //!
-//! A core keeps a copy of the latest users, teams, rules, readers and guards outside its catalog. Revisions only grow, so
+//! A core keeps a copy of the latest users, teams, rules, readers, guards and webhooks outside its catalog. Revisions only grow, so
 //! a catalog that has an earlier one of a resource has gone back in time. It then loses the access that the copy lacks.
 
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use gossamer_disk::Readers;
 use gossamer_guards::Guard;
 use gossamer_registry::Registry;
 use gossamer_registry::credentials::CredentialQuery;
-use gossamer_registry::management::{ResourceChange, ResourceRow, ResourceWrite};
+use gossamer_registry::management::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
 use gossamer_server_access::access::Principal;
 use gossamer_server_access::access::revocations::Revocations;
 use gossamer_server_api::api;
@@ -21,7 +21,10 @@ use time::OffsetDateTime;
 use super::state::{Kind, Record, State};
 use super::{ATTEMPTS_MAX, Error, history_entry};
 
-const KINDS: [Kind; 5] = [Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard];
+const KINDS: [Kind; 6] = [Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard, Kind::Webhook];
+
+/// The kind of a row that is written with each narrowing. It has the newest revision of the copy that was applied.
+const NARROWED: &str = "narrowed";
 
 /// The record in a core's data directory.
 #[derive(Clone, Debug)]
@@ -30,7 +33,7 @@ pub struct Withdrawals {
 }
 
 /// Its JSON is a stored format.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct Latest {
     /// The newest revision that the core has seen, also of a resource that is deleted since.
     newest: u64,
@@ -64,8 +67,7 @@ impl Withdrawals {
 
     /// Blocks.
     pub(super) fn save(&self, registry: &Registry, rows: &[ResourceRow]) -> io::Result<()> {
-        let seen = self.read(registry)?.unwrap_or_default().newest;
-        let newest = rows.iter().map(|row| row.revision).fold(seen, u64::max);
+        let newest = ResourcesVersion::of(rows).newest();
         let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
         let rows =
             rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect();
@@ -78,7 +80,7 @@ impl Withdrawals {
     }
 
     /// Withdraws again what the catalog has got back. Returns what that concerns, or None if there is no record of this
-    /// registry. It reads files, so call it before any request is served.
+    /// registry. It blocks while it reads one file.
     pub async fn apply(&self, registry: &Registry) -> Result<Option<Vec<String>>, Error> {
         let owners = self.revocations().apply(registry).await?;
         let Some(Latest { newest, rows }) = self.read(registry).map_err(gossamer_registry::Error::from)?
@@ -93,11 +95,15 @@ impl Withdrawals {
         });
         let latest = State::read(rows.collect());
         for _ in 0..ATTEMPTS_MAX {
-            let present = State::read(registry.resources().await?);
+            let rows = registry.resources().await?;
+            let version = ResourcesVersion::of(&rows);
+            let present = State::read(as_of_their_copy(rows));
             let narrowed = narrowed(&present, &latest, newest);
             let mut concerned: Vec<_> =
                 narrowed.iter().map(|(kind, name, _)| format!("{} {name}", kind.word())).collect();
-            if narrowed.is_empty() || registry.change_resources(as_change(&present, narrowed)).await? {
+            if narrowed.is_empty()
+                || registry.change_resources(as_change(&present, version, narrowed, newest)).await?
+            {
                 concerned.extend(
                     BTreeSet::from_iter(owners).iter().map(|owner| format!("tokens and sessions of {owner}")),
                 );
@@ -115,9 +121,9 @@ pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
     let mut lines = BTreeSet::from_iter(managed.accounts.keys().map(|name| format!("user {name}")));
     for ((kind, name), entry) in &state.entries {
         let grants = match &*entry.record {
-            Record::Team(_) | Record::Rule(_) | Record::Guard(_) => true,
+            Record::Team(_) | Record::Rule(_) | Record::Guard(_) | Record::Webhook(_) => true,
             Record::Repository(repository) => repository.for_access(name).is_some(),
-            Record::User(_) | Record::Webhook(_) | Record::Plugin(_) | Record::Unreadable => false,
+            Record::User(_) | Record::Plugin(_) | Record::Unreadable => false,
         };
         lines.extend(grants.then(|| format!("{} {name}", kind.word())));
     }
@@ -131,8 +137,23 @@ pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
     }
 }
 
-fn as_change(present: &State, narrowed: Vec<(Kind, String, Option<Record>)>) -> ResourceChange {
-    let mut change = ResourceChange { expected: present.version, writes: Vec::new(), history: Vec::new() };
+/// What another core has narrowed is only as new as that core's copy, so that a newer copy still counts.
+fn as_of_their_copy(mut rows: Vec<ResourceRow>) -> Vec<ResourceRow> {
+    let marker = rows.iter().find(|row| row.kind == NARROWED);
+    if let Some((written, newest)) = marker.and_then(|row| Some((row.revision, row.record.parse().ok()?))) {
+        rows.iter_mut().filter(|row| row.revision == written).for_each(|row| row.revision = newest);
+    }
+    rows
+}
+
+fn as_change(
+    present: &State,
+    expected: ResourcesVersion,
+    narrowed: Vec<(Kind, String, Option<Record>)>,
+    newest: u64,
+) -> ResourceChange {
+    let marker = ResourceWrite { kind: NARROWED, name: String::new(), record: Some(newest.to_string()) };
+    let mut change = ResourceChange { expected, writes: vec![marker], history: Vec::new() };
     let shares = present.shares();
     for (kind, name, record) in narrowed {
         let mut described = api::ResourceChange::default();
@@ -153,15 +174,13 @@ fn as_change(present: &State, narrowed: Vec<(Kind, String, Option<Record>)>) -> 
 /// The resources of `present` that `latest` has changed or deleted, without the access that went with that. Pure.
 pub(super) fn narrowed(present: &State, latest: &State, newest: u64) -> Vec<(Kind, String, Option<Record>)> {
     let keys: BTreeSet<_> = present.entries.keys().chain(latest.entries.keys()).collect();
-    let present_newest = present.entries.values().map(|entry| entry.revision).max().unwrap_or_default();
     let mut changes = Vec::new();
     for (kind, name) in keys.into_iter().filter(|(kind, _)| KINDS.contains(kind)) {
         let [old, new] = [present, latest].map(|state| state.entry(*kind, name));
         let has_gone_back = match (old, new) {
             (Some(old), Some(new)) => old.revision < new.revision,
             (Some(old), None) => old.revision <= newest,
-            // Another core may have deleted it since. That leaves no revision, so in doubt the restriction returns.
-            (None, Some(new)) => present_newest < new.revision,
+            (None, Some(new)) => present.version.newest() < new.revision,
             (None, None) => false,
         };
         let [old, new] = [old, new].map(|entry| entry.map(|entry| &*entry.record));
@@ -200,11 +219,12 @@ fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record>
         (Record::Rule(rule), Some(Record::Rule(latest))) => {
             return rule.narrowed_to(latest).map(Record::Rule);
         }
-        (Record::Rule(_), _) => return None,
+        (Record::Webhook(webhook), Some(Record::Webhook(latest))) if webhook.has_receiver_of(latest) => {}
+        (Record::Rule(_) | Record::Webhook(_), _) => return None,
         (Record::Guard(guard), Some(Record::Guard(latest))) => {
             **guard = tightened(Guard::clone(guard), latest)
         }
-        (Record::Guard(_) | Record::Webhook(_) | Record::Plugin(_) | Record::Unreadable, _) => {}
+        (Record::Guard(_) | Record::Plugin(_) | Record::Unreadable, _) => {}
     }
     if let Record::Repository(repository) = record { repository.into_record() } else { Some(record) }
 }
@@ -213,14 +233,25 @@ fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record>
 fn tightened(earlier: Guard, latest: &Guard) -> Guard {
     let mut guard = latest.clone();
     guard.waivers.retain(|waiver| earlier.waivers.contains(waiver));
+    if !earlier.refuse.is_empty() {
+        let had_none = guard.refuse.is_empty();
+        guard.only_fixed = earlier.only_fixed && (had_none || guard.only_fixed);
+        guard.only_packages = earlier.only_packages && (had_none || guard.only_packages);
+        guard.also_published |= earlier.also_published;
+    }
     guard.refuse.extend(earlier.refuse);
     let lifted = earlier.blocks.into_iter().filter(|block| !latest.blocks.iter().any(|it| it.is_same(block)));
     guard.blocks.extend(lifted);
-    if guard.signers.is_empty() {
-        guard.signers = earlier.signers;
+    if !earlier.signers.is_empty() {
+        guard.report_unsigned =
+            earlier.report_unsigned && (guard.signers.is_empty() || guard.report_unsigned);
     }
-    if guard.scanners.is_empty() {
-        guard.scanners = earlier.scanners;
-    }
+    guard.signers = trusted_by_both(earlier.signers, guard.signers);
+    guard.scanners = trusted_by_both(earlier.scanners, guard.scanners);
     guard
+}
+
+/// An empty set would demand no key at all, so of two sets without a common key the latest counts.
+fn trusted_by_both(earlier: BTreeSet<String>, latest: BTreeSet<String>) -> BTreeSet<String> {
+    [&earlier & &latest, latest, earlier].into_iter().find(|keys| !keys.is_empty()).unwrap_or_default()
 }

@@ -31,9 +31,7 @@ impl Resources {
     ) -> Result<api::ResourceChanges, Error> {
         let wanted = self.with_blocked_digests(wanted, writing).await?;
         let wanted = wanted.as_slice();
-        if wanted.iter().any(|it| matches!(it, Document::Webhook(webhook) if has_secret_url(webhook))) {
-            self.store_keys().await?;
-        }
+        self.store_keys_for_urls(wanted).await?;
         let caches = self.caches_around(client, wanted).await?;
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
             match writing {
@@ -100,6 +98,12 @@ impl Resources {
             report.undone = checked.undone;
         }
         Ok(report)
+    }
+
+    async fn store_keys_for_urls(&self, wanted: &[Document]) -> Result<(), Error> {
+        let is_needed =
+            wanted.iter().any(|it| matches!(it, Document::Webhook(webhook) if has_secret_url(webhook)));
+        if is_needed { self.store_keys().await } else { Ok(()) }
     }
 
     /// What the repository's format would change, and that change as a part of the whole resource.

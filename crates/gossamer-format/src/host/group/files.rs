@@ -7,7 +7,7 @@ use super::choice::Choice;
 use super::member::Member;
 use super::{Group, as_plugin};
 use crate::host::proxy::{Found, Remote};
-use crate::{Download, Error, Result, Source};
+use crate::{Download, Error, File, Result, Source};
 
 impl Group {
     pub(in crate::host) async fn find(&self, download: &Download) -> Result<Found> {
@@ -92,9 +92,14 @@ impl Group {
     }
 
     async fn find_by<'a>(&'a self, download: &Download, choice: &mut Choice<'a>) -> Result<Found> {
+        let superseded = self.superseded(&choice.owners, &choice.package).await?;
         for owner in choice.suppliers()? {
+            let counts = |file: &File| {
+                file.package == choice.package
+                    && !superseded.iter().any(|(of, it)| *of == owner && it.name == file.name)
+            };
             let found = self.host.own_file(&owner.repository, download).await?;
-            if let Some((part, row)) = found.filter(|(_, row)| row.file.package == choice.package) {
+            if let Some((part, row)) = found.filter(|(_, row)| counts(&row.file)) {
                 choice.note(owner, "answers with what it has published");
                 return Ok(Found::Stored(part, Box::new(row)));
             }
@@ -112,6 +117,12 @@ impl Group {
         let mut first = None;
         for &member in &upstreams {
             if first.is_some_and(|first| !self.unites(first, member, &choice.package)) {
+                continue;
+            }
+            if choice.fallbacks.contains(&member)
+                && self.is_version_of_another(download, choice, member).boxed().await?
+            {
+                choice.note(member, "is not asked, since another upstream has this version");
                 continue;
             }
             let remote = self.remote_for(member, choice).await?;

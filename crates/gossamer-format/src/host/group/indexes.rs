@@ -206,8 +206,13 @@ impl Group {
     /// Of two files with one name, the first counts.
     async fn own_files(&self, lookup: &Lookup, choice: &Choice<'_>) -> Result<Vec<File>> {
         let mut files = Vec::new();
+        let superseded = self.superseded(&choice.owners, &lookup.package).await?;
         for owner in choice.suppliers()? {
-            files.extend(self.host.own_rows(&owner.repository, &lookup.package).await?.files().cloned());
+            let counts =
+                |file: &&File| !superseded.iter().any(|(of, it)| *of == owner && it.name == file.name);
+            files.extend(
+                self.host.own_rows(&owner.repository, &lookup.package).await?.files().filter(counts).cloned(),
+            );
         }
         let prefix = if lookup.package.is_empty() { Some("") } else { lookup.also.as_deref() };
         let Some(prefix) = prefix else { return Ok(files) };

@@ -26,6 +26,32 @@ impl<'a> Choice<'a> {
 }
 
 impl Group {
+    /// Whether a source lists the download's version, or another upstream has served it. A file that the `fallback` added
+    /// to it, such as a POM with dependencies, would change the builds that name it.
+    pub(super) async fn is_version_of_another(
+        &self,
+        download: &Download,
+        choice: &Choice<'_>,
+        fallback: &Member,
+    ) -> Result<bool> {
+        let has_served = async |member: &Member| {
+            let served = self.remote(member).await?.served_versions(&choice.package).await?;
+            Result::<_>::Ok(served.contains(&download.version))
+        };
+        if download.version.is_empty() || has_served(fallback).await? {
+            return Ok(false);
+        }
+        for &other in choice.upstreams.iter().filter(|other| **other != fallback) {
+            let is_source = !choice.fallbacks.contains(&other);
+            if has_served(other).await?
+                || (is_source && self.remote(other).await?.lists_version(download).await?)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     pub(super) async fn first_that_has_served<'a>(&self, choice: &Choice<'a>) -> Result<Option<&'a Member>> {
         if choice.upstreams.len() < 2 {
             return Ok(None);

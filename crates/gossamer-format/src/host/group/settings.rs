@@ -109,7 +109,7 @@ impl Group {
         };
         match self.settings.assigned.iter().find(|assignment| !is_member(assignment)) {
             Some(stray) => Err(Error::invalid(format!(
-                "names are assigned to {}, which is no member of the group",
+                "names are assigned to {}, which is no member of the group: take that back with --remove --assign",
                 stray.repository
             ))),
             None => Ok(()),

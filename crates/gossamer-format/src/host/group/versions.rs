@@ -10,9 +10,6 @@ use crate::host::settings::Settings;
 use crate::host::store::{Repository, Rows};
 use crate::{Error, File, Kind, Result};
 
-/// The SHA-256 of each released file, by its name.
-type Checksums = BTreeMap<String, String>;
-
 impl Shared {
     /// Judges the `new` settings of a group for it, and for the groups that include it.
     pub(super) async fn require_same_files(
@@ -33,7 +30,7 @@ impl Shared {
 
 impl Group {
     /// One of the publisher's new files that gives a version other content than another member has released. A file
-    /// without a name stands for those that the publisher has deleted of its version.
+    /// without a name stands for those that the publisher has deleted of its version, unless they are forgotten.
     pub(super) async fn contradicted(
         &self,
         publisher: &Repository,
@@ -51,7 +48,7 @@ impl Group {
             let theirs = self.host.own_rows(&other.repository, package).await?;
             for file in files.iter().filter(|file| is_released(file)) {
                 let [own, theirs] = [&own, &theirs].map(|rows| self.released_of(rows, &file.version));
-                let arriving = if file.name.is_empty() { own.clone() } else { vec![file] };
+                let arriving = if file.name.is_empty() && !own.is_empty() { own.clone() } else { vec![file] };
                 if arriving.iter().any(|arriving| contradicts(arriving, &theirs, !own.is_empty())) {
                     return Ok(Some(file.clone()));
                 }
@@ -66,38 +63,47 @@ impl Group {
         files.filter(|file| is_released(file) && self.host.is_same_version(&file.version, version)).collect()
     }
 
-    /// Refuses new settings under which another of a package's members would come first with other content.
+    /// Refuses new settings that give a package other owners, or another order of them, whose contents differ.
     async fn require_same_files_in(&self, after: &Self) -> Result<()> {
         let names = after.names().await?;
         for (package, _) in names.published.iter().filter(|(_, publishers)| publishers.len() > 1) {
             let owners = after.choose_among(package, &names).await?.owners;
-            if owners.len() < 2 {
+            if owners.len() < 2 || owners == self.choose(package).await?.owners {
                 continue;
             }
-            let old = self.checksums(&self.choose(package).await?.owners, package).await?;
-            let new = after.checksums(&owners, package).await?;
-            if let Some(name) =
-                old.keys().find(|name| new.get(*name).is_some_and(|it| Some(it) != old.get(*name)))
-            {
+            if let Some((_, File { version, .. })) = after.superseded(&owners, package).await?.first() {
                 return Err(Error::conflict(format!(
-                    "the users of a group would get other content for {name}, which two members have: first delete that \
-                     version of {package} in one of them with `gossamer package delete`"
+                    "two members of a group would supply {package} {version} with different content: first run `gossamer \
+                     package delete --forget` on that version in the member whose content nobody needs"
                 )));
             }
         }
         Ok(())
     }
 
-    /// The first of the owners that has a file counts.
-    async fn checksums(&self, owners: &[&Member], package: &str) -> Result<Checksums> {
-        let mut checksums = Checksums::new();
-        for owner in owners {
+    /// The files of later owners whose name an earlier one has or had with other content. The group serves none of them.
+    pub(super) async fn superseded<'a>(
+        &self,
+        owners: &[&'a Member],
+        package: &str,
+    ) -> Result<Vec<(&'a Member, File)>> {
+        let mut superseded = Vec::new();
+        if owners.len() < 2 {
+            return Ok(superseded);
+        }
+        let mut checksums = BTreeMap::new();
+        for &owner in owners {
             let rows = self.host.own_rows(&owner.repository, package).await?;
-            for file in rows.files().filter(|file| is_released(file)) {
-                checksums.entry(file.name.clone()).or_insert_with(|| file.checksum("sha256").to_owned());
+            for file in rows.all.iter().map(|row| &row.file).filter(|file| is_released(file)) {
+                let checksum = file.checksum("sha256");
+                if !checksum.is_empty()
+                    && checksums.entry(file.name.clone()).or_insert_with(|| checksum.to_owned()) != checksum
+                {
+                    superseded.push((owner, file.clone()));
+                }
             }
         }
-        Ok(checksums)
+        Ok(superseded)
     }
 }
 

@@ -4,7 +4,7 @@ use gossamer_sdk::files::calls::supplied::Tagged;
 
 use gossamer_sdk::Digest;
 
-use super::stored_index::{IndexName, package_key};
+use super::stored_index::{IndexName, package_key, version_key};
 use super::waiting::Fallback;
 use super::{Remote, misses};
 use crate::{Download, File, Result, Source};
@@ -35,6 +35,16 @@ impl Remote {
         match self.index(&name, Fallback::Nothing).await {
             Err(error) if error.is_miss() => Ok(false),
             digest => self.lists(digest?, package).await,
+        }
+    }
+
+    /// Asks the upstream for the download's index, like [`has_package`](Self::has_package).
+    pub(in crate::host) async fn lists_version(&self, download: &Download) -> Result<bool> {
+        let Some(name) = self.index_of(download) else { return Ok(false) };
+        let key = version_key(&File::new("", &download.package, &download.version));
+        match self.index(&name, Fallback::Nothing).await {
+            Err(error) if error.is_miss() => Ok(false),
+            digest => Ok(self.find_in(digest?, &key).await?.is_some()),
         }
     }
 

@@ -536,11 +536,8 @@ async fn members_that_share_a_name_cannot_give_one_of_its_versions_two_contents(
 
     publish(&npm, "shop/a", "3.0.0", "first").await.ok();
     publish(&npm, "third/a", "3.0.0", "second").await.ok();
-    include(&npm, "inner", &["shop", "third"]).await;
-    npm.set("all", json!({ "includes": ["npm/inner"], "assigned": ["npm/shop=a", "npm/third=a"] })).await;
-    let reversed = json!({ "includes": ["npm/third", "npm/shop"] });
-    for group in ["all", "inner"] {
-        npm.try_set(group, reversed.clone()).await.is_refused(409, "other content");
-    }
+    let assigned = json!(["npm/shop=a", "npm/third=a"]);
+    let both = json!({ "includes": ["npm/shop", "npm/third"], "assigned": assigned });
+    npm.try_set("all", both).await.is_refused(409, "a 3.0.0 with different content");
     assert_eq!(npm.get("all/a/-/a-3.0.0.tgz").await.ok(), npm_tarball("a", "3.0.0", "first"));
 }

@@ -445,6 +445,8 @@ async fn an_upstream_that_gains_a_package_after_its_first_use_is_not_listed_and_
         assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2");
         maven.get("all/g/a/2/a-2.pom").await.ok();
         assert_eq!(public.count("g/a/2/a-2.pom"), 0);
+        public.put("g/a/2/a-2.jar", jar());
+        maven.get("all/g/a/2/a-2.jar").await.is_refused(404, "");
 
         maven.set("vendor", json!({ "offline": true })).await;
         maven.get("all/g/a/99/a-99.pom").await.is_refused(503, "--online");
@@ -468,6 +470,15 @@ async fn an_earlier_upstream_that_has_the_package_at_its_first_use_stays_a_sourc
     }
     assert_eq!(public.count("g/a/2/a-2.pom"), 0);
     assert_eq!(listed(&maven, "all/g/a", "version").await, "1 2 3");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_other_upstream_adds_a_file_to_a_version_that_a_source_lists() {
+    let (maven, public, vendor) = with_vendor(["maven/vendor", "maven/team"]).await;
+    maven.get("all/g/a/1/a-1.pom").await.ok();
+    vendor.remove("g/a/2/a-2.pom");
+    offer(&public, "a", "2", None);
+    maven.get("all/g/a/2/a-2.pom").await.is_refused(404, "");
 }
 
 #[tokio::test(start_paused = true)]

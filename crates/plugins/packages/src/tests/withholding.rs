@@ -39,6 +39,7 @@ async fn a_local_name_hides_what_was_fetched_unless_it_is_merged() {
     offer(&upstream, "fork", &[("1.0.0", DAY), ("2.0.0", DAY)]);
     let theirs = "team/fork/-/fork-2.0.0.tgz";
     npm.get(theirs).await.ok();
+    npm.set("team", json!({ "hiding_uploads": "warn" })).await;
     publish(&npm, "team/fork", "1.0.0", "own").await.ok();
     npm.delete("team", json!({ "package": "fork" })).await.ok();
     npm.get(theirs).await.is_refused(404, "");

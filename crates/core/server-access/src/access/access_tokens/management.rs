@@ -339,7 +339,7 @@ impl Access {
             || self.manages_robot(principal, &token.owner)
             || self.may_everywhere(principal, Action::Administer).await
         {
-            self.store.revoke(id, &token).await?;
+            self.revoke(id, &token).await?;
             Ok(token)
         } else if self.may_observe(principal).await {
             Err(lacking(principal, "revoke the access tokens of others"))

@@ -78,7 +78,7 @@ impl Access {
         let Some(token) = token.filter(|token| token.hash == hash && token.is_of_login) else {
             return Ok(None);
         };
-        self.store.revoke(id, &token).await?;
+        self.revoke(id, &token).await?;
         Ok(Some(Listed { id: id.to_owned(), token, ended: Some("revoked".to_owned()) }))
     }
 }

@@ -104,6 +104,7 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
             outage.reasons.iter().map(|reason| finding(&admin, "directory-unavailable", reason, advice)),
         );
     }
+    findings.extend(protocol_mismatches(&admin));
     // Fault `access-rule`: An access rule cannot work as it is written.
     findings.extend(admin.gateway.access.mistakes().iter().map(|mistake| {
         finding(
@@ -126,6 +127,15 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
 /// A fault of this core, in the form of the cluster's findings.
 fn finding(admin: &Admin, cause: &str, evidence: &str, advice: &str) -> api::Finding {
     finding_of(&[admin.cluster.node()], cause, &[evidence.to_owned()], advice)
+}
+
+fn protocol_mismatches(admin: &Admin) -> Vec<api::Finding> {
+    let advice =
+        "Put the new program into `command` of the plugin's manifest, and run `gossamer agent upgrade`.";
+    let refused = gossamer_cluster::mismatches::recent();
+    // Fault `protocol-mismatch`: Within the last minute, the core has refused a node of a release with another protocol
+    // number.
+    refused.iter().map(|refused| finding(admin, "protocol-mismatch", refused, advice)).collect()
 }
 
 fn finding_of(

@@ -126,7 +126,6 @@ fn what_files_and_patterns_still_grant_is_listed() {
     world.put(Kind::Rule, "some", rule("oidc/company/s*", "s/**")).unwrap();
     let left = left_after(&mut world, SAM);
     let starts = [
-        "the personal repositories of oidc/company/sam stay stored",
         "rule 2 of access.rules still names oidc/company/sam",
         "the rule some still matches oidc/company/sam, by oidc/company/s*",
     ];

@@ -16,7 +16,7 @@ const SETTINGS: &str = "artifacts/notes/team/settings";
 
 /// A plugin `notes` with the parts of a format, and with nested repositories. Users are named after their rights.
 async fn notes() -> Client {
-    use RuleAction::{Create, Delete, Pull, Push};
+    use RuleAction::{All, Create, Delete, Pull, Push};
     let rule = |user: &str, repositories: &str, actions: &[RuleAction]| Rule {
         principals: vec![format!("user/{user}")],
         repositories: vec![repositories.to_owned()],
@@ -27,6 +27,7 @@ async fn notes() -> Client {
         rule("create", "**", &[Pull, Create]),
         rule("push", "**", &[Pull, Push]),
         rule("delete", "**", &[Pull, Push, Delete]),
+        rule("all", "**", &[All]),
         rule("nested", "artifacts/notes/team/files/**", &[Pull, Push, Delete]),
         rule("nested", "artifacts/other/team/files/**", &[Pull]),
     ];
@@ -208,13 +209,13 @@ async fn replacing_an_index_or_the_annotations_of_a_file_needs_delete() {
 }
 
 #[tokio::test]
-async fn settings_need_update_also_the_first_time() {
+async fn settings_need_configure_also_the_first_time() {
     let mut client = notes().await;
     let settings =
         |seconds: u32| File::new("settings", "", json!({ "facts": { "minimum_age_seconds": seconds } }));
-    client.log_in("create").push(SETTINGS, &settings(1)).await.assert_lacks("update");
     for seconds in [1, 2] {
-        client.log_in("push").push(SETTINGS, &settings(seconds)).await.assert_created();
+        client.log_in("push").push(SETTINGS, &settings(seconds)).await.assert_lacks("configure");
+        client.log_in("all").push(SETTINGS, &settings(seconds)).await.assert_created();
     }
 }
 
@@ -227,7 +228,7 @@ async fn a_young_file_is_refused_like_a_missing_one_except_to_those_who_may_chan
     }
     assert_eq!(client.log_in("pull").blob_of(FETCHED, young.content).await.status, StatusCode::OK);
     let settings = File::new("settings", "", json!({ "facts": { "minimum_age_seconds": 3 * 86_400 } }));
-    client.log_in("push").push(SETTINGS, &settings).await.assert_created();
+    client.log_in("all").push(SETTINGS, &settings).await.assert_created();
     assert_eq!(client.blob_of(FETCHED, young.content).await.body, young.content.as_bytes());
 
     // A manifest with an earlier date does not release the content.
@@ -241,7 +242,7 @@ async fn a_young_file_is_refused_like_a_missing_one_except_to_those_who_may_chan
 
     let client = client.log_in("pull");
     let refused = client.blob_of(FETCHED, young.content).await;
-    refused.assert_lacks("update");
+    refused.assert_lacks("configure");
     assert_eq!(client.blob_of(FETCHED, "missing").await.body, refused.body);
     for name in ["young", "missing"] {
         assert_eq!(client.manifest_of(FETCHED, name).await.body, refused.body, "{name}");
