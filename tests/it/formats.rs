@@ -148,7 +148,7 @@ impl World {
             format!("{{ principals = ['user/{user}'], actions = [{actions}], repositories = ['**'] }}")
         };
         let rules = [
-            rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list'"),
+            rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list', 'configure'"),
             rule("bob", "'pull'"),
             rule("sam", "'pull', 'push'"),
             rule("*", "'pull', 'push'").replace("user/", "robot/"),

@@ -55,6 +55,9 @@ pub struct DeployerQuery {
     pub bundle: Digest,
     /// At most [`PUSHES_MAX`].
     pub repositories: BTreeSet<RepositoryName>,
+    /// Whether a run is to start without a push. A user whom a provider refuses then counts as removed, while a push waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_without_push: bool,
 }
 
 /// What the user who deployed a project may do now, among the repositories that were asked about.
@@ -88,7 +91,7 @@ impl Push {
 impl DeployerQuery {
     /// About no repository yet.
     pub fn new(project: RepositoryName, manifest: Digest, bundle: Digest) -> Self {
-        Self { project, manifest, bundle, repositories: BTreeSet::new() }
+        Self { project, manifest, bundle, repositories: BTreeSet::new(), is_without_push: false }
     }
 }
 

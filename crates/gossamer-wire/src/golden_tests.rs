@@ -463,6 +463,7 @@ fn the_feed_keeps_its_json() {
         manifest: digest(1),
         bundle: digest(2),
         repositories: [parse("a/b")].into(),
+        is_without_push: false,
     };
     check_json("feed.DeployerQuery", query);
     let rights = feed::DeployerRights {

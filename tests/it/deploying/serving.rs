@@ -86,7 +86,7 @@ fn a_second_set_up_keeps_the_first_working_with_a_self_signed_certificate() {
         site.sh("stat -c %a linked .pypirc | xargs; gossamer access-token list | grep -c gossamer-setup"),
         "600 600\n1"
     );
-    assert_eq!(site.sh("grep -rl a-long-password linked .pypirc .config"), ".config/gossamer/logins.json");
+    assert_eq!(site.sh("grep -rl a-long-password linked .pypirc .config password"), "password");
     site.sh("export HOME=$PWD/other-machine
         gossamer login https://depot.test:5000 --user ada --password-file password --ca tls.pem; gossamer setup pypi/first" );
     site.sh("for number in 1 2 3 4; do gossamer setup pypi/parallel$number & done; wait");

@@ -62,6 +62,13 @@ impl Deployer {
         Rights::new(self.limit, answer.map_err(|error| CheckError::Failed(error.reason()))?)
     }
 
+    /// For a run that no push has started.
+    pub(crate) async fn rights_without_push(&self) -> Result<Rights, CheckError> {
+        let mut asking = self.clone();
+        asking.query.is_without_push = true;
+        asking.rights(BTreeSet::new()).await
+    }
+
     pub(crate) async fn rights_in(&self, repository: &RepositoryName) -> Result<Rights, CheckError> {
         self.rights(BTreeSet::from([repository.clone()])).await
     }

@@ -20,7 +20,7 @@ fn interrupt(mut process: Process) {
 fn the_pages_on_deploying_certificates_and_monitoring_work() {
     let Some(world) = World::of_operator(&["nginx"]) else { return };
     // `units` sets a registry up under systemd.
-    let [at_once, in_steps, _systemd, formats, check, adopt, join, join_often, secrets] =
+    let [at_once, in_steps, _systemd, formats, check, join, join_often, secrets] =
         blocks("operating/deploying");
     let [init, serve, login, plugins] = lines(&in_steps);
     world.sh(&format!("{init} <password"));
@@ -59,12 +59,12 @@ fn the_pages_on_deploying_certificates_and_monitoring_work() {
     world.sh(&format!("curl -fsS --cacert depot/tls.pem {URL}/readyz"));
     interrupt(serving);
 
-    a_core_without_init(&world, &secrets, &adopt);
+    a_core_without_init(&world, &secrets);
     a_collector_gets_traces(&world, &traces);
 }
 
-/// It has the secrets that several cores share, and no safe defaults.
-fn a_core_without_init(world: &World, secrets: &str, adopt: &str) {
+/// It has the secrets that several cores share.
+fn a_core_without_init(world: &World, secrets: &str) {
     world.sh(&format!("mkdir secrets; cd secrets\n{secrets}"));
     world.name(&[("cores.example.org", "127.0.0.1".to_owned())]);
     let keys = sample("operating/deploying", "toml").replace("/run/", "");
@@ -72,8 +72,6 @@ fn a_core_without_init(world: &World, secrets: &str, adopt: &str) {
     let core = world.listen("shared", 5000, "gossamer core --config shared.toml");
     world.eventually("gossamer login --token-file secrets/admin.token");
     world.refuses("gossamer ca rotate", "root");
-    world.prints(adopt, &["passwords"]);
-    world.prints(adopt, &["Nothing to change"]);
     interrupt(core);
 }
 

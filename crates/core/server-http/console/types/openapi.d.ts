@@ -3430,7 +3430,7 @@ export interface components {
             /** @default null */
             media_type: string | null;
             /** @default null */
-            origin: components["schemas"]["Origin2"] | null;
+            origin: components["schemas"]["Origin"] | null;
             /** @default null */
             package: string | null;
             /**
@@ -3810,8 +3810,11 @@ export interface components {
         KeepRule: {
             /** @description Only what was stored longer ago is deleted, such as `30d`. */
             older_than?: string | null;
-            /** @description Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones. */
-            only?: components["schemas"]["Origin"] | null;
+            /**
+             * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+             *     a time for a team or a pattern must say it.
+             */
+            only?: components["schemas"]["Origins"] | null;
             /**
              * Format: uint32
              * @description Another number for pre-releases. Without `versions`, all releases stay.
@@ -4039,12 +4042,12 @@ export interface components {
             /** @default  */
             time: string;
         };
-        /** @description Where a version has come from. */
-        Origin: "own" | "fetched";
-        Origin2: {
+        Origin: {
             plugin?: string | null;
             principal?: string | null;
         };
+        /** @description The versions that a rule is for, by where they have come from. */
+        Origins: "both" | "own" | "fetched";
         OtherVersion: {
             /** @default  */
             because: string;
@@ -5771,7 +5774,7 @@ export type Objection = components['schemas']['Objection'];
 export type Obstacle = components['schemas']['Obstacle'];
 export type Oldest = components['schemas']['Oldest'];
 export type Origin = components['schemas']['Origin'];
-export type Origin2 = components['schemas']['Origin2'];
+export type Origins = components['schemas']['Origins'];
 export type OtherVersion = components['schemas']['OtherVersion'];
 export type Outcome = components['schemas']['Outcome'];
 export type PassedOver = components['schemas']['PassedOver'];
@@ -6350,8 +6353,11 @@ export interface operations {
                             keep?: {
                                 /** @description Only what was stored longer ago is deleted, such as `30d`. */
                                 older_than?: string | null;
-                                /** @description Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones. */
-                                only?: ("own" | "fetched") | null;
+                                /**
+                                 * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+                                 *     a time for a team or a pattern must say it.
+                                 */
+                                only?: ("both" | "own" | "fetched") | null;
                                 /**
                                  * Format: uint32
                                  * @description Another number for pre-releases. Without `versions`, all releases stay.
@@ -6742,8 +6748,11 @@ export interface operations {
                     preview?: {
                         /** @description Only what was stored longer ago is deleted, such as `30d`. */
                         older_than?: string | null;
-                        /** @description Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones. */
-                        only?: ("own" | "fetched") | null;
+                        /**
+                         * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+                         *     a time for a team or a pattern must say it.
+                         */
+                        only?: ("both" | "own" | "fetched") | null;
                         /**
                          * Format: uint32
                          * @description Another number for pre-releases. Without `versions`, all releases stay.
@@ -9460,8 +9469,11 @@ export interface operations {
                     keep?: {
                         /** @description Only what was stored longer ago is deleted, such as `30d`. */
                         older_than?: string | null;
-                        /** @description Only these versions are deleted. Without it, a rule with a time is for both, and any other for own ones. */
-                        only?: ("own" | "fetched") | null;
+                        /**
+                         * @description Which versions are deleted. Without it, a rule with a time is for both, and any other for own ones. A new rule with
+                         *     a time for a team or a pattern must say it.
+                         */
+                        only?: ("both" | "own" | "fetched") | null;
                         /**
                          * Format: uint32
                          * @description Another number for pre-releases. Without `versions`, all releases stay.

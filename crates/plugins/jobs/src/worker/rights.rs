@@ -1,7 +1,5 @@
 //! Keeps runs within the rights of the project's deployer, and tells of what the checks have found.
 
-use std::collections::BTreeSet;
-
 use gossamer_sdk::Finding;
 use tokio::time::Instant;
 
@@ -56,7 +54,7 @@ impl Worker {
 /// Such a run needs no right, and goes on while no core can tell who deployed it.
 async fn permission_without_push(deployer: Option<Deployer>) -> Permission {
     let Some(deployer) = deployer else { return Permission::Granted };
-    let rights = deployer.rights(BTreeSet::new()).await.ok();
+    let rights = deployer.rights_without_push().await.ok();
     rights.and_then(|rights| rights.why_locked_out()).map_or(Permission::Granted, Permission::Refused)
 }
 

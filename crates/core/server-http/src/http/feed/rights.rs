@@ -17,7 +17,7 @@ pub(super) async fn answer(
     principal: Option<Extension<Principal>>,
     Json(query): Json<DeployerQuery>,
 ) -> Result<Json<DeployerRights>, Problem> {
-    let DeployerQuery { project, manifest, bundle, repositories, .. } = query;
+    let DeployerQuery { project, manifest, bundle, repositories, is_without_push, .. } = query;
     let owner = project.plugin().map(Principal::Plugin);
     if principal.is_none_or(|Extension(principal)| Some(principal) != owner) {
         return Err(Problem::new(
@@ -41,8 +41,7 @@ pub(super) async fn answer(
     rights.deployer = Some(user.name().into_owned());
     let current = match stamp {
         Some(stamp) => match feed.access.current_signed_in(&user, &stamp).await {
-            // Pushes wait for a user who may sign in again. A run without a push would go on after an error.
-            Err(refusal) if refusal.kind == RefusalKind::Ended && repositories.is_empty() => Ok(None),
+            Err(refusal) if refusal.kind == RefusalKind::Ended && is_without_push => Ok(None),
             current => current.map_err(Refusal::into_reason),
         },
         None => feed.access.current_deployer(&user, deployed_at).await,
