@@ -378,7 +378,12 @@ async fn local_and_reserved_names_hide_the_upstream(repository: Repository<'_>, 
     repository.follow(upstream, json!({})).await.ok();
     assert!(repository.serves(1, "own").await);
 
+    // Builds have got the package from the upstream, so it takes a decision to hide that.
+    assert!(repository.upload(5, "local").await.status.is_client_error());
+    assert!(repository.serves(1, "own").await);
+    repository.follow(upstream, json!({ "reserved": [repository.format.package] })).await.ok();
     repository.upload(5, "local").await.ok();
+    repository.follow(upstream, json!({})).await.ok();
     assert_eq!(repository.listed().await, [5]);
     assert_hidden().await;
     repository.delete(5).await.ok();

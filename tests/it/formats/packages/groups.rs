@@ -58,7 +58,7 @@ fn answer(world: &World, options: &str, path: &str) -> String {
 fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
     let Some(world) = world("", |_| ()) else { return };
     world.sh("for name in all public; do GOSSAMER_TOKEN_FILE=admin.token gossamer repo set npm/$name --readers anonymous; done
-        GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create part --rights pull,push \
+        GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create part --rights pull,push,configure \
             --repositories 'artifacts/npm/all/**' --repositories 'artifacts/npm/public/**' --repositories 'artifacts/npm/new/**' >part
         GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create writer --rights push --repositories '**' >writer");
     assert!(world.get("/artifacts/npm/all/ours").contains("3.0.0"));

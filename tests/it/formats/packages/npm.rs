@@ -202,8 +202,9 @@ fn malware_is_refused_at_its_first_download() {
     let Some(world) = world() else { return };
     let versions = ["1.9.0", "1.10.0"];
     let publish = "package bad @acme/bad $version; cd bad; npm publish --registry $url/ --${url#https:}/:_authToken=$TOKEN";
+    // The index leaves malware out, so only a URL, as in a lock file, leads to it.
     let install = "rm -rf app; package app app 1.0.0; cd app
-        npm install --registry $url/ --${url#https:}/:_authToken=$TOKEN --cache cache @acme/bad@$version";
+        npm install --registry $url/ --${url#https:}/:_authToken=$TOKEN --cache cache $url/@acme/bad/-/bad-$version.tgz";
     assert_guarded(
         &world,
         &Case {

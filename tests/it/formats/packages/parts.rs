@@ -50,6 +50,8 @@ fn a_user_who_may_push_imports_and_restores_packages_and_replaces_none() {
         "echo sam:a-long-password >login; gossamer backup saved --config core.toml
         gossamer --address http://127.0.0.1:6000 import {CORE} artifacts/npm/team artifacts/pypi/team --credentials-file login"
     ));
+    // The repositories come back with their settings.
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer rule set sam --principals user/sam --repositories '**' --rights configure");
     for bring_back in [
         "for name in npm pypi; do gossamer restore saved --repository artifacts/$name/team; done",
         "gossamer import http://127.0.0.1:6000 --overwrite",
@@ -80,7 +82,7 @@ fn a_minimum_age_holds_on_v2_and_in_the_console_also_without_an_instance() {
     };
     assert_eq!([statuses("bob", "1.0.0"), statuses("bob", "2.0.0")], ["200200", "403403"]);
     assert!(world.read("answer").contains("minimum age"));
-    assert_eq!(statuses("sam", "2.0.0"), "200200");
+    assert_eq!([statuses("sam", "2.0.0"), statuses("ada", "2.0.0")], ["403403", "200200"]);
 }
 
 #[test]
@@ -89,7 +91,7 @@ fn a_token_for_a_nested_repository_has_all_of_that_and_nothing_of_its_parent() {
     world.wheel("dist", "tools", "1.0");
     world.sh(&format!(
         "upload acme dist; gossamer pypi upstream acme https://mirror.example.org/; gossamer login --user ada --password-file password
-        gossamer access-token create nested --repositories 'artifacts/pypi/acme/tools/**' --rights pull,push,delete >nested
+        gossamer access-token create nested --repositories 'artifacts/pypi/acme/tools/**' --rights pull,push,delete,configure >nested
         gossamer login --token-file nested; gossamer repo keep pypi/acme/tools 3
         twine upload -u __token__ -p $(cat nested) --repository-url {CORE}/artifacts/pypi/acme/tools/ dist/*.whl"
     ));

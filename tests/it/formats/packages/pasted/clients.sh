@@ -4,7 +4,7 @@
 set -e
 . ./env
 core=$1 scripts=$(dirname "$0")
-secret=$(gossamer access-token create pasted --repositories '**' --rights pull,push,delete)
+secret=$(gossamer access-token create pasted --repositories '**' --rights pull,push,delete,configure)
 reader=$(gossamer access-token create reader --repositories 'artifacts/yum/team/**' --rights pull)
 export CURL_CA_BUNDLE=$HOME/ca.crt
 

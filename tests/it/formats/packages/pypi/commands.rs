@@ -7,7 +7,7 @@ fn the_commands_need_rights_only_on_the_repository_and_lose_no_concurrent_change
     let Some(world) = World::new(&["nginx"]) else { return };
     let world = world.with_packages("", &["pypi", "go"]);
     world.sh(
-        "GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create narrow --rights pull,push,delete \
+        "GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create narrow --rights pull,push,delete,configure \
             --repositories 'artifacts/go/team/**,artifacts/pypi/team/**' >narrow
         echo export GOSSAMER_TOKEN_FILE=narrow >>env",
     );
