@@ -183,7 +183,7 @@ fn as_root(machine: &Machine, script: &str) -> String {
 fn the_manual_sets_a_registry_up_under_systemd_and_finds_its_audit_records() {
     let Some(machine) = machine_with_the_units() else { return };
     std::fs::write(machine.path("etc/hosts"), "10.0.0.1 registry.example.org\n").unwrap();
-    let [_, _, systemd, ..] = blocks::<9>("operating/deploying");
+    let [_, _, systemd, ..] = blocks::<8>("operating/deploying");
     let [init, enable, login] = lines(&systemd);
     let typed = "echo a-long-password |";
     as_root(&machine, &format!("rmdir /etc/gossamer\n{typed} {init}\n{enable}\n{typed} {login}"));

@@ -136,7 +136,8 @@ fn exports_have_the_keys_of_the_release_that_wrote_no_stamp() {
         ("RepositoryResource", "keep name readers revision settings source upstream"),
         (
             "WebhookResource",
-            "allow authority backfill derived manifest_bytes_max media_types mode name repositories retry revision secret source timeout_ms unsigned url",
+            // `seal_url` has the rule for `secret_url`.
+            "allow authority backfill derived manifest_bytes_max media_types mode name repositories retry revision secret secret_url source timeout_ms unsigned url",
         ),
         (
             "GuardResource",

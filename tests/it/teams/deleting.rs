@@ -236,9 +236,10 @@ async fn a_rule_counts_platforms_with_their_index_and_removes_untagged_images_on
     olga.run("repo keep shop/web 0");
     olga.run("repo undo shop/web 1.0");
     assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
-    olga.run("repo keep shop/web 2 --yes");
+    olga.run("repo keep shop/web 1 --yes");
+    assert_eq!(olga.tags("shop/web").await, json!(["1.0", "1.0-amd64", "3.0", "3.0-amd64"]));
     olga.run("repo keep shop/web 0");
-    olga.run("repo undo shop/web 1.0*");
+    olga.run("repo undo shop/web 2.0*");
     assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
 
     let replaced = mesh.push("shop/app", "latest", &image(b'a')).await;

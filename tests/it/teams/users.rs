@@ -22,7 +22,7 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
     let mesh = TestMesh::start_private(PROGRAMS, "", ADMINS).await;
     let ada = Person::admin(&mesh).add_user("ada");
     Person::admin(&mesh).run("user groups ada admins");
-    for name in ["first", "second", "third"] {
+    for name in ["first", "second-one", "third-one"] {
         std::fs::write(mesh.path(name), name).unwrap();
     }
     ada.run("user add bob --password-file first --temporary");
@@ -32,14 +32,14 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
     let laptop = Person::with(&mesh, "");
     laptop.is_refused("login --user bob --password-file first", "--new-password-file");
     laptop.is_refused("login --user bob --password-file first --new-password-file first", "is the old one");
-    laptop.run("login --user bob --password-file first --new-password-file second");
+    laptop.run("login --user bob --password-file first --new-password-file second-one");
     let token = laptop.token("access-token create laptop --repositories **");
-    token.is_refused("user passwd --password-file third", "--old-password-file");
-    token.is_refused("user passwd --password-file third --old-password-file first", "not valid");
-    laptop.is_refused("user passwd ada --password-file third", "only an administrator");
-    laptop.run("user passwd --password-file third");
+    token.is_refused("user passwd --password-file third-one", "--old-password-file");
+    token.is_refused("user passwd --password-file third-one --old-password-file first", "not valid");
+    laptop.is_refused("user passwd ada --password-file third-one", "only an administrator");
+    laptop.run("user passwd --password-file third-one");
     assert_eq!(laptop.json("whoami")["principal"], "user/bob");
-    assert!(!token.may_log_in().await && !Person::with(&mesh, "bob:second").may_log_in().await);
+    assert!(!token.may_log_in().await && !Person::with(&mesh, "bob:second-one").may_log_in().await);
     ada.run("user passwd bob --password-file first");
     assert!(Person::with(&mesh, "bob:first").may_log_in().await);
 
@@ -81,8 +81,8 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
         admin.run("user list"),
         "USER  GROUPS  STATE   SOURCE\nada           active  catalog\nbob           active  file\n"
     );
-    std::fs::write(mesh.path("second"), "second").unwrap();
-    bob.is_refused("user passwd --password-file second", "user import");
+    std::fs::write(mesh.path("second-one"), "second-one").unwrap();
+    bob.is_refused("user passwd --password-file second-one", "user import");
 
     let issued = [bob.token("access-token create old --repositories **"), session(&bob).await];
     admin.run("user disable bob");
@@ -96,13 +96,15 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
     for earlier in &issued {
         assert!(earlier.may_log_in().await);
     }
-    bob.run("user passwd --password-file second");
+    bob.run("user passwd --password-file second-one");
 
     // A lost password is reset in the file, as ever.
-    Person::with(&mesh, "ada:first").run("user passwd --password-file second");
-    edit(&["passwd", "ada"], "third");
-    mesh.until("the core has read the file", async || Person::with(&mesh, "ada:third").may_log_in().await)
-        .await;
+    Person::with(&mesh, "ada:first").run("user passwd --password-file second-one");
+    edit(&["passwd", "ada"], "third-one");
+    mesh.until("the core has read the file", async || {
+        Person::with(&mesh, "ada:third-one").may_log_in().await
+    })
+    .await;
     let page = String::from_utf8(admin.output("doctor").stdout).unwrap();
     assert!(page.contains("account-overridden") && page.contains("or groups of ada\n"), "{page}");
     admin.run("backup saved --config core.toml");
@@ -112,7 +114,7 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
     Person::admin(&mesh).run("restore saved --config core.toml --age-key backup.key");
     mesh.start_core();
     for (credentials, works) in
-        [("bob:second", true), ("bob:first", false), ("ada:third", true), ("ada:second", false)]
+        [("bob:second-one", true), ("bob:first", false), ("ada:third-one", true), ("ada:second-one", false)]
     {
         assert_eq!(Person::with(&mesh, credentials).may_log_in().await, works, "{credentials}");
     }

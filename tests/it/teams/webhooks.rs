@@ -148,6 +148,25 @@ async fn a_secret_url_is_neither_shown_nor_exported_nor_stored_in_clear_and_appl
     push(&admin, "shop/web", "1").await;
     until_taken(&mesh, &receiver, &["1"]).await;
 
+    std::fs::write(mesh.path("signed"), format!("{}?key=quince", receiver.url())).unwrap();
+    admin.run("webhook set signed --url-file signed --allow 127.0.0.0/8");
+    let exported = admin.run("export");
+    let older = exported.replace("secret_url = true\n", "");
+    assert_ne!(older, exported);
+    let origin = admin.json("webhook show signed").to_string();
+    assert!(!origin.contains("quince"), "{origin}");
+    let whole: Vec<_> = older
+        .lines()
+        .map(|line| match line.starts_with("url = ") {
+            true => format!("url = \"{}?key=quince\"", receiver.url()),
+            false => line.to_owned(),
+        })
+        .collect();
+    std::fs::write(mesh.path("older.toml"), whole.join("\n")).unwrap();
+    admin.run("apply -f older.toml --yes");
+    assert!(!admin.run("export").contains("quince"));
+    admin.run("webhook delete signed");
+
     admin.run("webhook delete chat");
     assert!(admin.json("apply -f registry.toml --yes")["notes"].to_string().contains("--url-file"));
 }

@@ -53,7 +53,7 @@ async fn a_namesake_of_a_user_a_team_or_a_repository_inherits_nothing() {
     let bob = admin.add_user("bob");
     admin.run("repo set users/sam/private --readers user/bob");
     assert_eq!(pull(&bob, "users/sam/private").await, 200);
-    assert!(sam.status(Method::DELETE, "/api/v1/repositories/users/sam/private").await < 300);
+    assert_eq!(admin.status(Method::DELETE, "/api/v1/repositories/users/sam/private").await, 202);
     assert_eq!(sam.push("users/sam/private", "1", "later").await, 201);
     assert_eq!(pull(&bob, "users/sam/private").await, 403);
 

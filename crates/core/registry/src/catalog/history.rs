@@ -43,6 +43,8 @@ pub struct HistoryRow {
 pub enum HistoryOf {
     All,
     Team(String),
+    /// All deleted teams of this name.
+    DeletedTeam(String),
     Repository(String),
     /// Leaves out most entries about content, and none about resources or the settings that formats keep.
     Settings {
@@ -75,6 +77,9 @@ pub(super) fn read(
     let (filter, value) = match of {
         HistoryOf::All => (String::new(), None),
         HistoryOf::Team(team) => ("AND h.team = ?3".to_owned(), Some(ValueRef::Text(team))),
+        HistoryOf::DeletedTeam(team) => {
+            ("AND h.team = 'deleted/' || CAST(?3 AS TEXT)".to_owned(), Some(ValueRef::Text(team)))
+        }
         HistoryOf::Repository(repository) => {
             ("AND h.repository = ?3".to_owned(), Some(ValueRef::Text(repository)))
         }

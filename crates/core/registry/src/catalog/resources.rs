@@ -100,7 +100,7 @@ pub(super) fn apply(connection: &Connection, change: &ResourceChange) -> sql::Re
     // A later team of that name must not see what this one has done.
     for ended in change.writes.iter().filter(|write| write.kind == "team" && write.record.is_none()) {
         connection
-            .prepare_cached("UPDATE history SET team = NULL WHERE team = ?1")?
+            .prepare_cached("UPDATE history SET team = 'deleted/' || team WHERE team = ?1")?
             .execute(params![ended.name])?;
     }
     Ok(Applied { count: 1, ..Applied::default() })

@@ -156,6 +156,9 @@ impl Webhook {
             // Signing a webhook later must not reveal its URL.
             self.settings.secret_url |= !self.settings.unsigned;
             self.settings.url = stored;
+        } else if present.is_some_and(|it| it.url.is_some()) && stored.as_ref() == Some(&self.settings.url) {
+            // Nor must an older file that has the whole URL.
+            self.settings.secret_url |= !self.settings.unsigned;
         }
         if has_secret_url(&self.settings) {
             let url = std::mem::take(&mut self.settings.url);

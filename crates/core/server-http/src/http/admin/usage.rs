@@ -8,6 +8,7 @@ use axum::routing::get;
 use axum::{Extension, Json, Router};
 use gossamer_events::{is_marks_of_images, owner_key};
 use gossamer_oci::RepositoryName;
+use gossamer_registry::Registry;
 use gossamer_registry::management::{HistoryOf, UsageRow};
 use gossamer_server_access::access::{Action, Missing, Principal};
 use gossamer_server_api::{Fields, api};
@@ -129,6 +130,17 @@ fn unused(document: Document) -> Option<(String, api::TeamUsage)> {
     Some((team.name, usage.build()))
 }
 
+/// What happened in a team is of interest also once it is deleted.
+async fn recorded_team(registry: &Registry, team: &str) -> Result<Option<HistoryOf>, Problem> {
+    for of in [HistoryOf::Team(team.to_owned()), HistoryOf::DeletedTeam(team.to_owned())] {
+        let newest = registry.history_rows(of.clone(), u64::MAX, 1).await.map_err(|error| failed(&error))?;
+        if !newest.is_empty() {
+            return Ok(Some(of));
+        }
+    }
+    Ok(None)
+}
+
 async fn activity(
     State(Reports { gateway, resources, activity }): State<Reports>,
     Extension(by): Extension<Principal>,
@@ -140,15 +152,13 @@ async fn activity(
     let is_observer = access.may_observe(&by).await;
     let of = match (team, repository) {
         (Some(_), Some(_)) => return Err(bad("name a team or a repository, not both")),
-        (Some(team), None) => {
-            let of = HistoryOf::Team(team.clone());
-            // What happened in a team is of interest also once it is deleted.
-            let newest = gateway.registry.history_rows(of.clone(), u64::MAX, 1);
-            if !is_observer || newest.await.map_err(|error| failed(&error))?.is_empty() {
+        (Some(team), None) => match recorded_team(&gateway.registry, &team).await? {
+            Some(of) if is_observer => of,
+            Some(_) | None => {
                 resources.get(&by, Kind::Team, &team).await.map_err(|error| problem(&by, error))?;
+                HistoryOf::Team(team)
             }
-            of
-        }
+        },
         (None, Some(repository)) => {
             let name: RepositoryName = field("repository", &repository)?;
             let team = gateway.registry.team_shares().owner(name.as_str()).map(|share| share.team.clone());
