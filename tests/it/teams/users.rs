@@ -37,7 +37,7 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
     token.is_refused("user passwd --password-file third-one", "--old-password-file");
     token.is_refused("user passwd --password-file third-one --old-password-file first", "not valid");
     laptop.is_refused("user passwd ada --password-file third-one", "only an administrator");
-    laptop.run("user passwd --password-file third-one");
+    laptop.run("user passwd --password-file third-one --old-password-file second-one");
     assert_eq!(laptop.json("whoami")["principal"], "user/bob");
     assert!(!token.may_log_in().await && !Person::with(&mesh, "bob:second-one").may_log_in().await);
     ada.run("user passwd bob --password-file first");

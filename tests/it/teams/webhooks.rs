@@ -149,7 +149,8 @@ async fn a_secret_url_is_neither_shown_nor_exported_nor_stored_in_clear_and_appl
     until_taken(&mesh, &receiver, &["1"]).await;
 
     std::fs::write(mesh.path("signed"), format!("{}?key=quince", receiver.url())).unwrap();
-    admin.run("webhook set signed --url-file signed --allow 127.0.0.0/8");
+    std::fs::write(mesh.path("secret"), OLD).unwrap();
+    admin.run("webhook set signed --url-file signed --secret-file secret --allow 127.0.0.0/8");
     let exported = admin.run("export");
     let older = exported.replace("secret_url = true\n", "");
     assert_ne!(older, exported);
