@@ -91,6 +91,11 @@ pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
     world.sh(&waive);
 }
 
+/// An index leaves malware out, so its client fails without a download. A request for the file then tells the reason.
+pub(super) fn or_request(file: &str, install: &str) -> String {
+    format!("trap '[ $? = 0 ] || curl -sL -u token:$TOKEN $url/{file}' EXIT\n{install}")
+}
+
 /// Names the refused file of `FORMAT/public` in a manifest without a tag, which says nothing of its package.
 fn assert_no_manifest_frees_it(world: &World, format: &str) {
     let found = world.sh(&format!(

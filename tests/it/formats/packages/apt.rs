@@ -46,6 +46,7 @@ fn the_page_works_and_own_suites_stay_consistent() {
     world.sh("get dists/nightly/main/binary-amd64/Packages | grep -x 'Version: 1.1'");
 
     let fields = "sed -n '/^Package: other/,/^$/p' | grep -vE '^(Filename|MD5sum|SHA1|SHA512):' | sort";
+    world.sh("gossamer repo set apt/shop --hiding-uploads warn");
     assert_eq!(
         world.sh(&format!("push other_2.0_all.deb; get {INDEX}/Packages | {fields}")),
         world.sh(&format!("<www/debian/dists/trixie/main/binary-amd64/Packages {fields}"))

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::advisories::{Case, assert_guarded};
+use super::advisories::{Case, assert_guarded, or_request};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -204,6 +204,7 @@ fn malware_is_refused_at_its_first_download() {
     let publish =
         &format!("{REGISTRY_AT_URL}; cd Bad_Crate-$version; cargo publish --registry one --no-verify");
     let install = &cold("built-$version", &format!("{REGISTRY_AT_URL}; cargo fetch"));
+    let install = &or_request("api/v1/crates/Bad_Crate/$version/download", install);
     assert_guarded(
         &world,
         &Case {

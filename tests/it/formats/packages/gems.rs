@@ -3,7 +3,7 @@
 
 use gossamer_tests::tool;
 
-use super::advisories::{Case, assert_guarded};
+use super::advisories::{Case, assert_guarded, or_request};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{World, blocks};
@@ -142,6 +142,7 @@ fn malware_is_refused_at_its_first_download() {
     let versions = ["1.9", "1.10"];
     let publish = "make_gem bad $version; GEM_HOST_API_KEY=$TOKEN gem push bad-$version.gem --host $url";
     let install = "rm -f *.gem; gem install bad --version $version --clear-sources --source https://token:$TOKEN@${url#https://}/";
+    let install = &or_request("gems/bad-$version.gem", install);
     assert_guarded(
         &world,
         &Case {

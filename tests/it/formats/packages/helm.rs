@@ -2,7 +2,7 @@
 
 use gossamer_test_stores::packages::chart;
 
-use super::advisories::{Case, assert_guarded};
+use super::advisories::{Case, assert_guarded, or_request};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{URL, World, blocks};
@@ -69,7 +69,7 @@ fn helm_verifies_own_charts_and_those_that_an_upstream_has_elsewhere() {
 }
 
 #[test]
-fn a_version_that_is_listed_for_being_stored_goes_with_the_clean_up() {
+fn a_version_that_is_listed_for_being_stored_outlasts_a_clean_up_and_goes_with_a_purge() {
     let Some(world) = world() else { return };
     world.write("www/charts/database-2.0.0.tgz", chart("database", "2.0.0", "new"));
     let get = format!("curl -fsS -u ada:$TOKEN {URL}/artifacts/helm/cache");
@@ -84,6 +84,8 @@ fn a_version_that_is_listed_for_being_stored_goes_with_the_clean_up() {
     ));
     assert_eq!(versions(), "database-1.0.0.tgz database-2.0.0.tgz");
     world.sh("gossamer repo keep helm/cache 1 --only fetched --yes");
+    assert_eq!(versions(), "database-1.0.0.tgz database-2.0.0.tgz");
+    world.sh("gossamer package purge helm/cache database");
     assert_eq!(versions(), "database-2.0.0.tgz");
 }
 
@@ -106,6 +108,7 @@ fn malware_is_refused_at_its_first_download() {
     let versions = ["1.9.0", "1.10.0"];
     let publish = "helm create bad; helm package bad --version $version; curl -fsS -u ada:$TOKEN -T bad-$version.tgz $url/";
     let install = "helm pull bad --version $version --repo $url --username token --password $TOKEN";
+    let install = &or_request("charts/bad-$version.tgz", install);
     assert_guarded(
         &world,
         &Case {

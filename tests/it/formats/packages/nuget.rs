@@ -4,7 +4,7 @@ use gossamer_test_stores::packages::nupkg;
 use gossamer_tests::tool;
 use serde_json::json;
 
-use super::advisories::{Case, assert_guarded};
+use super::advisories::{Case, assert_guarded, or_request};
 use super::groups::assert_builds;
 use super::outages::assert_outlasted;
 use super::{URL, World, blocks};
@@ -117,9 +117,10 @@ fn malware_is_refused_at_its_first_download() {
     }
     let publish = "dotnet nuget push $version.nupkg --source $url/v3/package --api-key $TOKEN";
     let install = &format!(
-        r#"sed -i "s/Version='[^']*'/Version='$version'/" App/App.csproj; {}"#,
+        r#"sed -i "s/Version='[^']*'/Version='[$version]'/" App/App.csproj; {}"#,
         build(&world, &["Acme.Bad"])
     );
+    let install = &or_request("v3/content/acme.bad/$version/acme.bad.$version.nupkg", install);
     assert_guarded(
         &world,
         &Case {
