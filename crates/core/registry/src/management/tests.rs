@@ -30,7 +30,9 @@ async fn a_change_of_resources_is_made_only_in_the_state_that_it_was_checked_aga
     let fixture = fixture.reopen().await;
     let rows = fixture.registry.resources().await.unwrap();
     assert_eq!(Some(&ResourcesVersion::of(&rows)), seen.last());
-    assert_eq!(rows.iter().map(|row| (&*row.name, &*row.record)).collect::<Vec<_>>(), [("a", "2")]);
+    let (marks, resources): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.kind == "latest-deletion");
+    assert_eq!(marks.len(), 1);
+    assert_eq!(resources.iter().map(|row| (&*row.name, &*row.record)).collect::<Vec<_>>(), [("a", "2")]);
     assert_eq!(fixture.registry.history_rows(HistoryOf::All, u64::MAX, 10).await.unwrap().len(), 4);
 }
 
