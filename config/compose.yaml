@@ -91,7 +91,6 @@ configs:
       join_file = "/var/lib/gossamer/agent.token"
       catalog_plugins = true
       share_proxy = true
-      confine = true
 
 volumes:
   agent:

@@ -14,6 +14,8 @@
 #                         as a sync of a mirror, may change any tag of the repository
 # input.access.is_part    true if the name means a part of a repository, and could also mean a nested one. The project
 #                         tools of artifacts/pypi/acme is such a part; the repository artifacts/pypi/acme/tools is none
+# input.access.is_wanted  for a plugin's pull that was refused without it: true if the plugin claims or subscribes to
+#                         something in the repository, or if that is public
 # input.access.namespace  what ${user} stands for in a rule: the user's name, if it can be a component of a repository's,
 #                         and no deleted user has had it
 # input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
@@ -63,14 +65,28 @@ allow if {
 	is_user
 }
 
-# A plugin may do everything in its own repositories, pull from all others and list the catalog.
+# A plugin may do everything in its own repositories.
 allow if {
 	principal.kind == "plugin"
 	startswith(repository, sprintf("artifacts/%s/", [trim_prefix(principal.name, "plugin/")]))
 }
 
+# Like a user, it may log in and list what it may pull. Its name stands for it as a whole.
 allow if {
-	principal.kind in {"plugin", "core"}
+	principal.kind == "plugin"
+	object.get(input.access, "repository", "") in {"", concat("/", ["artifacts", trim_prefix(principal.name, "plugin/")])}
+	action in {"pull", "list"}
+}
+
+allow if {
+	principal.kind == "plugin"
+	input.access.is_wanted
+	action == "pull"
+}
+
+# The jobs plugin follows all pushes, and gives each project only what its deployer may pull.
+allow if {
+	principal.name in {"core", "plugin/jobs"}
 	action in {"pull", "list"}
 }
 

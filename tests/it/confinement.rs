@@ -1,5 +1,7 @@
 //! What jobs and the processes of an agent can reach on their machine, with each mechanism and with none.
 
+mod local_users;
+
 use gossamer_tests::process::Process;
 use gossamer_tests::site::Site;
 use gossamer_tests::tool;
@@ -49,7 +51,7 @@ cannot "mkdir -p $TOP/.optimus/plugins && touch $TOP/.optimus/plugins/optimus-pl
 cannot "mkdir -p $TOP/.local/state/gossamer && touch $TOP/.local/state/gossamer/plugin-locations.json"
 private $TOP/.docker/config.json
 cannot "gossamer agent --config $TOP/scratch/agent.toml status"
-can "cat /etc/passwd $TOP/notes $JOB_DIR/in/.env; ls / /usr"
+can "cat /etc/passwd $TOP/notes $JOB_DIR/in/.env; ls /usr"
 can "echo own >own && echo shared >$GOSSAMER_ALLOC_DIR/shared && echo out >/dev/stdout"
 can "echo result >$TOP/scratch/result"
 can "curl -fsS 127.0.0.1:5000/livez"
@@ -58,7 +60,7 @@ can "sleep 60 & kill \$!"
 
 /// What a step keeps with namespaces: new files beside what is hidden, which it can move from one directory to another.
 const WITH_NAMESPACES: &str = r#"
-can "file=\$(mktemp -p ${TOP%/*}) && ln \$file $TOP/linked && rm \$file $TOP/linked"
+can "file=\$(mktemp -p $TOP/scratch) && ln \$file $TOP/linked && rm \$file $TOP/linked"
 cannot "ls $JOB_DIR/../../../../../files"
 "#;
 
@@ -78,8 +80,8 @@ fn site() -> Option<Site> {
     Some(site)
 }
 
-/// A site, its core and its agent as `init` sets them up, with a secret in a file, a backup and a login. `prefix`
-/// stands before every command.
+/// A site, its core and its agent as `init` sets them up, with a secret in a file, a backup and a login. Steps are given
+/// the whole site, so that only being private hides a path. `prefix` stands before every command.
 fn mesh(prefix: &str) -> Option<(Site, Process, Process)> {
     let site = site()?;
     if prefix == AS_USER {
@@ -94,7 +96,7 @@ fn mesh(prefix: &str) -> Option<(Site, Process, Process)> {
     site.sh("sed -i '1a drivers = \"../drivers.toml\"' depot/agent.toml");
     let mut jobs: Value = serde_json::from_str(&site.read("depot/jobs.json")).unwrap();
     jobs["environment"] =
-        json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker") });
+        json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker"), "GOSSAMER_JOBS_EXPOSE": site.path("") });
     site.write("depot/jobs.json", jobs.to_string());
     site.write("scratch/agent.toml", format!("data = {:?}", site.path("depot/data/agent")));
     let start = |node: &str| {
@@ -118,8 +120,8 @@ fn finds(site: &Site, cause: &str) -> bool {
 
 /// Deploys a project whose only job runs `script` once, with more in its `manifest`. Returns its output, and why it failed.
 fn run_job(site: &Site, project: &str, script: &str, mut manifest: Value) -> String {
-    site.write(format!("scratch/{project}.sh"), format!("{EXPECT}{script}\necho ended"));
-    manifest["command"] = json!(["sh", site.path(format!("scratch/{project}.sh"))]);
+    site.write(format!("{project}/once/assets/step.sh"), format!("{EXPECT}{script}\necho ended"));
+    manifest["command"] = json!(["sh", "-c", "exec sh $JOB_DIR/in/step.sh"]);
     let path = format!("{}:/usr/bin:/bin", site.path("bin").display());
     manifest["environment"] = json!({ "TOP": site.path("bin").parent(), "PATH": path });
     let plugin = json!({ "name": "shell", "plugintype": "task", "manifest": manifest });
@@ -176,7 +178,7 @@ fn a_step_of_an_ordinary_user_has_only_what_it_was_given() {
 }
 
 #[test]
-fn without_namespaces_landlock_confines_and_without_that_doctor_says_so() {
+fn without_namespaces_landlock_confines_and_without_that_foreign_code_is_refused() {
     let prefix = "env KINDS='user mnt' sh without";
     let Some((site, _core, mut first_agent)) = mesh(prefix) else { return };
     // An older kernel is a machine without a mechanism, or one that leaves sockets open.
@@ -193,7 +195,10 @@ fn without_namespaces_landlock_confines_and_without_that_doctor_says_so() {
     let agent = "python3 without_landlock.py gossamer agent --config depot/agent.toml";
     let _agent = site.start(HOST, "agent.log", &format!("exec {prefix} {agent}"));
     site.eventually("[ $(gossamer doctor | grep -c 'no way to confine') = 2 ]");
-    assert_eq!(run_job(&site, "free", "can \"cat $TOP/depot/core.toml\"", json!({})), "ended");
+    let said = run_job(&site, "refused", "", json!({}));
+    assert!(said.contains("GOSSAMER_JOBS_UNCONFINED=exec") && !said.contains("ended"), "{said}");
+    site.sh("gossamer plugin new notes --language python");
+    assert!(site.fails(HOST, "gossamer plugin add ./notes").contains("confine = false"));
 }
 
 #[test]
@@ -208,7 +213,7 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     site.eventually("gossamer login --token-file store/admin.token");
     // As root without user namespaces, which has to do with fewer capabilities.
     let plugin = "gossamer token create --plugin jobs >token; mount --bind store alias
-        KINDS=user VAULT_TOKEN=a AWS_SECRET_ACCESS_KEY=b GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
+        KINDS=user VAULT_TOKEN=a AWS_SECRET_ACCESS_KEY=b GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_EXPOSE=$PWD GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
     let mut jobs = site.start(HOST, "jobs.log", plugin);
     site.until_instances(HOST, "jobs", 1);
     let script = "cd $TOP; private store/identity/ca.key alias/admin.token core.toml accounts token jobs/plugin.db more/file
@@ -269,7 +274,8 @@ fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the
     let processes =
         [process("inside", "."), process("outside", "../apart"), process("side", "../apart")].concat();
     // The second process is given the directory, so only what `init` has recorded keeps it from the keys.
-    let processes = processes.replace("name = 'outside'", "expose = ['.']\nname = 'outside'");
+    let processes = processes.replace("name = 'outside'", "expose = ['..', '.']\nname = 'outside'");
+    let processes = processes.replace("name = 'inside'", "expose = ['..']\nname = 'inside'");
     site.write("depot/agent.toml", format!("{}{processes}", site.read("depot/agent.toml")));
     let _agent = site.start(HOST, "agent.log", "exec gossamer agent --config depot/agent.toml");
     for name in ["inside", "outside"] {
@@ -290,11 +296,11 @@ fn a_process_of_an_agent_has_its_home_also_in_commands_beside_it_and_under_the_n
         format!("[[process]]\nname = '{name}'\nmanifest = '{name}.json'\n")
     };
     let processes = [process("one"), process("two"), "expose = ['password']".to_owned()].concat();
-    site.write("agent.toml", format!("data = 'data'\nhide = ['password']\n{processes}"));
+    site.write("agent.toml", format!("data = 'data'\nconfine = false\nhide = ['password']\n{processes}"));
     assert!(site.fails(HOST, "gossamer config check agent.toml").contains("`expose` has no effect"));
     site.write(
         "agent.toml",
-        format!("data = 'data'\ndrivers = 'drivers.toml'\nconfine = true\nhide = ['password']\n{processes}"),
+        format!("data = 'data'\ndrivers = 'drivers.toml'\nhide = ['password']\n{processes}"),
     );
     let command = "gossamer agent --config agent.toml";
     let start = || {

@@ -1,15 +1,17 @@
-//! Keeps a task from the files and processes of others. Its host says which paths those are; its manifest has no say.
+//! Keeps a task from the files and processes of others. Its host says which paths it gets; its manifest has no say.
 //!
 //! ```text
 //! Confinement ── Confiner::confine ──► task ──► executor ── fork ── survey ── plan ──► namespaces, or Landlock ── exec
 //! ```
 
 mod container;
+mod installation;
 mod landlock;
 mod namespaces;
 mod plan;
 mod program;
 mod survey;
+mod system;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -22,16 +24,22 @@ use crate::executor::record::{self, Files};
 use crate::executor::{self, files};
 use crate::{Error, Task};
 
+pub use installation::installations;
 pub(crate) use program::main as program_main;
 
 /// The key of a task's `config` that carries its confinement to the driver.
 const KEY: &str = "$confinement";
+
+const ROOT: &str = "/";
 
 /// What a task may do with a path and all below it. The longest path counts, and for equal paths the later variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Access {
+    /// It can be read although the root directory is hidden. It opens nothing that is hidden by its own name, and
+    /// nothing as wide as a home or `/tmp`.
+    Visible,
     /// It cannot be changed. Below a hidden path it stays hidden.
     Protected,
     /// It can be neither read nor changed.
@@ -76,6 +84,16 @@ pub(crate) struct Enforced {
 // === impl Confinement ===
 
 impl Confinement {
+    /// Hides all but the system's files. Giving `/` undoes that.
+    pub fn of_system() -> Self {
+        Self(BTreeSet::from([(ROOT.into(), Access::Hidden)]))
+    }
+
+    /// Whether a task sees only the system's files and what it is given.
+    pub fn hides_root(&self) -> bool {
+        self.0.contains(&(ROOT.into(), Access::Hidden)) && !self.0.contains(&(ROOT.into(), Access::Given))
+    }
+
     /// Relative paths lead from the working directory of this process.
     pub fn add(&mut self, access: Access, paths: impl IntoIterator<Item = impl AsRef<Path>>) {
         let paths = paths.into_iter().filter_map(|path| std::path::absolute(path).ok());
@@ -109,7 +127,7 @@ impl Confiner {
     /// Returns how tasks can still reach what is hidden from them on this machine, if they can.
     pub fn gap(&self) -> Option<String> {
         match &self.mechanism {
-            Err(reasons) => Some(format!("this machine allows no way to confine a process ({reasons})")),
+            Err(_) => self.obstacle("exec"),
             Ok(Mechanism::MountNamespace) if landlock::version() < landlock::SIGNALS => {
                 Some("without user namespaces or Linux 6.12, processes reach each other's files".to_owned())
             }
@@ -120,16 +138,17 @@ impl Confiner {
         }
     }
 
-    /// Returns whether [`confine`](Self::confine) accepts tasks of `driver`.
-    pub fn supports(driver: &str) -> bool {
-        matches!(driver, "exec" | "build-steps" | "container")
-    }
-
-    /// Like [`supports`](Self::supports), with the mechanism of this machine. buildah has to mount, which only a user
-    /// namespace allows a confined process.
-    pub fn can_confine(&self, driver: &str) -> bool {
-        let can_mount = !matches!(self.mechanism, Ok(Mechanism::MountNamespace | Mechanism::Landlock));
-        Self::supports(driver) && (can_mount || driver != "build-steps")
+    /// Returns why the tasks of `driver` cannot be confined on this machine, if they cannot.
+    pub fn obstacle(&self, driver: &str) -> Option<String> {
+        match (driver, &self.mechanism) {
+            ("container", _) | ("exec", Ok(_)) | ("build-steps", Ok(Mechanism::UserNamespace)) => None,
+            ("exec" | "build-steps", Err(reasons)) => {
+                Some(format!("this machine allows no way to confine a process ({reasons})"))
+            }
+            // buildah has to mount.
+            ("build-steps", Ok(_)) => Some("build-steps needs user namespaces to be confined".to_owned()),
+            _ => Some(format!("the driver {driver} cannot confine its tasks")),
+        }
     }
 
     /// Makes `driver` confine `task`. Blocks.
@@ -138,11 +157,8 @@ impl Confiner {
     ///
     /// [`Error::Refused`] if the driver cannot confine, or if the task asks for something that would undo it.
     pub fn confine(&self, driver: &str, task: &mut Task, mut confinement: Confinement) -> Result<(), Error> {
-        if !self.can_confine(driver) {
-            return Err(Error::refused(
-                "driver",
-                format!("{driver} cannot confine its tasks on this machine"),
-            ));
+        if let Some(obstacle) = self.obstacle(driver) {
+            return Err(Error::refused("driver", obstacle));
         }
         // The host trusts the executor's records, and whoever changes the executor's program runs unconfined.
         confinement.add(Access::Hidden, [record::state(&task.directory)]);
@@ -150,7 +166,9 @@ impl Confiner {
         if driver == "container" {
             return container::check(task, &confinement);
         }
-        task.config.remove(KEY);
+        if self.mechanism == Ok(Mechanism::Landlock) && confinement.hides_root() {
+            give_temporary_directory(task).map_err(Error::failed("create the task's directory"))?;
+        }
         if let Ok(mechanism) = self.mechanism {
             let enforced = serde_json::to_value(Enforced { mechanism, confinement });
             task.config.insert(KEY.to_owned(), enforced.map_err(Error::failed("confine the task"))?);
@@ -171,8 +189,19 @@ impl Confiner {
     ) -> io::Result<()> {
         let Ok(mechanism) = self.mechanism else { return Ok(()) };
         confinement.add(Access::Readable, [&self.executor.executor, &launch.program]);
+        let path = std::env::var("PATH").unwrap_or_default();
+        let program = std::path::absolute(&launch.program)?;
+        confinement.add(Access::Visible, installations(&program.to_string_lossy(), &path, Path::new(ROOT)));
         program::wrap(launch, &self.executor, Enforced { mechanism, confinement }, withheld)
     }
+}
+
+/// Landlock can only deny /tmp, and not replace it.
+fn give_temporary_directory(task: &mut Task) -> io::Result<()> {
+    let directory = task.home.join("tmp");
+    files::create_temporary(&directory)?;
+    task.environment.entry("TMPDIR".to_owned()).or_insert(directory.display().to_string());
+    Ok(())
 }
 
 // === impl Enforced ===
@@ -193,7 +222,7 @@ impl Enforced {
     /// ends up in `/`: any other directory must be entered afterwards, when it is known to be allowed.
     pub(crate) fn enter(&self, files: &Files) -> io::Result<()> {
         std::env::set_current_dir("/")?;
-        let plan = || survey::of(&self.confinement);
+        let plan = || survey::of(&self.confinement, self.has_namespaces());
         match (self.mechanism, files) {
             // Without a Landlock domain of its own, the command can inspect and signal the task that it joins.
             (Mechanism::UserNamespace, Files::As(_)) => files::enter(files),

@@ -306,8 +306,13 @@ impl Driver for Container {
     }
 
     async fn inspect(&self, task: &TaskId) -> Result<Status, Error> {
-        let container = ("container".to_owned(), name(task));
-        Ok(Status { pid: None, attributes: BTreeMap::from([container]), ..self.tasks.inspect(task)? })
+        let status = self.tasks.inspect(task)?;
+        let mut attributes = BTreeMap::from([("container".to_owned(), name(task))]);
+        // As the daemon knows it, which may run on another machine.
+        let about = self.api.get(&format!("{}/json", path(task))).await.unwrap_or_default();
+        let pid = about.pointer("/State/Pid").and_then(Value::as_u64).filter(|pid| *pid > 0);
+        attributes.extend(pid.map(|pid| ("pid".to_owned(), pid.to_string())));
+        Ok(Status { pid: None, attributes, ..status })
     }
 
     async fn signal(&self, task: &TaskId, signal: Signal) -> Result<(), Error> {

@@ -1,6 +1,7 @@
 //! Why a driver did not do what it was asked to.
 
 use std::error::Error as StdError;
+use std::io;
 
 use crate::TaskId;
 
@@ -10,6 +11,9 @@ pub enum Error {
     /// The task requests something that this driver does not support on this machine or at all. Retrying does not help.
     #[error("{attribute}: {reason}")]
     Refused { attribute: String, reason: String },
+    /// The task has asked for a [`PrivatePort`](crate::PrivatePort), and can be started without.
+    #[error("its port cannot be kept from the other users of this machine ({0})")]
+    NoPrivatePort(String),
     #[error("the {driver} driver cannot {verb}")]
     Unsupported { driver: String, verb: &'static str },
     #[error("task not found for given id {0}")]
@@ -38,4 +42,9 @@ impl Error {
     pub fn failed<E: Into<Box<dyn StdError + Send + Sync>>>(doing: &'static str) -> impl FnOnce(E) -> Self {
         move |source| Self::Failed { doing, source: source.into() }
     }
+}
+
+/// The result of a system call that was made through `libc::syscall`.
+pub(crate) fn checked(result: libc::c_long) -> io::Result<i32> {
+    i32::try_from(result).ok().filter(|result| *result >= 0).ok_or_else(io::Error::last_os_error)
 }

@@ -4,6 +4,8 @@ mod exec_task;
 mod options;
 mod stdio;
 
+pub use options::PATH;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -126,11 +128,13 @@ impl Driver for Exec {
     async fn start(&self, mut task: Task) -> Result<Handle, Error> {
         let claim = self.tasks.claim(&task.id)?;
         let confinement = Enforced::take(&mut task)?;
+        let private_port = crate::PrivatePort::take(&mut task)?;
         let task = (self.recipe.prepare)(task)?;
         let handle = Handle::before_start(self.recipe.name, &task);
         let directories = [task.local(), task.shared.clone()];
         let mut order = options::prepare(task, &self.parents)?;
         order.surroundings.confinement = confinement;
+        order.private_port = private_port;
         create_directories(&directories, &order).map_err(Error::failed("create the task's directory"))?;
         self.tasks.start(claim, order).await?;
         Ok(handle)

@@ -36,6 +36,8 @@ pub struct Secrets {
 #[derive(Debug)]
 struct Scope {
     project: String,
+    /// Whether it gets only the secrets that name it.
+    needs_binding: bool,
     resolved: Mutex<Vec<Secret>>,
 }
 
@@ -82,11 +84,27 @@ impl Secrets {
         Ok(values)
     }
 
-    /// The secrets as one run of this project may use them. Those that belong to a project already stay with it.
+    /// The secrets as one run of this project may use them, also those without `projects`. Those that belong to a
+    /// project already stay with it.
     #[must_use]
     pub fn for_project(&self, project: &str) -> Self {
-        let new = || Arc::new(Scope { project: project.to_ascii_lowercase(), resolved: Mutex::default() });
+        self.scoped(project, false)
+    }
+
+    /// Like [`for_project`](Self::for_project), with only the secrets whose `projects` name it.
+    #[must_use]
+    pub fn bound_to(&self, project: &str) -> Self {
+        self.scoped(project, true)
+    }
+
+    fn scoped(&self, project: &str, needs_binding: bool) -> Self {
+        let project = project.to_ascii_lowercase();
+        let new = || Arc::new(Scope { project, needs_binding, resolved: Mutex::default() });
         Self { entries: self.entries.clone(), scope: Some(self.scope.clone().unwrap_or_else(new)) }
+    }
+
+    fn needs_binding(&self) -> bool {
+        self.scope.as_ref().is_some_and(|scope| scope.needs_binding)
     }
 
     /// The values that were resolved since [`for_project`](Self::for_project), so that they can be masked.
@@ -101,11 +119,15 @@ impl Secrets {
     /// [`Error::Refused`] if it is bound to other projects.
     pub fn check(&self, secret: &str) -> Result<(), Error> {
         let project = self.scope.as_ref().map(|scope| scope.project.as_str());
-        if self.fitting(secret).next().is_none_or(|entry| entry.allows(project)) {
+        let allows =
+            |entry: &Entry| entry.allows(project) && (entry.projects.is_some() || !self.needs_binding());
+        if self.fitting(secret).next().is_none_or(allows) {
             return Ok(());
         }
         let user = project.map_or("a task outside of a job".to_owned(), |name| format!("the project {name}"));
-        let reason = format!("{user} may not use it; see its `projects` in the configuration of the drivers");
+        let reason = format!(
+            "{user} may not use it; the operator can allow that by its `projects` in the drivers file"
+        );
         Err(Error::refused(format!("the secret {secret:?}"), reason))
     }
 
@@ -113,17 +135,14 @@ impl Secrets {
     ///
     /// # Errors
     ///
-    /// Also if it is not listed while a secret without a source here is bound: a provider has several names for one
-    /// secret, and another name would evade the binding.
+    /// Also if it is not listed, unless the project may use unbound secrets and none of a provider is bound: a provider
+    /// has several names for one secret, and another name would evade the binding.
     pub fn check_remote(&self, secret: &str) -> Result<(), Error> {
         let is_remote_bound =
             self.entries.values().any(|entry| entry.source.is_none() && entry.projects.is_some());
-        if is_remote_bound && self.fitting(secret).next().is_none() {
+        if (is_remote_bound || self.needs_binding()) && self.fitting(secret).next().is_none() {
             let project = self.scope.as_ref().map_or("NAME", |scope| scope.project.as_str());
-            let reason = format!(
-                "once a secret of a provider is bound, the others must be listed, with `projects = [{project:?}]` in the \
-                 configuration of the drivers"
-            );
+            let reason = format!("it must be listed in the drivers file, with `projects = [{project:?}]`");
             return Err(Error::refused(format!("the secret {secret:?}"), reason));
         }
         self.check(secret)
@@ -147,11 +166,6 @@ impl Secrets {
     #[doc(hidden)]
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.entries.keys().map(String::as_str)
-    }
-
-    /// The names without `projects`.
-    pub fn unbound(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().filter(|(_, entry)| entry.projects.is_none()).map(|(name, _)| name.as_str())
     }
 
     /// The entries whose names match, the most exact one first.

@@ -20,6 +20,11 @@ pub fn upstream_url(text: &str) -> Result<Url, String> {
                 .into(),
         );
     }
+    if text.contains('…') {
+        return Err(
+            "this url is shortened: only those who may change a repository see its upstream's path".into()
+        );
+    }
     if url.query().is_some() || url.fragment().is_some() {
         return Err("an upstream's url must have neither query nor fragment".into());
     }

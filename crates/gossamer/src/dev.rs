@@ -83,7 +83,7 @@ async fn record_paths(data: PathBuf) -> anyhow::Result<()> {
     Ok(tokio::task::spawn_blocking(move || paths.record(&data.join("core"))).await?)
 }
 
-/// A core that is open to everyone who can reach it, trusts the bundled plugins, and is ready while `programs` are.
+/// A core that is open to this user, trusts the bundled plugins, and is ready while `programs` are.
 pub(crate) async fn core(
     listen: std::net::SocketAddr,
     data: &Path,
@@ -162,7 +162,7 @@ fn announce(addresses: &Addresses, data: &Path, started: &[Value], output: Outpu
         let value = plugin.get(key).unwrap_or(&Value::Null);
         value.as_str().map_or_else(|| value.to_string(), str::to_owned)
     };
-    println!("core     http://{http}  (open to all users of this machine)");
+    println!("core     http://{http}  (no login for you and root)");
     for plugin in started {
         let [name, instance, pid, log] = ["plugin", "instance", "pid", "log"].map(|key| field(plugin, key));
         println!("plugin   {instance}  at /artifacts/{name}/  process {pid}  log {log}");

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -60,5 +61,13 @@ func event(w http.ResponseWriter, r *http.Request) {
 func main() {
 	http.HandleFunc("/artifacts/", file)
 	http.HandleFunc("POST /events", event)
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
+	network, address := "unix", os.Getenv("SOCKET")
+	if address == "" {
+		network, address = "tcp", "127.0.0.1:"+os.Getenv("PORT")
+	}
+	listener, err := net.Listen(network, address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(http.Serve(listener, nil))
 }

@@ -45,4 +45,4 @@ createServer({ requestTimeout: 0 }, async (caller, answer) => {
     console.error(error);
     answer.destroy();
   }
-}).listen(Number(process.env.PORT), "127.0.0.1");
+}).listen(process.env.SOCKET ? { path: process.env.SOCKET } : { port: Number(process.env.PORT), host: "127.0.0.1" });

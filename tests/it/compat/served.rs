@@ -42,6 +42,9 @@ fn a_directory_of_0_4_0_is_served_whole() {
     let _serve = serve(&site);
     is_whole(&site);
     deletions_can_be_undone(&site);
+    let found = site.sh("gossamer doctor 2>&1 || true");
+    assert!(found.contains("plugin/notes pull from every repository"), "{found}");
+    site.eventually("gossamer doctor | grep 'notes sees its user.s files'");
 }
 
 #[test]
@@ -55,7 +58,9 @@ fn the_encrypted_backup_of_0_4_0_brings_the_whole_directory_back() {
 
 fn is_whole(site: &Site) {
     let changes = site.sh("gossamer apply -f registry.toml --prune --dry-run --output json | jq -c .changes");
-    assert_eq!(changes, "[]");
+    let changes: Vec<serde_json::Value> = serde_json::from_str(&changes).unwrap();
+    let names: Vec<_> = changes.iter().map(|change| &change["name"]).collect();
+    assert_eq!(names, ["notes-reads-all"], "only the rule that keeps the plugin's rights is new");
     content_is_served(site);
     logins_hold(site);
 

@@ -23,6 +23,7 @@ mod collection;
 mod column;
 pub(crate) mod credentials;
 pub(crate) mod deleted;
+mod erased;
 mod events;
 mod fault;
 pub(crate) mod file_rows;
@@ -329,7 +330,7 @@ pub(crate) struct NewManifest {
     /// Whether content that it references may be missing.
     pub(crate) sparse: bool,
     /// When it was first pushed elsewhere. The tags that it sets get this time.
-    pub(crate) dated: Option<OffsetDateTime>,
+    pub(crate) past: crate::Past,
     pub(crate) replaced: crate::Replaced,
     /// Whether a rule of the configuration keeps replaced manifests for some days.
     pub(crate) keeps_replaced: bool,

@@ -387,6 +387,11 @@ impl Registry {
         self.query(move |catalog| catalog.stored_media_types(manifests_max)).await
     }
 
+    /// The media types of a repository's manifests and of its latest events, each once.
+    pub async fn media_types_in(&self, repository: RepositoryName) -> Result<Vec<MediaType>, Error> {
+        self.query(move |catalog| catalog.media_types_in(&repository)).await
+    }
+
     #[doc(hidden)]
     pub async fn report_backlog(
         &self,

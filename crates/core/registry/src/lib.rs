@@ -60,6 +60,7 @@ pub use collection::{Collection, CollectionOptions, CollectionReport, StoreEntry
 pub use condition::{Condition, DigestMatch};
 pub use config::{Config, Limits, ObjectsConfig, SharedCatalog};
 pub use error::{Cause, Error};
+pub use manifests::Past;
 #[doc(hidden)]
 pub use manifests::Replaced;
 pub use manifests::{PutManifest, Stored};

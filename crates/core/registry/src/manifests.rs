@@ -59,6 +59,15 @@ pub enum Replaced {
     Goes,
 }
 
+/// What a push says of the earlier life of its manifest.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Past {
+    /// When an image was first pushed, elsewhere.
+    pub dated: Option<OffsetDateTime>,
+    /// Whether somebody brings it back from a backup.
+    pub is_restored: bool,
+}
+
 impl Registry {
     /// Stores a manifest, sets its tags and appends the events, in one transaction.
     ///
@@ -67,30 +76,30 @@ impl Registry {
     /// [`Error::ManifestBlobUnknown`], [`Error::ManifestBlobSize`], [`Error::Conflict`], [`Error::Fenced`],
     /// [`Error::TagKept`].
     pub async fn put_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, self.inner.sparse, None, Replaced::Stays).await
+        self.store_manifest(put, self.inner.sparse, Past::default(), Replaced::Stays).await
     }
 
-    /// Like [`Registry::put_manifest`], for a client's push. An image may have been first pushed elsewhere, at `dated`.
+    /// Like [`Registry::put_manifest`], for a client's push.
     #[doc(hidden)]
     pub async fn push_manifest(
         &self,
         put: PutManifest,
-        dated: Option<OffsetDateTime>,
+        past: Past,
         replaced: Replaced,
     ) -> Result<Stored, Error> {
-        self.store_manifest(put, self.inner.sparse, dated, replaced).await
+        self.store_manifest(put, self.inner.sparse, past, replaced).await
     }
 
     /// Like [`Registry::put_manifest`], for a manifest whose blobs and children may come later, or never.
     pub async fn put_sparse_manifest(&self, put: PutManifest) -> Result<Stored, Error> {
-        self.store_manifest(put, true, None, Replaced::Stays).await
+        self.store_manifest(put, true, Past::default(), Replaced::Stays).await
     }
 
     async fn store_manifest(
         &self,
         put: PutManifest,
         sparse: bool,
-        dated: Option<OffsetDateTime>,
+        past: Past,
         replaced: Replaced,
     ) -> Result<Stored, Error> {
         self.admit(2 * put.content.len() as u64)?; // once in the journal, once in the database
@@ -120,7 +129,7 @@ impl Registry {
             condition,
             kept,
             sparse,
-            dated,
+            past,
             replaced,
             keeps_replaced,
             identities,

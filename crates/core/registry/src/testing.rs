@@ -285,7 +285,7 @@ pub(crate) fn new_manifest(repository: &str, tag: &str, number: u32, sparse: boo
         condition: None,
         kept: Vec::new(),
         sparse,
-        dated: None,
+        past: crate::Past::default(),
         replaced: crate::Replaced::Stays,
         keeps_replaced: false,
         stamp: stamp(),

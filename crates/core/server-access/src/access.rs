@@ -28,6 +28,7 @@ mod memo;
 mod missing;
 mod names;
 mod parts;
+mod plugins;
 mod prefixes;
 mod principal;
 mod readers;
@@ -166,6 +167,7 @@ pub struct Access {
     tokens: Option<Tokens>,
     large_users: LargeUsers,
     parts: parts::PartFinder,
+    interests: plugins::Interests,
     store: Store,
     throttle: Arc<Throttle>,
     uses: access_tokens::Uses,
@@ -216,6 +218,7 @@ impl Access {
             tokens: identity.map(|identity| Tokens::new(tokens, identity)),
             large_users: LargeUsers::default(),
             parts: parts::PartFinder::default(),
+            interests: plugins::Interests::default(),
             store: Store::default(),
             throttle: Arc::default(),
             uses: access_tokens::Uses::default(),
@@ -438,6 +441,10 @@ impl Access {
         let is_covered = principal.covers(&question) && self.rules.load().managed.teams.confine(&question);
         if !is_covered && !Box::pin(self.is_public_pull(&question)).await? {
             return Some(false);
+        }
+        if matches!(principal, Principal::Plugin(_)) {
+            let is_allowed = self.decide(question.clone()).await?;
+            return if is_allowed { Some(true) } else { Box::pin(self.decide_as_wanted(question)).await };
         }
         self.decide(question).await
     }

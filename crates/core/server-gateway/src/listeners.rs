@@ -25,6 +25,7 @@ use std::time::Duration;
 
 use axum::Router;
 use gossamer_identity::Identity;
+use gossamer_peer::Peer;
 use gossamer_server_base::{debug, warn};
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle, set_tcp_keepintvl};
 use serde::Deserialize;
@@ -87,6 +88,10 @@ pub(crate) struct FromPlugin;
 #[derive(Clone, Copy, Debug)]
 pub struct CertificateEnd(pub u64);
 
+/// Marks the requests of another user of this machine, at a listener that is [for its own](Listener::for_own_user).
+#[derive(Clone, Copy, Debug)]
+pub struct Stranger;
+
 /// A listener that is bound but does not accept connections yet.
 #[derive(Debug)]
 pub struct Listener {
@@ -94,6 +99,7 @@ pub struct Listener {
     address: SocketAddr,
     config: Config,
     proxies: Arc<Proxies>,
+    is_for_own_user: bool,
 }
 
 /// The protocol of a listener, and how it identifies clients.
@@ -156,13 +162,19 @@ impl Listener {
         rustix::net::listen(&tcp, QUEUED_MAX)?;
         keep_alive(&tcp)?;
         let address = tcp.local_addr()?;
-        Ok(Self { tcp, address, config, proxies: Arc::default() })
+        Ok(Self { tcp, address, config, proxies: Arc::default(), is_for_own_user: false })
     }
 
     #[doc(hidden)]
     #[must_use]
     pub fn behind(self, proxies: Proxies) -> Self {
         Self { proxies: Arc::new(proxies), ..self }
+    }
+
+    /// Marks every client but root and the user of this process as a [`Stranger`].
+    #[must_use]
+    pub fn for_own_user(self) -> Self {
+        Self { is_for_own_user: true, ..self }
     }
 
     /// The bound address, with the port that the kernel chose.
@@ -179,7 +191,7 @@ impl Listener {
         connections: TaskTracker,
         closing: CancellationToken,
     ) {
-        let Self { tcp, address: _, config, proxies } = self;
+        let Self { tcp, address, config, proxies, is_for_own_user } = self;
         let config = Arc::new(config);
         let permits = Arc::new(Semaphore::new(config.open_max));
         while let Some((stream, client)) = accept(&tcp, &closing).await {
@@ -188,6 +200,7 @@ impl Listener {
             let connection = Connection {
                 origin: Origin {
                     client,
+                    is_stranger: is_for_own_user && !Peer::of(address, client).is_some_and(Peer::is_own_user),
                     is_secured: false,
                     principal: None,
                     certificate_end: None,

@@ -15,7 +15,7 @@ pub(super) fn check(task: &mut Task, confinement: &Confinement) -> Result<(), Er
     if task.privileged {
         return Err(Error::refused("privileged", CONFINED));
     }
-    let plan = survey::of(confinement).map_err(Error::failed("confine the task"))?;
+    let plan = survey::of(confinement, true).map_err(Error::failed("confine the task"))?;
     for device in &mut task.devices {
         let path = &device.host_path;
         // Of a directory, the daemon would add all devices.
@@ -37,7 +37,8 @@ pub(super) fn check(task: &mut Task, confinement: &Confinement) -> Result<(), Er
         let refused = |reason: &str| Error::refused("config.mounts", format!("{written}: {reason}"));
         let real = Path::new(&written).canonicalize().map_err(|error| refused(&error.to_string()))?;
         if is_covered(&real, &plan) || mounts::is_of_kernel(&real) {
-            return Err(refused(CONFINED));
+            let advice = "the operator can expose a source that has none, as with GOSSAMER_JOBS_EXPOSE";
+            return Err(refused(&format!("{CONFINED}; {advice}")));
         }
         // The daemon follows the path again, after it has pulled the image.
         if let Some(entry) = real.ancestors().find(|entry| can_be_replaced(entry, &plan)) {

@@ -11,6 +11,7 @@ use rustix::fs::{FileType, fstat};
 
 use super::plan::{Plan, View};
 use super::{at, survey};
+use crate::error::checked;
 
 /// The first versions of the interface that control truncation, signals, and connections to sockets with a path.
 const TRUNCATION: i64 = 3;
@@ -143,8 +144,4 @@ impl Ruleset {
         })
         .map(drop)
     }
-}
-
-fn checked(result: libc::c_long) -> io::Result<i32> {
-    i32::try_from(result).ok().filter(|result| *result >= 0).ok_or_else(io::Error::last_os_error)
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{CWD, statvfs};
 use rustix::mount::{
-    MountFlags, MoveMountFlags, OpenTreeFlags, mount_bind, mount_bind_recursive, mount_remount, move_mount,
-    open_tree,
+    MountFlags, MoveMountFlags, OpenTreeFlags, UnmountFlags, mount_bind, mount_bind_recursive, mount_remount,
+    move_mount, open_tree, unmount,
 };
 use rustix::thread::{
     CapabilitySet, capabilities, remove_capability_from_bounding_set, set_capabilities, set_no_new_privs,
@@ -54,13 +54,23 @@ pub(super) fn mount(plan: &Plan) -> io::Result<()> {
         trees.extend(unless_gone(copy(path, OpenTreeFlags::AT_RECURSIVE))?.map(|tree| (path, tree)));
     }
     let mut covers = Vec::new();
-    for (path, view) in &plan.changes {
+    // Showing and hiding the others takes files of /proc and /dev.
+    let mut changes = Vec::from_iter(&plan.changes);
+    changes.sort_by_key(|(path, _)| {
+        (path.parent().is_some(), !path.starts_with("/proc"), !path.starts_with("/dev"))
+    });
+    for (path, view) in changes {
         let changed = match trees.remove(path) {
             Some(tree) => show(plan, path, tree, *view),
-            None if *view == View::Hidden => hide(path).map(|cover| covers.extend(cover)),
+            None if *view == View::Hidden => hide(plan, path).map(|cover| covers.extend(cover)),
             None => Ok(()),
         };
         unless_gone(changed.map_err(at(path)))?;
+    }
+    for (link, target) in &plan.links {
+        if let Some(parent) = link.parent().filter(|parent| plan.view(parent) == View::Hidden) {
+            create_passable(parent).and_then(|()| symlink(target, link)).map_err(at(link))?;
+        }
     }
     // Only now, because the mount points of what is visible below a cover had to be created in it.
     for cover in covers {
@@ -69,8 +79,16 @@ pub(super) fn mount(plan: &Plan) -> io::Result<()> {
     Ok(())
 }
 
-/// Covers a directory with an empty one, which it returns, and a file with a device that cannot be opened.
-fn hide(path: &Path) -> io::Result<Option<&Path>> {
+/// Covers a directory with an empty one, and a file with a device that cannot be opened. Returns what is to be sealed.
+fn hide<'a>(plan: &Plan, path: &'a Path) -> io::Result<Option<&'a Path>> {
+    let Some(parent) = path.parent() else { return replace_root().map(|()| Some(path)) };
+    if plan.view(parent) == View::Hidden {
+        create_passable(path)?;
+    }
+    if plan.temporary.contains(path) {
+        rustix::mount::mount(SOURCE, path, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, c"mode=1777")?;
+        return Ok(None);
+    }
     if path.metadata()?.is_dir() {
         rustix::mount::mount(SOURCE, path, "tmpfs", MountFlags::empty(), c"mode=755")?;
         return Ok(Some(path));
@@ -78,6 +96,15 @@ fn hide(path: &Path) -> io::Result<Option<&Path>> {
     mount_bind("/dev/null", path)?;
     mount_remount(path, SEALED, "")?;
     Ok(None)
+}
+
+/// A cover would not do: paths begin at the old root, whatever is mounted on it. (pivot_root(2))
+fn replace_root() -> io::Result<()> {
+    rustix::mount::mount(SOURCE, STAGE, "tmpfs", MountFlags::empty(), c"mode=755")?;
+    std::env::set_current_dir(STAGE)?;
+    rustix::process::pivot_root(".", ".")?;
+    unmount(".", UnmountFlags::DETACH)?;
+    std::env::set_current_dir("/")
 }
 
 fn show(plan: &Plan, path: &Path, tree: OwnedFd, view: View) -> io::Result<()> {

@@ -19,25 +19,29 @@ pub(super) struct Plan {
     pub(super) changes: BTreeMap<PathBuf, View>,
     /// The directories and links that must keep their names, so that the rules mean the same for the next task.
     pub(super) pins: BTreeSet<PathBuf>,
+    /// The links that lead to what is visible, with their targets. Those in hidden directories are made again.
+    pub(super) links: BTreeMap<PathBuf, PathBuf>,
+    /// The hidden directories in whose covers the task may write.
+    pub(super) temporary: BTreeSet<PathBuf>,
 }
 
 impl Plan {
     /// `passed` are the directory entries that lead to the paths of `rules`, and that a task could rename.
     pub(super) fn new(rules: &BTreeSet<(PathBuf, Access)>, passed: BTreeSet<PathBuf>) -> Self {
-        // Of equal paths the last one stays, which has the access that wins.
-        let mut winners = BTreeMap::new();
+        let mut by_path: BTreeMap<&PathBuf, Vec<Access>> = BTreeMap::new();
         for (path, access) in rules {
-            winners.insert(path, *access);
+            by_path.entry(path).or_default().push(*access);
         }
         let mut plan = Self::default();
-        for (path, access) in winners {
+        for (path, accesses) in by_path {
             let around = plan.view(path);
-            let view = match access {
-                Access::Protected => around.min(View::ReadOnly),
+            let view = accesses.into_iter().fold(around, |view, access| match access {
+                Access::Visible => view.max(View::ReadOnly),
+                Access::Protected => view.min(View::ReadOnly),
                 Access::Hidden => View::Hidden,
                 Access::Readable => View::ReadOnly,
                 Access::Given | Access::Own => View::Unchanged,
-            };
+            });
             if view != around {
                 plan.changes.insert(path.clone(), view);
             }
@@ -47,6 +51,22 @@ impl Plan {
             |path: &PathBuf| !plan.changes.contains_key(path) && plan.view(path) == View::Unchanged;
         plan.pins = passed.into_iter().filter(can_move).collect();
         plan
+    }
+
+    /// Lets the task write in the place of `directory`, if that is hidden. What only leads to a visible path there stays
+    /// read-only, or a file that was meant for the machine's directory would be lost without an error.
+    pub(super) fn replace_by_empty(&mut self, directory: &Path) {
+        if self.view(directory) != View::Hidden {
+            return;
+        }
+        let depth = directory.components().count() + 1;
+        let entries: Vec<PathBuf> =
+            self.below(directory).map(|(path, _)| path.components().take(depth).collect()).collect();
+        for entry in entries {
+            self.changes.entry(entry).or_insert(View::Hidden);
+        }
+        self.changes.insert(directory.to_owned(), View::Hidden);
+        self.temporary.insert(directory.to_owned());
     }
 
     pub(super) fn view(&self, path: &Path) -> View {
@@ -66,14 +86,16 @@ impl Plan {
 mod tests {
     use super::*;
 
-    const ACCESSES: [Access; 5] =
-        [Access::Protected, Access::Hidden, Access::Readable, Access::Given, Access::Own];
+    const ACCESSES: [Access; 6] =
+        [Access::Visible, Access::Protected, Access::Hidden, Access::Readable, Access::Given, Access::Own];
 
     /// The meaning of the rules, without a plan.
     fn meant(rules: &BTreeSet<(PathBuf, Access)>, path: &Path) -> View {
         let around = || path.parent().map_or(View::Unchanged, |parent| meant(rules, parent));
         match rules.iter().filter(|(own, _)| own == path).map(|(_, access)| *access).max() {
             None => around(),
+            Some(Access::Visible) => around().max(View::ReadOnly),
+            Some(Access::Protected) if rules.contains(&(path.to_owned(), Access::Visible)) => View::ReadOnly,
             Some(Access::Protected) => around().min(View::ReadOnly),
             Some(Access::Hidden) => View::Hidden,
             Some(Access::Readable) => View::ReadOnly,

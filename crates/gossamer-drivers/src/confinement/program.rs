@@ -11,7 +11,7 @@ use std::process::{Command, ExitCode, Stdio};
 use gossamer_goplugin::host::Launch;
 use serde::{Deserialize, Serialize};
 
-use super::{Confinement, Enforced, Mechanism};
+use super::{Access, Confinement, Enforced, Mechanism};
 use crate::executor::Config;
 use crate::executor::record::Files;
 
@@ -37,8 +37,10 @@ pub(crate) fn main() -> Option<ExitCode> {
     Some(ExitCode::FAILURE)
 }
 
-fn run(Order { enforced, program, arguments, withheld }: Order) -> io::Result<()> {
+fn run(Order { mut enforced, program, arguments, withheld }: Order) -> io::Result<()> {
     let directory = env::current_dir();
+    // The host makes this directory for each start, after it has wrapped the program.
+    enforced.confinement.add(Access::Given, env::var_os("PLUGIN_UNIX_SOCKET_DIR"));
     enforced.enter(&Files::All)?;
     let Some(program) = program else { return Ok(()) };
     // If that directory is hidden, the program starts in `/`.
@@ -67,7 +69,7 @@ pub(super) fn wrap(
 
 /// Returns why this machine refuses `mechanism`, if it does. A filter of system calls may kill whoever tries.
 pub(super) async fn refusal(executor: &Config, mechanism: Mechanism) -> io::Result<Option<String>> {
-    let enforced = Enforced { mechanism, confinement: Confinement::default() };
+    let enforced = Enforced { mechanism, confinement: Confinement::of_system() };
     let order = Order { enforced, program: None, arguments: Vec::new(), withheld: Vec::new() };
     let mut command = tokio::process::Command::new(&executor.executor);
     command.args(&executor.arguments).env(VARIABLE, serde_json::to_string(&order)?);

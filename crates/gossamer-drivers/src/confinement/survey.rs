@@ -1,6 +1,6 @@
 //! Finds what the paths of a confinement are on this machine now, and the other ways to the same data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
 use std::io;
@@ -13,7 +13,7 @@ use rustix::io::Errno;
 use rustix::process::geteuid;
 
 use super::plan::Plan;
-use super::{Access, Confinement, at, unless_gone};
+use super::{Access, Confinement, at, system, unless_gone};
 use crate::executor::mounts::{self, Mount};
 
 /// As in the kernel. (path_resolution(7))
@@ -35,58 +35,123 @@ const NOBODY: u32 = 65534;
 struct Resolved {
     real: PathBuf,
     passed: Vec<PathBuf>,
-    /// How many of these are links.
-    links: usize,
+    /// Those of them that are links, with their targets.
+    links: Vec<(PathBuf, PathBuf)>,
     /// Whether `real` is only a directory on the way, which keeps this user out.
     is_closed: bool,
 }
 
+/// The rules for paths without links, as far as they have been found.
+#[derive(Default)]
+struct Survey {
+    mounts: Vec<Mount>,
+    /// What is hidden by its own name.
+    private: BTreeSet<PathBuf>,
+    /// Where a task could have put a link. None if that is everywhere, because the root directory is not hidden.
+    writable: Option<BTreeSet<PathBuf>>,
+    rules: BTreeSet<(PathBuf, Access)>,
+    passed: BTreeSet<PathBuf>,
+    links: BTreeMap<PathBuf, PathBuf>,
+}
+
 /// Must run before a user namespace is entered, in which the owners of files cannot be told apart.
-pub(super) fn of(confinement: &Confinement) -> io::Result<Plan> {
-    let mounts = mounts::all()?;
-    let mut rules = BTreeSet::new();
-    let mut passed = BTreeSet::new();
+pub(super) fn of(confinement: &Confinement, has_namespaces: bool) -> io::Result<Plan> {
+    let hides_root = confinement.hides_root();
     let managers = service_managers().into_iter().map(|socket| (socket, Access::Hidden));
-    for (path, mut access) in confinement.0.iter().cloned().chain(managers) {
-        let Some(resolved) = resolve(&path).map_err(at(&path))? else { continue };
-        let Resolved { real, passed: entries, links, is_closed } = resolved;
-        // The task cannot pass there anyway, but the daemon that runs a container could.
-        if is_closed && access != Access::Hidden {
-            continue;
+    let is_below_root =
+        |(path, access): &&(PathBuf, Access)| path.parent().is_some() || *access != Access::Hidden;
+    let named: Vec<_> = confinement.0.iter().filter(is_below_root).cloned().chain(managers).collect();
+    let real = |accesses: &[Access]| {
+        let paths = named.iter().filter(|(_, access)| accesses.contains(access));
+        paths.filter_map(|(path, _)| path.canonicalize().ok()).collect()
+    };
+    let mut survey = Survey {
+        mounts: mounts::all()?,
+        private: real(&[Access::Hidden]),
+        writable: hides_root.then(|| real(&[Access::Given, Access::Own])),
+        ..Survey::default()
+    };
+    for (path, access) in &named {
+        let is_void = *access == Access::Visible
+            && (!hides_root || path.canonicalize().map_or(true, |real| system::is_too_wide(&real)));
+        if !is_void {
+            survey.add(confinement, path, *access).map_err(at(path))?;
         }
-        if links > 0 && !are_links_of_hidden(confinement, &path, links) {
-            match access {
-                Access::Readable => access = Access::Protected,
-                Access::Given => continue,
-                Access::Protected | Access::Hidden | Access::Own => {}
-            }
-        }
-        if access == Access::Own && links > 0 {
-            return Err(at(&path)(io::Error::other("it has been replaced by a link")));
-        }
-        // A setting may name /dev/null, which everybody needs.
-        if access < Access::Given && real.parent() == Some(Path::new("/dev")) && !real.is_dir() {
-            continue;
-        }
-        if real == Path::new("/") && access < Access::Given {
-            return Err(at(&path)(io::Error::other("a task cannot be kept from the root directory")));
-        }
-        // What is covered for this process already has /dev/null as its alias.
-        let is_covered = real.metadata().is_ok_and(|about| about.file_type().is_char_device());
-        if access == Access::Hidden && !is_covered {
-            for alias in aliases(&real, &mounts) {
-                passed.extend(alias.ancestors().map(Path::to_owned));
-                rules.insert((alias, access));
-            }
-        }
-        passed.extend(entries);
-        rules.insert((real, access));
     }
+    if hides_root {
+        survey.hide_root(confinement, has_namespaces)?;
+    }
+    let Survey { mut rules, mut passed, links, .. } = survey;
     let settings = KERNEL_SETTINGS.into_iter().map(PathBuf::from).filter(|path| path.exists());
     rules.extend(settings.map(|path| (path, Access::Protected)));
     rules.extend(disks(Path::new("/dev"), DEVICE_DEPTH_MAX).into_iter().map(|disk| (disk, Access::Hidden)));
     passed.retain(|entry| entry.parent().is_some_and(can_be_changed));
-    Ok(Plan::new(&rules, passed))
+    let mut plan = Plan { links, ..Plan::new(&rules, passed) };
+    for directory in system::TEMPORARY.into_iter().filter(|_| hides_root) {
+        plan.replace_by_empty(Path::new(directory));
+    }
+    Ok(plan)
+}
+
+impl Survey {
+    fn add(&mut self, confinement: &Confinement, path: &Path, mut access: Access) -> io::Result<()> {
+        let Some(Resolved { real, passed, links, is_closed }) = resolve(path)? else { return Ok(()) };
+        // The task cannot pass there anyway, but the daemon that runs a container could.
+        if is_closed && access != Access::Hidden {
+            return Ok(());
+        }
+        let is_private = real.ancestors().any(|above| self.private.contains(above));
+        let is_followed = links.is_empty()
+            || are_links_of_hidden(confinement, path, links.len())
+            || (!is_private && self.are_beyond_reach(&links));
+        match access {
+            Access::Visible if is_private => return Ok(()),
+            Access::Own if !links.is_empty() => {
+                return Err(io::Error::other("it has been replaced by a link"));
+            }
+            Access::Readable if !is_followed => access = Access::Protected,
+            Access::Visible | Access::Given if !is_followed => return Ok(()),
+            Access::Visible | Access::Readable | Access::Given => self.links.extend(links),
+            Access::Protected | Access::Hidden | Access::Own => {}
+        }
+        // A setting may name /dev/null, which everybody needs.
+        if access < Access::Given && real.parent() == Some(Path::new("/dev")) && !real.is_dir() {
+            return Ok(());
+        }
+        if real.parent().is_none() && access < Access::Given {
+            return Err(io::Error::other("a task cannot be kept from the root directory"));
+        }
+        // What is covered for this process already has /dev/null as its alias.
+        let is_covered = real.metadata().is_ok_and(|about| about.file_type().is_char_device());
+        if access == Access::Hidden && !is_covered {
+            for alias in aliases(&real, &self.mounts) {
+                self.passed.extend(alias.ancestors().map(Path::to_owned));
+                self.rules.insert((alias, access));
+            }
+        }
+        self.passed.extend(passed);
+        self.rules.insert((real, access));
+        Ok(())
+    }
+
+    /// Whether the task cannot have made any of these links.
+    fn are_beyond_reach(&self, links: &[(PathBuf, PathBuf)]) -> bool {
+        let mut above = links.iter().flat_map(|(link, _)| link.ancestors());
+        self.writable.as_ref().is_some_and(|writable| !above.any(|directory| writable.contains(directory)))
+    }
+
+    fn hide_root(&mut self, confinement: &Confinement, has_namespaces: bool) -> io::Result<()> {
+        let opens = |access: &Access| ![Access::Protected, Access::Hidden].contains(access);
+        let opened = self.rules.iter().filter(|(_, access)| opens(access)).map(|(path, _)| path.clone());
+        let mut hidden = system::private(&opened.collect());
+        // Landlock cannot replace it, and many programs do not run without it.
+        hidden.extend(
+            Some(PathBuf::from(system::SHARED_MEMORY)).filter(|path| has_namespaces && path.is_dir()),
+        );
+        hidden.push("/".into());
+        self.rules.extend(hidden.into_iter().map(|path| (path, Access::Hidden)));
+        system::rules().try_for_each(|(path, access)| self.add(confinement, &path, access).map_err(at(&path)))
+    }
 }
 
 /// Whether all links in `path` are in a hidden path that it begins with. Only then is it an exception to that. Any other
@@ -94,7 +159,7 @@ pub(super) fn of(confinement: &Confinement) -> io::Result<Plan> {
 fn are_links_of_hidden(confinement: &Confinement, path: &Path, links: usize) -> bool {
     let mut hidden =
         path.ancestors().filter(|above| confinement.0.contains(&((*above).to_owned(), Access::Hidden)));
-    hidden.any(|above| resolve(above).ok().flatten().is_some_and(|resolved| resolved.links == links))
+    hidden.any(|above| resolve(above).ok().flatten().is_some_and(|resolved| resolved.links.len() == links))
 }
 
 /// Opens a path of a plan. It fails if somebody has put a link there since.
@@ -119,7 +184,7 @@ fn resolve(path: &Path) -> io::Result<Option<Resolved>> {
     let mut rest = reversed(path);
     let mut real = PathBuf::from("/");
     let mut passed = Vec::new();
-    let mut links = 0;
+    let mut links = Vec::new();
     while let Some(name) = rest.pop() {
         if name == ".." {
             real.pop();
@@ -139,10 +204,10 @@ fn resolve(path: &Path) -> io::Result<Option<Resolved>> {
             real = next;
             continue;
         }
-        links += 1;
-        let target = unless_gone(next.read_link())?.filter(|_| links <= LINKS_MAX);
+        let target = unless_gone(next.read_link())?.filter(|_| links.len() < LINKS_MAX);
         let Some(target) = target else { return Ok(None) };
         rest.extend(reversed(&target));
+        links.push((next, target));
     }
     Ok(Some(Resolved { real, passed, links, is_closed: false }))
 }
@@ -244,10 +309,39 @@ mod tests {
             let mut confinement = Confinement::default();
             confinement.add(Access::Hidden, [top.join("linked")]);
             confinement.add(access, [top.join("linked/plugins"), top.join("planted")]);
-            let plan = of(&confinement).unwrap();
+            let plan = of(&confinement, true).unwrap();
             assert_ne!(plan.view(&top.join("data/plugins")), View::Hidden);
             assert_eq!(plan.view(&top.join("data/keys")), View::Hidden);
         }
+    }
+
+    #[test]
+    fn below_a_hidden_root_a_task_sees_the_system_and_what_it_was_given_and_cannot_link_to_more() {
+        let directory = tempfile::tempdir().unwrap();
+        let top = directory.path().canonicalize().unwrap();
+        for name in ["work", "tool", "keys", "data/core", "other"] {
+            fs::create_dir_all(top.join(name)).unwrap();
+        }
+        symlink("tool", top.join("current")).unwrap();
+        symlink("../keys", top.join("work/planted")).unwrap();
+        let mut confinement = Confinement::of_system();
+        confinement.add(Access::Given, [top.join("work")]);
+        confinement.add(Access::Hidden, [top.join("data")]);
+        let named = ["current", "work/planted", "data/core", "work"].map(|name| top.join(name));
+        confinement.add(Access::Visible, named.into_iter().chain(["/".into(), "/tmp".into()]));
+        let plan = of(&confinement, true).unwrap();
+        for name in ["keys", "data/core", "other"] {
+            assert_eq!(plan.view(&top.join(name)), View::Hidden, "{name}");
+        }
+        assert_eq!(plan.view(&top.join("work")), View::Unchanged);
+        assert_eq!([plan.view(&top.join("tool")), plan.view(Path::new("/usr/bin"))], [View::ReadOnly; 2]);
+        assert_eq!(plan.links[&top.join("current")], Path::new("tool"));
+        confinement.add(Access::Given, ["/"]);
+        let plan = of(&confinement, true).unwrap();
+        assert_eq!(
+            [plan.view(&top.join("other")), plan.view(&top.join("data"))],
+            [View::Unchanged, View::Hidden]
+        );
     }
 
     #[test]
@@ -257,6 +351,8 @@ mod tests {
         symlink(&top, top.join("own")).unwrap();
         let mut confinement = Confinement::default();
         confinement.add(Access::Own, [top.join("own")]);
-        assert!(of(&confinement).unwrap_err().to_string().ends_with("own: it has been replaced by a link"));
+        assert!(
+            of(&confinement, true).unwrap_err().to_string().ends_with("own: it has been replaced by a link")
+        );
     }
 }

@@ -83,6 +83,7 @@ fn prepare(
         timeout: None,
         survival: Survival::None,
         epilogue: None,
+        private_port: None,
     };
     Ok((order, stdio))
 }

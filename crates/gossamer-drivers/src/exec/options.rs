@@ -26,7 +26,7 @@ struct Options {
 }
 
 /// Where programs are searched unless the manifest sets `PATH`.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 const CONTAINER: &str = "this driver runs processes of this machine; the container driver supports it";
 
@@ -83,6 +83,7 @@ pub(super) fn prepare(task: Task, parents: &Parents) -> Result<Order, Error> {
         timeout,
         survival,
         epilogue: None,
+        private_port: None,
     })
 }
 

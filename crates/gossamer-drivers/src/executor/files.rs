@@ -36,13 +36,18 @@ pub(crate) fn enter(files: &Files) -> io::Result<()> {
     }
 }
 
-fn replace_temporary(own: &Path) -> io::Result<()> {
+/// Creates a directory in which every user may write, as in /tmp.
+pub(crate) fn create_temporary(own: &Path) -> io::Result<()> {
     // An earlier attempt of the task could have left one, to have the mode of another directory changed.
     if own.is_symlink() {
         fs::remove_file(own)?;
     }
     fs::create_dir_all(own)?;
-    fs::set_permissions(own, Permissions::from_mode(0o1777))?;
+    fs::set_permissions(own, Permissions::from_mode(0o1777))
+}
+
+fn replace_temporary(own: &Path) -> io::Result<()> {
+    create_temporary(own)?;
     let there = TEMPORARY.iter().filter(|shared| Path::new(shared).is_dir());
     Ok(there.into_iter().try_for_each(|shared| mount_bind(own, *shared))?)
 }

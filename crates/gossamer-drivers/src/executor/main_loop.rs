@@ -1,5 +1,5 @@
-//! The executor's main loop: starts a task, waits for it and records how it ended. It has a single thread and no async
-//! runtime.
+//! The executor's main loop: starts a task, waits for it and records how it ended. It has no async runtime, and a second
+//! thread only for a private port.
 
 use std::ffi::CStr;
 use std::fs::{self, OpenOptions};
@@ -31,6 +31,7 @@ use super::groups::Group;
 use super::record::{
     self, Answer, ENDING, Ending, Epilogue, OWNER, Order, ProcessIdentity, RECORD, Record, Surroundings,
 };
+use crate::private_port::network;
 use crate::task::TIMEOUT_GRACE;
 use crate::{Ended, Exit, Survival};
 
@@ -46,9 +47,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Reads an order from standard input, answers on standard output, and returns when the task has ended.
 pub(crate) fn main() -> ExitCode {
-    let (answer, executor) = match prepare().and_then(|(order, owner)| Executor::start(&order, owner)) {
+    let (answer, executor) = match start() {
         Ok((record, executor)) => (Answer::Started(record.into()), Some(executor)),
-        Err(error) => (Answer::Failed(error.to_string()), None),
+        Err(refusal) => (refusal, None),
     };
     let told = send_answer(&answer);
     let Some(executor) = executor else { return ExitCode::FAILURE };
@@ -58,6 +59,15 @@ pub(crate) fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(_) => ExitCode::FAILURE,
     }
+}
+
+fn start() -> Result<(Record, Executor), Answer> {
+    let failed = |error: io::Error| Answer::Failed(error.to_string());
+    let (order, owner) = prepare().map_err(failed)?;
+    if let Some(port) = &order.private_port {
+        network::open(port, owner.pid).map_err(|error| Answer::NoPrivatePort(error.to_string()))?;
+    }
+    Executor::start(&order, owner).map_err(failed)
 }
 
 fn prepare() -> io::Result<(Order, ProcessIdentity)> {
@@ -297,7 +307,7 @@ fn settle(command: &mut Command, surroundings: &Surroundings, mut complain: Pipe
     let data_max = *data_max;
     let user = user.clone().map(|user| (user.uid(), user.gid(), user.groups()));
     let surroundings = surroundings.clone();
-    // SAFETY: this process has a single thread, so no lock is held in the child.
+    // SAFETY: the only other thread, that of a private port, takes no lock but those that `fork` releases in the child.
     unsafe {
         command.pre_exec(move || {
             setsid()?;

@@ -15,7 +15,7 @@ use super::Config;
 use super::groups::Group;
 use super::user::User;
 use crate::confinement::Enforced;
-use crate::{Error, Exit, Survival};
+use crate::{Error, Exit, PrivatePort, Survival};
 
 /// What to run. It is sent through a pipe, because it contains the task's secrets.
 #[derive(Serialize, Deserialize)]
@@ -33,6 +33,7 @@ pub(crate) struct Order {
     pub(crate) timeout: Option<Duration>,
     pub(crate) survival: Survival,
     pub(crate) epilogue: Option<Epilogue>,
+    pub(crate) private_port: Option<PrivatePort>,
 }
 
 /// A program that stops what the task has started elsewhere, and prints an [`Exit`] that tells how that ended. It runs
@@ -80,6 +81,8 @@ pub(crate) enum Answer {
     Started(Box<Record>),
     /// Nothing runs. The text says why.
     Failed(String),
+    /// Nothing runs, because this machine allows no private port.
+    NoPrivatePort(String),
 }
 
 /// Identifies a process until the machine is restarted.
@@ -169,6 +172,7 @@ impl Order {
             timeout: None,
             survival: Survival::None,
             epilogue: Some(Epilogue { program, arguments, environment: told(after) }),
+            private_port: None,
         })
     }
 }

@@ -188,6 +188,7 @@ fn start(config: &Config, order: &Order) -> Result<Running, Error> {
             let processes = Some(Processes { executor, task: find(record.task) });
             Ok(Running { record: *record, state, processes, end: EndWatch::new(None) })
         }
+        Ok(Answer::NoPrivatePort(reason)) => Err(Error::NoPrivatePort(reason)),
         Ok(Answer::Failed(reason)) => Err(cannot(io::Error::other(reason))),
         Err(error) => {
             executor.kill();

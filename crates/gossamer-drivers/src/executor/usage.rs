@@ -51,7 +51,7 @@ pub(crate) fn sample(executor: i32) -> Sample {
 }
 
 /// The processes below `executor`, parents first.
-pub(crate) fn descendants(executor: i32) -> impl Iterator<Item = i32> {
+pub fn descendants(executor: i32) -> impl Iterator<Item = i32> {
     let mut below = children(executor);
     let next = move || {
         let pid = below.pop()?;

@@ -83,7 +83,8 @@ async fn a_bound_secret_is_only_for_its_projects() {
         serde_json::from_value(json!({ "db": { "env": "PATH", "projects": ["hr"] } })).unwrap();
     assert!(local.for_project("sales").check_remote("secretsmanager:db::").is_ok());
     assert!(Secrets::default().check_remote("secretsmanager:db::").is_ok());
-    assert_eq!(secrets.unbound().collect::<Vec<_>>(), ["vault:*"]);
+    assert!(secrets.for_project("any").check("vault:x").is_ok());
+    assert!(secrets.bound_to("any").check("vault:x").is_err(), "it names no project");
 }
 
 #[test]

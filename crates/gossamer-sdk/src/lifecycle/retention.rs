@@ -148,6 +148,17 @@ impl AnyLifecycle {
                 "a rule by time needs cores of 0.3.0 or later".to_owned(),
             ));
         }
+        // A stored rule keeps its meaning.
+        if rule.has_time()
+            && rule.only.is_none()
+            && self.has_upstream(repository).await
+            && !self.own_rule(repository).await.is_ok_and(|own| own == *rule)
+        {
+            return Err(ApiError::InvalidArgument(format!(
+                "{repository} has an upstream, so a rule with a time must say what it deletes: add --only fetched to \
+                 trim the cache, --only own, or --only both"
+            )));
+        }
         let inherited = self.inherited(repository, rule).await?;
         let applied = inherited.as_ref().map_or(rule, |inherited| &inherited.keep);
         let surplus = self.surplus(repository, applied).await?;

@@ -15,7 +15,7 @@ use crate::program::Program;
 /// The agent's `agent.toml`. Its processes end soon after it was killed: the core of the next `dev` has other ports.
 const CONFIG: &str = "# Written anew by each `gossamer dev`.\n\
     data = \"data\"\njoin_file = \"agent.token\"\nname = \"dev\"\n\
-    catalog_plugins = true\nconfine = true\nsurvive_seconds = 5\n";
+    catalog_plugins = true\nsurvive_seconds = 5\n";
 
 /// The agent's sockets lie below its directory, and Linux allows their paths 107 bytes.
 const DIRECTORY_BYTES_MAX: usize = 84;

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import socket
 from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
@@ -77,7 +78,7 @@ FUNCTIONS: dict[str, Callable[..., object]] = {"/route": route, "/inspect": insp
 
 class Calls(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
+    disable_nagle_algorithm = "SOCKET" not in os.environ
 
     def do_POST(self) -> None:
         arguments = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
@@ -93,5 +94,17 @@ class Calls(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
 
-ThreadingHTTPServer.request_queue_size = 512
-ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Calls).serve_forever()
+class Server(ThreadingHTTPServer):
+    """Listens at the Unix socket in SOCKET, or else at PORT."""
+
+    address_family = socket.AF_UNIX if "SOCKET" in os.environ else socket.AF_INET
+    request_queue_size = 512
+
+    def server_bind(self) -> None:
+        self.socket.bind(os.environ.get("SOCKET") or self.server_address)
+
+    def get_request(self) -> tuple[socket.socket, tuple[str, int]]:
+        return self.socket.accept()[0], ("sidecar", 0)
+
+
+Server(("127.0.0.1", int(os.environ.get("PORT", 0))), Calls).serve_forever()

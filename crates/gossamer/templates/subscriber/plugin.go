@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"log"
+	"net"
 	"net/http"
 	"os"
 )
@@ -38,5 +39,13 @@ func receive(w http.ResponseWriter, r *http.Request) {
 
 func main() {
 	http.HandleFunc("POST /events", receive)
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
+	network, address := "unix", os.Getenv("SOCKET")
+	if address == "" {
+		network, address = "tcp", "127.0.0.1:"+os.Getenv("PORT")
+	}
+	listener, err := net.Listen(network, address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(http.Serve(listener, nil))
 }

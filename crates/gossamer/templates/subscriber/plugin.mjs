@@ -33,4 +33,4 @@ createServer(async (request, answer) => {
     console.error(error);
     answer.writeHead(500).end(String(error));
   }
-}).listen(Number(process.env.PORT), "127.0.0.1");
+}).listen(process.env.SOCKET ? { path: process.env.SOCKET } : { port: Number(process.env.PORT), host: "127.0.0.1" });

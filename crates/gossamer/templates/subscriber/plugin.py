@@ -2,6 +2,7 @@
 
 import json
 import os
+import socket
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
@@ -22,5 +23,17 @@ class Subscriber(BaseHTTPRequestHandler):
         self.end_headers()
 
 
-ThreadingHTTPServer.request_queue_size = 512
-ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Subscriber).serve_forever()
+class Server(ThreadingHTTPServer):
+    """Listens at the Unix socket in SOCKET, or else at PORT."""
+
+    address_family = socket.AF_UNIX if "SOCKET" in os.environ else socket.AF_INET
+    request_queue_size = 512
+
+    def server_bind(self) -> None:
+        self.socket.bind(os.environ.get("SOCKET") or self.server_address)
+
+    def get_request(self) -> tuple[socket.socket, tuple[str, int]]:
+        return self.socket.accept()[0], ("sidecar", 0)
+
+
+Server(("127.0.0.1", int(os.environ.get("PORT", 0))), Subscriber).serve_forever()

@@ -1,4 +1,4 @@
-//! Keeps what tenants run on this machine from the files of nodes and of other projects.
+//! Leaves what tenants run on this machine only the system's files, and what it is given.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,9 +10,10 @@ use gossamer_goplugin::host::Launch;
 use gossamer_node::PrivatePaths;
 use gossamer_sdk::{Finding, PluginError};
 
-/// Variable `GOSSAMER_JOBS_HIDE`: Further absolute paths to hide from steps, separated by `:`.
+/// Variable `GOSSAMER_JOBS_HIDE`: Absolute paths to hide from steps, among the system's files or below exposed
+/// ones.
 pub(crate) const HIDE: &str = "GOSSAMER_JOBS_HIDE";
-/// Variable `GOSSAMER_JOBS_EXPOSE`: Paths that all steps get although they are hidden.
+/// Variable `GOSSAMER_JOBS_EXPOSE`: Absolute paths that all steps may read and change, separated by `:`.
 pub(crate) const EXPOSE: &str = "GOSSAMER_JOBS_EXPOSE";
 /// Variable `GOSSAMER_JOBS_UNCONFINED`: The drivers whose steps are not confined, separated by commas.
 pub(crate) const UNCONFINED: &str = "GOSSAMER_JOBS_UNCONFINED";
@@ -110,22 +111,34 @@ impl StepConfinement {
         self.unconfined.iter().map(String::as_str)
     }
 
-    /// Leaves a step its own directories and that of its run. Blocks.
-    pub(crate) fn confine(&self, driver: &str, task: &mut Task) -> Result<(), Error> {
+    /// Leaves a step its own directories, that of its run, and its project's home. Without that, it is of a project from
+    /// before 0.5.0, and sees all but private files. Blocks.
+    pub(crate) fn confine(
+        &self,
+        driver: &str,
+        task: &mut Task,
+        project_home: Option<&Path>,
+    ) -> Result<(), Error> {
         if self.unconfined.contains(driver) {
             return Ok(());
         }
-        if !self.confiner.can_confine(driver) {
-            let reason = format!(
-                "{driver} cannot confine a step on this machine; the operator may allow it in {UNCONFINED}"
-            );
+        if let Some(obstacle) = self.confiner.obstacle(driver) {
+            let has_no_mechanism = self.confiner.obstacle("exec").is_some();
+            if project_home.is_none() && has_no_mechanism && matches!(driver, "exec" | "build-steps") {
+                return Ok(());
+            }
+            let reason = format!("{obstacle}; the operator can allow the step with {UNCONFINED}={driver}");
             return Err(Error::refused("driver", reason));
         }
         let unusable = |error| Error::failed("create the task's directory")(error);
-        let mut confinement = self.common().map_err(Error::failed("learn what to hide from the step"))?;
+        let common = self.common(project_home.is_some());
+        let mut confinement = common.map_err(Error::failed("learn what to hide from the step"))?;
         // buildah looks for them itself, and fails on one that it cannot open.
-        if driver != "build-steps" {
-            confinement.add(Access::Hidden, &self.logins);
+        confinement.add(if driver == "build-steps" { Access::Visible } else { Access::Hidden }, &self.logins);
+        if let Some(home) = project_home.filter(|_| driver == "exec" && task.user.is_none()) {
+            std::fs::create_dir_all(home).map_err(unusable)?;
+            confinement.add(Access::Own, [home]);
+            task.environment.entry("HOME".to_owned()).or_insert(home.display().to_string());
         }
         // Its secret lies here, and it must not replace the directories in which this process writes.
         confinement.add(Access::Readable, [&task.directory]);
@@ -139,11 +152,11 @@ impl StepConfinement {
     }
 
     /// The program reads what tenants have written, and a step may have put it where plugins are looked for. Blocks.
-    pub(crate) fn confine_launch(&self, launch: &mut Launch) -> io::Result<()> {
+    pub(crate) fn confine_launch(&self, launch: &mut Launch, is_restricted: bool) -> io::Result<()> {
         if self.unconfined.contains("exec") {
             return Ok(());
         }
-        let mut confinement = self.common()?;
+        let mut confinement = self.common(is_restricted)?;
         confinement.add(Access::Hidden, &self.logins);
         self.confiner.confine_launch(launch, confinement, self.withheld.clone())
     }
@@ -173,9 +186,11 @@ impl StepConfinement {
         Ok(paths)
     }
 
-    fn common(&self) -> io::Result<Confinement> {
+    fn common(&self, is_restricted: bool) -> io::Result<Confinement> {
         let paths = self.paths()?;
-        let mut confinement = Confinement::default();
+        let mut confinement = if is_restricted { Confinement::of_system() } else { Confinement::default() };
+        // A step may run the programs of task plugins.
+        confinement.add(Access::Visible, (self.locations)());
         confinement.add(Access::Hidden, paths.hidden.iter().chain(&self.sockets));
         confinement.add(Access::Protected, &paths.protected);
         confinement.add(Access::Readable, &paths.installed);
@@ -189,7 +204,7 @@ impl StepConfinement {
         let allowed =
             self.unconfined().map(|driver| format!("{UNCONFINED} exempts the steps of the driver {driver}"));
         let evidence: Vec<_> = self.confiner.gap().into_iter().chain(unknown).chain(allowed).collect();
-        let advice = "Whoever may deploy a job can reach the keys and data of the nodes on this machine, and of other \
+        let advice = "A step that runs here can reach the keys and data of the nodes on this machine, and of other \
             projects. Allow user namespaces for the jobs plugin and exempt no driver, or let a provider run the steps.";
         // Warning `not-confined`: The steps of jobs can reach the files of other nodes on their machine. The evidence
         // says why.

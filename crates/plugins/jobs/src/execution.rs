@@ -45,6 +45,8 @@ pub(crate) struct Execution {
     pub(crate) deployment: Result<Arc<Deployment>, String>,
     pub(crate) deployer: Option<Deployer>,
     pub(crate) directory: PathBuf,
+    /// The project's own. None for one from before 0.5.0, which sees that of the machine's user.
+    pub(crate) home: Option<PathBuf>,
     pub(crate) endpoint: Endpoint,
     pub(crate) attempt: Attempt,
     pub(crate) run: Run,
@@ -76,7 +78,7 @@ impl Execution {
     pub(crate) async fn execute(self) -> Conclusion {
         let Self { host, project, directory, endpoint, attempt, run, .. } = &self;
         // The right to deploy was checked for this name. That in optimus.yaml is only a claim.
-        let secrets = host.secrets.for_project(&project.to_string());
+        let secrets = host.secrets_of(project, self.home.is_some());
         let key =
             format!("{}/{project}/{}/{}", host.context.mesh, run.id, run.queued_at.unix_timestamp_nanos());
         let remote = host.provider.as_ref().map(|(kind, provider)| Steps {
@@ -114,7 +116,8 @@ impl Execution {
         let job = deployment.jobs.get(&run.job).ok_or("its job is no longer deployed")?;
         let mut spec = job.spec.clone();
         spec.service_account = host.service_accounts.choose(project, job.spec.service_account.as_deref())?;
-        let runtime = Runtime::of(spec, host.plugins(deployment.files.path()).await?);
+        let runtime =
+            Runtime::of(spec, host.plugins_for(deployment.files.path(), self.home.is_some()).await?);
         let now = OffsetDateTime::now_utc();
         let started_at = run.started_at.unwrap_or(now);
         runtime.fix_execution_time(started_at.to_utc());
@@ -133,7 +136,7 @@ impl Execution {
             runtime: &runtime,
             address: server.address(),
             scheduled_at: run.scheduled_at.to_utc(),
-            drivers: &host.drivers,
+            drivers: &host.drivers_for(self.home.clone()),
             secrets,
             manifests: &BTreeMap::new(),
             directory: directory.clone(),

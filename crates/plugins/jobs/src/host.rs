@@ -15,6 +15,7 @@ use gossamer_sdk::{Context, PluginError};
 use crate::confinement::{self, StepConfinement};
 use crate::permits::Permits;
 use crate::service_accounts::{self, ServiceAccounts};
+use crate::types::ProjectName;
 use crate::webhooks::Webhooks;
 
 const PARALLEL: u16 = 8;
@@ -52,8 +53,7 @@ type FindTrusted = fn(&Path, &dyn Fn(&Path) -> bool) -> Plugins;
 
 pub(crate) struct Host {
     pub(crate) context: Context,
-    /// They confine every task, whatever its manifest says.
-    pub(crate) drivers: Drivers,
+    drivers: Drivers,
     pub(crate) confinement: Arc<StepConfinement>,
     pub(crate) secrets: Secrets,
     pub(crate) webhooks: Webhooks,
@@ -140,8 +140,6 @@ impl Host {
         if let Some(error) = confinement.unconfined().find_map(|driver| drivers.get(driver).err()) {
             return Err(format!("{}: {error}", confinement::UNCONFINED).into());
         }
-        let of_steps = Arc::clone(&confinement);
-        let drivers = drivers.checked_by(move |driver, task| of_steps.confine(driver, task));
         let provider = match provider {
             Some(kind) => Some((kind, kind.connect().await?)),
             None => None,
@@ -162,8 +160,25 @@ impl Host {
         })
     }
 
-    /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
+    /// They confine every task, whatever its manifest says. A project with a `home` sees only that and the system's files.
+    pub(crate) fn drivers_for(&self, home: Option<PathBuf>) -> Drivers {
+        let confinement = Arc::clone(&self.confinement);
+        self.drivers
+            .clone()
+            .checked_by(move |driver, task| confinement.confine(driver, task, home.as_deref()))
+    }
+
+    pub(crate) fn secrets_of(&self, project: &ProjectName, is_restricted: bool) -> Secrets {
+        let name = project.to_string();
+        if is_restricted { self.secrets.bound_to(&name) } else { self.secrets.for_project(&name) }
+    }
+
     pub(crate) async fn plugins(&self, project: &Path) -> io::Result<Plugins> {
+        self.plugins_for(project, true).await
+    }
+
+    /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
+    pub(crate) async fn plugins_for(&self, project: &Path, is_restricted: bool) -> io::Result<Plugins> {
         let project = project.to_owned();
         let find_all = self.plugins;
         let find_trusted = self.trusted_plugins;
@@ -174,7 +189,7 @@ impl Host {
         };
         let confinement = Arc::clone(&self.confinement);
         let found = tokio::task::spawn_blocking(find).await??;
-        Ok(found.started_by(move |launch| confinement.confine_launch(launch)))
+        Ok(found.started_by(move |launch| confinement.confine_launch(launch, is_restricted)))
     }
 
     /// With a directory for each project that this instance has owned. Its path has no links, because a confined step

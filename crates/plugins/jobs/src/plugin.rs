@@ -72,10 +72,9 @@ impl Plugin for Jobs {
     fn findings(&self) -> Vec<Finding> {
         // A provider runs all steps elsewhere.
         let confinement = self.host.provider.is_none().then(|| self.host.confinement.finding());
-        let secrets = crate::secrets::findings(&self.host.secrets);
         let deployers = crate::worker::findings(self.all().values().map(Arc::as_ref));
         let runs = report::findings(&all_owned(&self.projects));
-        runs.into_iter().chain(confinement.flatten()).chain(secrets).chain(deployers).collect()
+        runs.into_iter().chain(confinement.flatten()).chain(deployers).collect()
     }
 }
 

@@ -41,6 +41,9 @@ pub(crate) struct Saved {
     /// False for what 0.1.0 has accepted, which took an empty `truncate_to` for `d`.
     #[serde(default)]
     pub(crate) honours_empty_truncation: bool,
+    /// False for what was accepted before 0.5.0, which keeps the files of the machine and the secrets without `projects`.
+    #[serde(default)]
+    pub(crate) is_restricted: bool,
     /// The names of jobs.
     #[serde(default)]
     pub(crate) paused: std::collections::BTreeSet<String>,

@@ -396,6 +396,7 @@ fn open_ledger(config: &Config, loaded: &Loaded) -> io::Result<(Ledger, SavedSta
         places::private(&config.data.join(part))?;
     }
     loaded.rules.record();
+    loaded.rules.record_exemptions()?;
     Ledger::open(config.data.join("runs"))
 }
 

@@ -1,11 +1,14 @@
-//! What each process is kept from, and what it is given: its home, and the files that its manifest names.
+//! What each process is given besides the system's files: its home, and the files that its manifest names.
+
+mod exemptions;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use gossamer_drivers::confinement::{Access, Confinement, Confiner};
+use gossamer_drivers::confinement::{Access, Confinement, Confiner, installations};
 use gossamer_drivers::manifest::Argument;
 use gossamer_drivers::{Error, Task, exec};
 use gossamer_node::PrivatePaths;
@@ -16,8 +19,12 @@ use tokio::sync::OnceCell;
 use crate::catalog;
 use crate::config::{Config, Desired};
 use crate::program::Program;
+use crate::sidecar::PortRule;
 use crate::workload::Workload;
 use crate::{homes, variables};
+
+/// How the refusal of a process that cannot be confined ends.
+pub(crate) const ALLOWED_BY: &str = "to run it anyway, set `confine = false` in agent.toml";
 
 /// The options of `gossamer plugin run` and `gossamer sidecar` that name something private.
 const OPTIONS: [&str; 3] = ["--data", "--join-file", "--drivers"];
@@ -29,10 +36,11 @@ const INTERPRETERS: [&str; 18] = [
 ];
 
 /// What the agent keeps in its data directory, which may also be that of the manifests.
-const PARTS: [&str; 7] = [catalog::DIRECTORY, "lock", "logs", "mesh", "notify", "processes", "runs"];
+const PARTS: [&str; 8] =
+    [catalog::DIRECTORY, exemptions::FILE, "lock", "logs", "mesh", "notify", "processes", "runs"];
 
 /// The keys of `agent.toml` that [`Config`] has no fields for. Programs construct that field by field.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(default)]
 pub(crate) struct Keys {
     /// Also runs the plugins that administrators add with `gossamer plugin add`, as far as the agent's join token names
@@ -42,8 +50,7 @@ pub(crate) struct Keys {
     /// The name by which `gossamer plugin add --agents` chooses this agent. Several agents may share one. Without this
     /// key it is the machine's host name. Example: `"depot"`.
     pub(crate) name: Option<String>,
-    /// Keeps each process away from the data, keys and configuration of the agent, of its other processes, and of the
-    /// other nodes on this machine. `gossamer init` turns this on.
+    /// With `false`, processes can read and change all that the agent's user can, and other users can reach their ports.
     confine: bool,
     /// Further files and directories to hide from confined processes, and from the jobs on this machine. Example:
     /// `["/srv/backups"]`.
@@ -59,7 +66,8 @@ pub(crate) struct Keys {
 struct ProcessKeys {
     /// Overrides the agent's `confine` for this process. Example: `false`.
     confine: Option<bool>,
-    /// Files and directories that this process gets although it is confined. Example: `["/etc/gossamer/notes.key"]`.
+    /// Further files and directories that this process may read and change. `/` gives it all but the private files of
+    /// Gossamer. Example: `["/etc/gossamer/notes.key"]`.
     expose: Vec<PathBuf>,
 }
 
@@ -73,6 +81,8 @@ pub(crate) struct Rules {
     named_by_added: BTreeSet<PathBuf>,
     /// By the names of the processes that are confined.
     grants: BTreeMap<String, Grant>,
+    /// By the names of processes, what turns a protection off for them.
+    unsafe_settings: BTreeMap<String, String>,
     /// The processes that get the agent's variables about proxies.
     pub(crate) proxied: BTreeSet<String>,
 }
@@ -89,8 +99,14 @@ struct Grant {
     own_files: BTreeSet<PathBuf>,
     /// Its working directory.
     directory: Option<PathBuf>,
-    /// What it may read in that directory if it is hidden.
+    /// What its command and variables name. It may read that, unless it is private.
     mentioned: BTreeSet<PathBuf>,
+    /// The first word of its command, and its `PATH`.
+    program: Option<(String, String)>,
+    /// Whether it sees all but private files, and runs also where it cannot be confined.
+    is_trusted: bool,
+    /// Below its home, what its program gets as `HOME`.
+    user_home: Option<&'static str>,
     /// Whether its manifest is from the catalog, and not from the owner of this machine.
     is_added: bool,
 }
@@ -113,6 +129,19 @@ pub(crate) struct RunConfinement {
 
 // === impl Keys ===
 
+impl Default for Keys {
+    fn default() -> Self {
+        Self {
+            catalog_plugins: false,
+            name: None,
+            confine: true,
+            hide: Vec::new(),
+            share_proxy: false,
+            process: Vec::new(),
+        }
+    }
+}
+
 impl Keys {
     pub(crate) const TOP: [&str; 5] = ["catalog_plugins", "name", "confine", "hide", "share_proxy"];
     pub(crate) const OF_PROCESS: [&str; 2] = ["confine", "expose"];
@@ -129,7 +158,7 @@ impl Keys {
         }
         for process in &self.process {
             if !process.expose.is_empty() && !process.confine.unwrap_or(self.confine) {
-                return Err("`expose` has no effect on a process without `confine = true`".to_owned());
+                return Err("`expose` has no effect on a process with `confine = false`".to_owned());
             }
         }
         for path in
@@ -163,6 +192,7 @@ impl Rules {
         private.protected.extend(drivers.programs());
         private.installed.extend(config.plugins.clone());
         let sockets = drivers.daemon_sockets();
+        let exempt = exemptions::read(&config.data);
         let mut rules = Self { data: config.data.clone(), private, sockets, ..Self::default() };
         for (process, own) in config.processes.iter().zip(&keys.process) {
             let Some(workload) = desired.workloads.get(&process.name) else { continue };
@@ -177,14 +207,31 @@ impl Rules {
                 rules.private.protected.extend(program.mesh_files().iter().cloned());
                 grant.readable.extend(program.mesh_files().iter().cloned());
                 grant.mentioned.extend(drivers.programs());
+                grant
+                    .mentioned
+                    .extend(grant.user_home.is_none().then(|| drivers.login_files()).into_iter().flatten());
             }
             grant.given.extend(own.expose.iter().cloned());
             if keys.share_proxy && variables::takes_proxy(&workload.manifest) {
                 desired.revise(&process.name, "proxied");
                 rules.proxied.insert(process.name.clone());
             }
-            if own.confine.unwrap_or(keys.confine) {
-                desired.revise(&process.name, &format!("confined {:?} {:?}", keys.hide, own.expose));
+            let is_exempt = !grant.is_trusted && exempt.contains(&process.name);
+            grant.is_trusted |= is_exempt;
+            let is_confined = own.confine.unwrap_or(keys.confine);
+            let unsafe_setting = if !is_confined {
+                Some("has `confine = false`".to_owned())
+            } else if own.expose.iter().any(|path| path.parent().is_none()) {
+                Some("has `/` in `expose`".to_owned())
+            } else {
+                is_exempt.then(|| {
+                    format!("sees its user's files, by {}", config.data.join(exemptions::FILE).display())
+                })
+            };
+            rules.unsafe_settings.extend(unsafe_setting.map(|setting| (process.name.clone(), setting)));
+            if is_confined {
+                desired
+                    .revise(&process.name, &format!("confined {:?} {:?} {is_exempt}", keys.hide, own.expose));
                 rules.grants.insert(process.name.clone(), grant);
             }
         }
@@ -199,9 +246,16 @@ impl Rules {
         let whole = |path: &Path| directory.unwrap_or(Path::new("/")).join(path);
         let variable = |name: &str| {
             let found = manifest.environment.iter().find(|variable| variable.name.to_string() == name);
-            found.map(|variable| variable.value.clone().into())
+            found.map(|variable| OsString::from(&variable.value))
         };
         let mut grant = Grant { driver: workload.driver.clone(), is_added, ..Grant::default() };
+        grant.is_trusted = variables::bundled_plugin(manifest).is_some();
+        grant.user_home = match (&workload.sidecar, manifest.driver_name()) {
+            (None, _) => Some(homes::OF_TASK),
+            (Some(_), "exec") => Some(homes::OF_PROGRAM),
+            // The sidecar looks for the logins of images in the real one.
+            (Some(_), _) => None,
+        };
         // The paths of a container mean nothing on this machine.
         if manifest.image_and_tag.is_none() {
             let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
@@ -215,6 +269,8 @@ impl Rules {
             }
             grant.own_files =
                 program_files(&words, |word| Some(whole(Path::new(word))).filter(|path| path.is_file()));
+            let path = variable("PATH").map_or(exec::PATH.into(), |path| path.to_string_lossy().into_owned());
+            grant.program = words.first().map(|program| ((*program).to_owned(), path));
             let values = manifest.environment.iter().map(|variable| variable.value.as_str());
             let texts = words.iter().copied().chain(values);
             let parts = texts.flat_map(|text| text.split([' ', '=', ':', ',', ';']).chain([text]));
@@ -259,12 +315,18 @@ impl Rules {
         self.private.protected.extend(other.private.protected.iter().cloned());
         self.named_by_added.extend(other.named_by_added.iter().cloned());
         self.grants.extend(other.grants.clone());
+        self.unsafe_settings.extend(other.unsafe_settings.clone());
         self.proxied.extend(other.proxied.iter().cloned());
     }
 
     /// Tells the other nodes of this machine, whether or not this agent confines anything. Blocks.
     pub(crate) fn record(&self) {
         self.private.record(&self.data);
+    }
+
+    /// Fixes which processes ran before the upgrade. This must come before the first process starts. Blocks.
+    pub(crate) fn record_exemptions(&self) -> io::Result<()> {
+        exemptions::record(&self.data)
     }
 }
 
@@ -282,6 +344,20 @@ impl Grant {
             path.display()
         );
         Err(Error::refused("environment", reason))
+    }
+
+    /// Gives what the program needs of the files that a hidden root directory has. Blocks.
+    fn add_program(&self, home: &Path, task: &mut Task, confinement: &mut Confinement) {
+        confinement.add(Access::Visible, &self.mentioned);
+        if let Some((program, path)) = &self.program {
+            let directory = self.directory.as_deref().unwrap_or(home);
+            confinement.add(Access::Visible, installations(program, path, directory));
+        }
+        if let Some(below) = self.user_home {
+            task.environment.entry("HOME".to_owned()).or_insert(home.join(below).display().to_string());
+        }
+        // The agent's directory may be named through a link, which the process needs too.
+        confinement.add(Access::Given, [home]);
     }
 
     /// Gives the working directory. A hidden one, such as /etc/gossamer, is that of other nodes too, so there the process
@@ -354,13 +430,15 @@ impl Confining {
 
     /// They hold for the runs that begin from now on.
     pub(crate) fn adopt(&self, rules: Arc<Rules>) {
+        let earlier = self.rules();
+        let is_removed = |process: &&String| !rules.grants.contains_key(*process);
+        exemptions::end(&rules.data, &earlier.grants.keys().filter(is_removed).collect());
         *self.rules.lock().unwrap_or_else(PoisonError::into_inner) = rules;
     }
 
     /// `None` if the process is not to be confined by the agent. A container has only what its manifest mounts.
     pub(crate) fn of(&self, process: &str, rules: Arc<Rules>) -> Option<RunConfinement> {
-        let is_process = |grant: &&Grant| Confiner::supports(&grant.driver) && grant.driver != "container";
-        let grant = rules.grants.get(process).filter(is_process)?.clone();
+        let grant = rules.grants.get(process).filter(|grant| grant.driver != "container")?.clone();
         Some(RunConfinement { confining: self.clone(), rules, grant })
     }
 
@@ -371,20 +449,33 @@ impl Confining {
 
     pub(crate) async fn findings(&self) -> Vec<Finding> {
         let rules = self.rules();
+        let settings =
+            rules.unsafe_settings.iter().map(|(name, setting)| format!("the process {name} {setting}"));
+        let settings: Vec<_> = settings.collect();
+        let advice = "List what each needs in `expose` instead, and run `gossamer agent upgrade`.";
+        // Warning `unsafe-setting`: A process of an agent sees more than the system's files and what it was given.
+        let unsafe_setting = (!settings.is_empty()).then(|| Finding::new("unsafe-setting", settings, advice));
+        unsafe_setting.into_iter().chain(self.gaps(&rules).await).collect()
+    }
+
+    async fn gaps(&self, rules: &Rules) -> Option<Finding> {
         if rules.grants.is_empty() {
-            return Vec::new();
+            return None;
         }
-        let gap = self.confiner().await.map_or_else(|error| Some(error.to_string()), Confiner::gap);
-        let unknown = tokio::task::spawn_blocking(PrivatePaths::gap).await.ok().flatten();
-        let unsupported = rules.grants.iter().filter(|(_, grant)| !Confiner::supports(&grant.driver));
-        let unsupported = unsupported
-            .map(|(name, grant)| format!("the driver {} cannot confine the process {name}", grant.driver));
-        let evidence: Vec<_> = gap.into_iter().chain(unknown).chain(unsupported).collect();
+        let mut evidence = BTreeSet::new();
+        match self.confiner().await {
+            Ok(confiner) => {
+                evidence.extend(confiner.gap());
+                evidence.extend(rules.grants.values().filter_map(|grant| confiner.obstacle(&grant.driver)));
+            }
+            Err(error) => evidence.extend([error.to_string()]),
+        }
+        evidence.extend(tokio::task::spawn_blocking(PrivatePaths::gap).await.ok().flatten());
         let advice = "Processes of this agent can reach the keys and data of the other nodes on its machine. Allow user \
             namespaces there, or accept that with `confine = false` in agent.toml.";
         // Warning `not-confined`: The processes of an agent can reach the files of other nodes on their machine. The
         // evidence says why.
-        (!evidence.is_empty()).then(|| Finding::new("not-confined", evidence, advice)).into_iter().collect()
+        (!evidence.is_empty()).then(|| Finding::new("not-confined", Vec::from_iter(evidence), advice))
     }
 
     fn rules(&self) -> Arc<Rules> {
@@ -399,6 +490,10 @@ impl Confining {
 // === impl RunConfinement ===
 
 impl RunConfinement {
+    pub(crate) fn port_rule(&self) -> PortRule {
+        if self.grant.is_trusted { PortRule::PrivateIfPossible } else { PortRule::Private }
+    }
+
     /// `notify` is the directory of the run's socket.
     pub(crate) async fn apply(
         &self,
@@ -407,8 +502,14 @@ impl RunConfinement {
         notify: Option<&Path>,
     ) -> Result<Task, Error> {
         let confiner = self.confining.confiner().await.map_err(Error::failed("confine it"))?.clone();
+        match confiner.obstacle(&self.grant.driver) {
+            Some(_) if self.grant.is_trusted => return Ok(task),
+            Some(obstacle) => return Err(Error::refused("confine", format!("{obstacle}; {ALLOWED_BY}"))),
+            None => {}
+        }
         let mut paths = self.rules.private.clone();
-        let mut confinement = Confinement::default();
+        let mut confinement =
+            if self.grant.is_trusted { Confinement::default() } else { Confinement::of_system() };
         confinement.add(Access::Hidden, &self.rules.sockets);
         confinement.add(Access::Readable, notify);
         let mut grant = self.grant.clone();
@@ -426,6 +527,9 @@ impl RunConfinement {
             confinement.add(Access::Protected, paths.protected.difference(&grant.own_files));
             confinement.add(Access::Readable, paths.installed.iter().chain(&grant.readable));
             confinement.add(Access::Given, &grant.given);
+            if confinement.hides_root() {
+                grant.add_program(&home, &mut task, &mut confinement);
+            }
             confinement.add(Access::Own, homes::own_directories(&home).map_err(Error::failed("confine it"))?);
             confiner.confine(&grant.driver, &mut task, confinement).map(|()| task)
         });

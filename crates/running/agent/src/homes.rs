@@ -12,8 +12,9 @@ use crate::places;
 
 /// Where a process keeps files: the task directories of a program, those of one behind a sidecar, and the directory that
 /// the SDK gives a plugin.
-const DIRECTORIES: [&str; 5] =
-    ["run/task/local", "run/alloc", "mesh/program/task/local", "mesh/program/alloc", "mesh/plugin"];
+const DIRECTORIES: [&str; 5] = [OF_TASK, "run/alloc", OF_PROGRAM, "mesh/program/alloc", "mesh/plugin"];
+pub(crate) const OF_TASK: &str = "run/task/local";
+pub(crate) const OF_PROGRAM: &str = "mesh/program/task/local";
 
 /// The other directories of a home that the agent or a driver uses.
 const ON_THE_WAY: [&str; 5] = ["mesh", "mesh/identity", "mesh/program", "mesh/program/task", "run/task"];

@@ -22,7 +22,7 @@ use crate::ledger::{Ledger, Record};
 use crate::mesh::Mesh;
 use crate::notify::{Notification, NotifySocket};
 use crate::places;
-use crate::sidecar::{EXIT_NO_RESTART, restart_variable};
+use crate::sidecar::{EXIT_NO_RESTART, PortRule, restart_variable};
 use crate::supervision::{End, EndKind, Input, Restart, RunId, StopMode};
 use crate::variables;
 use crate::workload::{RunParameters, Workload};
@@ -183,6 +183,8 @@ impl Run {
         if workload.sidecar.is_some() {
             let (name, value) = restart_variable(self.restart);
             task.environment.insert(name, value);
+            let rule = self.confinement.as_ref().map_or(PortRule::Open, RunConfinement::port_rule);
+            task.environment.extend(rule.variable());
         }
         if let Some(confinement) = &self.confinement {
             let confined = confinement.apply(task, &self.home, self.notify.directory());

@@ -51,7 +51,7 @@ use gossamer_node::{Health, Notifier};
 pub(crate) use health::Probes;
 use keeper::Keeper;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
-pub(crate) use running::passed_as;
+pub(crate) use running::{PortRule, passed_as};
 
 /// A manifest whose program is to be a plugin.
 #[derive(Clone, Debug)]

@@ -1,5 +1,7 @@
 //! Which of the agent's own variables its plugins get, and which only seem to apply to them.
 
+use std::path::Path;
+
 use gossamer_drivers::{Manifest, Secret, Task};
 use gossamer_wire::Finding;
 
@@ -31,9 +33,26 @@ pub(crate) fn takes_proxy(manifest: &Manifest) -> bool {
         && !names(manifest).any(|name| name != "NO_PROXY" && OF_PROXIES.contains(&name.as_str()))
 }
 
-fn bundled_plugin(manifest: &Manifest) -> Option<&str> {
+/// The name of the plugin, if the manifest has Gossamer's own program run it. A foreign plugin writes its manifest itself,
+/// so a program that it could have brought does not count.
+pub(crate) fn bundled_plugin(manifest: &Manifest) -> Option<&str> {
     let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
-    if let [_, "plugin", "run", name, ..] = words.as_slice() { Some(name) } else { None }
+    let [program, "plugin", "run", name, ..] = words.as_slice() else { return None };
+    let directory = manifest.config.get("working_directory").and_then(|value| value.as_str());
+    let file = Path::new(program);
+    let is_this_program =
+        file.canonicalize().is_ok_and(|real| std::env::current_exe().is_ok_and(|own| own == real));
+    let is_brought = if program.contains('/') {
+        file.is_relative()
+            || program.contains("..")
+            || program.starts_with("/proc")
+            || directory.is_some_and(|directory| file.starts_with(directory))
+    } else {
+        names(manifest).any(|name| name == "PATH")
+    };
+    let is_gossamer = file.file_name().is_some_and(|name| name.to_string_lossy().starts_with("gossamer"));
+    let loads_code = names(manifest).any(|name| name.starts_with("LD_"));
+    ((file.is_absolute() && is_this_program || is_gossamer && !is_brought) && !loads_code).then_some(name)
 }
 
 pub(crate) fn pass_proxy(task: &mut Task) {
@@ -134,6 +153,9 @@ mod tests {
             ("gossamer plugin run npm", "https_proxy", false),
             ("gossamer plugin run jobs", "RUST_LOG", false),
             ("python3 main.py", "RUST_LOG", false),
+            ("python3 plugin run npm", "RUST_LOG", false),
+            ("./gossamer plugin run npm", "RUST_LOG", false),
+            ("gossamer plugin run npm", "LD_PRELOAD", false),
         ] {
             let words = Vec::from_iter(command.split(' '));
             let manifest =

@@ -24,6 +24,7 @@ use crate::mask::Mask;
 use crate::plan::{Circle, HookOrder, Outcome, Plan, Step};
 use crate::plugin::{Kind, PluginError, Role, rfc3339};
 use crate::runtime::Runtime;
+use crate::runtime::callers::Caller;
 use capture::Capture;
 use gossamer_failure::chain;
 
@@ -225,6 +226,8 @@ impl Run<'_> {
         extras: &Extras<'_>,
         attempts: &mut Attempts,
     ) -> Result<(), String> {
+        // A provider's step may be running already.
+        let _admitted = extras.remote.map(|_| self.runtime.admit(Caller::Anybody));
         let known = match extras.journal {
             Some(journal) => journal.before(step).await.transpose()?,
             None => None,
@@ -347,6 +350,7 @@ impl Run<'_> {
             self.stop.cancelled().await;
             tokio::time::sleep(GRACE).await;
         };
+        let admitted = self.runtime.admit(Caller::Starting);
         let (handle, warning) = tokio::select! {
             started = self.start_limited(&**driver, task) => started?,
             // After that time, it is still fetching its image, and leaves nothing behind.
@@ -354,6 +358,7 @@ impl Run<'_> {
         };
         warning.iter().for_each(|warning| warn(warning));
         let id = handle.task;
+        admitted.replace(Caller::of(driver.name(), driver.inspect(&id).await.ok()));
         let ended = tokio::select! {
             biased;
             exit = driver.wait(&id) => (exit?, false),

@@ -1,6 +1,7 @@
 //! What a running task or hook can ask its host: the context of its run, over REST and gRPC on one port.
 
 pub(crate) mod answer;
+pub(crate) mod callers;
 mod grpc;
 mod rest;
 
@@ -13,6 +14,7 @@ use gossamer_drivers::manifest::Name;
 use time::format_description::well_known::Rfc3339;
 use time::{OffsetDateTime, UtcDateTime};
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
@@ -34,6 +36,7 @@ struct Shared {
     plugins: Arc<Plugins>,
     instances: Mutex<Instances>,
     execution_time: OnceLock<UtcDateTime>,
+    caller: watch::Sender<callers::Caller>,
 }
 
 /// What a task or hook says of itself.
@@ -90,7 +93,13 @@ impl Runtime {
     }
 
     pub(crate) fn sharing(spec: Spec, plugins: Arc<Plugins>) -> Self {
-        Self(Arc::new(Shared { spec, plugins, instances: Mutex::default(), execution_time: OnceLock::new() }))
+        Self(Arc::new(Shared {
+            spec,
+            plugins,
+            instances: Mutex::default(),
+            execution_time: OnceLock::new(),
+            caller: watch::Sender::default(),
+        }))
     }
 
     /// Gives all steps this `EXECUTION_TIME`, whenever they register.
@@ -115,8 +124,8 @@ impl Runtime {
         &self.0.plugins
     }
 
-    /// Registers a task or hook that begins `now`, and returns its context. Anybody on the machine can ask for that, so
-    /// what is made from secrets is left out: a step has it from its start.
+    /// Registers a task or hook that begins `now`, and returns its context. With a provider, other machines can ask
+    /// for that, so what is made from secrets is left out: a step has it from its start.
     ///
     /// # Errors
     ///
@@ -272,7 +281,7 @@ impl Runtime {
         self.serve_with(address, axum::Router::new()).await
     }
 
-    /// Like [`serve`](Self::serve), with further routes.
+    /// Like [`serve`](Self::serve), with further routes, which must check their callers themselves.
     ///
     /// # Errors
     ///
@@ -281,9 +290,10 @@ impl Runtime {
         let listener = TcpListener::bind(address).await?;
         let address = listener.local_addr()?;
         let stopping = CancellationToken::new();
-        let routes =
-            Routes::from(rest::router(self.clone()).merge(more)).add_service(grpc::service(self.clone()));
-        let serving = axum::serve(listener, routes.into_axum_router())
+        let routes = Routes::from(rest::router(self.clone())).add_service(grpc::service(self.clone()));
+        let guard = axum::middleware::from_fn_with_state(self.clone(), callers::refuse_others);
+        let router = routes.into_axum_router().route_layer(guard).merge(more);
+        let serving = axum::serve(listener, router.into_make_service_with_connect_info::<callers::Ends>())
             .with_graceful_shutdown(stopping.clone().cancelled_owned());
         let tasks = TaskTracker::new();
         tasks.spawn(async move {

@@ -3,7 +3,7 @@
 use crate::netrc::Netrc;
 use crate::{Client, Settings};
 
-const UNBOUND_ADVICE: &str = "Whoever may set up a mirror or an upstream can use these. Add `repositories PATTERN,PATTERN` \
+const UNBOUND_ADVICE: &str = "No repository gets these. Add `repositories PATTERN,PATTERN` \
     to each login, and a file `repositories` beside each certificate; docs/reference/older-ways.md has examples.";
 
 const INVALID_ADVICE: &str =
@@ -35,8 +35,8 @@ impl Client {
             Settings::unusable_proxy().map(|name| format!("{name} is not the URL of an http or https proxy"));
         // Warning `login-invalid`: The file of logins for upstreams cannot be read, or binds a login to repositories in
         // a way that cannot be understood.
-        // Warning `login-unbound`: Every repository may use a login or a client certificate for an upstream. Bind it to
-        // the repositories that need it.
+        // Warning `login-unbound`: A login or a client certificate for an upstream names no repository, so none gets it.
+        // Bind it to the repositories that need it.
         // Warning `proxy-invalid`: `HTTPS_PROXY` or a similar variable is not the URL of an http or https proxy.
         // Requests go directly to their hosts, or fail.
         let all = [

@@ -62,7 +62,7 @@ pub(crate) struct Choice<'a> {
 pub(crate) enum Withheld {
     #[error("it is bound to other repositories")]
     Bound,
-    #[error("a team's repository gets only what is bound to it")]
+    #[error("it is bound to no repository; the operator can add this one to its `repositories`")]
     Unbound,
     #[error("its binding is invalid: {0}")]
     Invalid(Mistake),
@@ -142,7 +142,7 @@ impl Netrc {
         Choice { login: own.map(|entry| &entry.login), withheld: of_all.withheld.or(unbound) }
     }
 
-    /// Names the entries that every repository may use.
+    /// Names the entries that no repository may use, because they name none.
     pub(crate) fn unbound(&self) -> impl Iterator<Item = String> {
         self.0.iter().filter(|entry| entry.is_unbound()).map(Entry::name)
     }

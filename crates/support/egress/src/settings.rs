@@ -175,7 +175,9 @@ impl Settings {
     pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<dyn ResolvesClientCert>> {
         let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
         own.as_ref().filter(|_| {
-            binding.as_ref().map_or(!self.is_of_team, |binding| binding.covers(self.repository.as_deref()))
+            binding
+                .as_ref()
+                .map_or(self.repository.is_none(), |binding| binding.covers(self.repository.as_deref()))
         })
     }
 

@@ -15,6 +15,9 @@ pub const NO_CONTENT_HEADER: &str = "gossamer-no-content";
 /// header is answered with the tag's time in it.
 pub const PUSHED_HEADER: &str = "gossamer-pushed";
 
+/// In the push of a manifest: somebody brings it back from a backup, so no clean-up deletes it.
+pub const RESTORED_HEADER: &str = "gossamer-restored";
+
 /// Followed by a repository, it answers the [`Inherited`] rule, or null.
 pub const INHERITED_PATH: &str = "/gossamer/v1/inherited-rule/";
 

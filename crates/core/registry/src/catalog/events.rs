@@ -106,6 +106,8 @@ pub(crate) trait EventCatalog: Send + Sync + 'static {
     /// `None` if there are more manifests than this, or too many types.
     fn stored_media_types(&self, manifests_max: usize) -> Result<Option<Vec<MediaType>>, Error>;
 
+    fn media_types_in(&self, repository: &RepositoryName) -> Result<Vec<MediaType>, Error>;
+
     /// See [`EventLog::interrupted`](gossamer_events::EventLog::interrupted). Does not block.
     fn interrupted(&self) -> BoxFuture<'static, ()>;
 }

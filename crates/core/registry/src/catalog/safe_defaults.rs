@@ -1,12 +1,32 @@
 //! The migration that ends the switches of 0.4.0. Where a default would delete data or widen access, it keeps what a
 //! registry without that switch has had.
 
-use serde_json::Value;
+use gossamer_oci::PluginName;
+use serde_json::{Value, json};
 
 use super::sql::{self, Connection, params};
 
 /// The kind of the row in `resources` that exempts the event log from the default limits.
 pub const UNLIMITED_LOG: &str = "unlimited-log";
+
+/// The bundled plugins of 0.4.0, which need no rule for what they read.
+const BUNDLED: [&str; 15] = [
+    "advisories",
+    "apt",
+    "cargo",
+    "gems",
+    "go",
+    "helm",
+    "jobs",
+    "maven",
+    "mirror",
+    "npm",
+    "nuget",
+    "ostree",
+    "pypi",
+    "static",
+    "yum",
+];
 
 pub(super) fn migrate(connection: &Connection) -> sql::Result<()> {
     let has_switch = |name: &str| {
@@ -26,7 +46,28 @@ pub(super) fn migrate(connection: &Connection) -> sql::Result<()> {
     if !has_switch("scans")? {
         keep_scanned_images(connection)?;
     }
+    keep_plugins_reading(connection)?;
     connection.prepare_cached("DELETE FROM resources WHERE kind = 'default'")?.execute(params![]).map(drop)
+}
+
+/// Every plugin could pull from every repository. Each gets a rule that says so.
+fn keep_plugins_reading(connection: &Connection) -> sql::Result<()> {
+    let sql = "SELECT substr(key, 8) AS name FROM credentials
+            WHERE key LIKE 'plugin/%' AND record NOT LIKE '%\"retirement\":\"removed\"%'
+        UNION SELECT plugin FROM low_water_marks";
+    let mut plugins = Vec::new();
+    connection.prepare_cached(sql)?.each(params![], |row| {
+        plugins.extend(row.get::<String>("name")?.parse::<PluginName>());
+        Ok(true)
+    })?;
+    for plugin in plugins.iter().filter(|plugin| !BUNDLED.contains(&plugin.as_str())) {
+        let rule = json!({ "principals": [format!("plugin/{plugin}")], "repositories": ["**"], "actions": ["pull"] });
+        let sql = "INSERT INTO resources (kind, name, revision, record)
+            VALUES ('rule', ?1, (SELECT coalesce(max(revision), 0) + 1 FROM resources), ?2) ON CONFLICT DO NOTHING";
+        let name = format!("{:.54}-reads-all", plugin.as_str());
+        connection.prepare_cached(sql)?.execute(params![name, rule.to_string()])?;
+    }
+    Ok(())
 }
 
 fn keep_robots_out(connection: &Connection) -> sql::Result<()> {

@@ -46,6 +46,8 @@ pub(super) struct Question<'a> {
     pub(super) is_part: bool,
     /// Whether `repository` means the OCI repository of that name, and not a plugin's repository as a whole.
     pub(super) is_stored: bool,
+    /// Whether the plugin that asks claims or subscribes to something in `repository`, or that is public.
+    pub(super) is_wanted: bool,
 }
 
 /// What the policy reads as `data.rules`, in this order.
@@ -244,6 +246,7 @@ impl<'a> Question<'a> {
             is_included: false,
             is_part: false,
             is_stored: false,
+            is_wanted: false,
         }
     }
 
@@ -298,6 +301,9 @@ impl<'a> Question<'a> {
         }
         if self.is_part {
             access.insert("is_part".to_owned(), json!(true));
+        }
+        if self.is_wanted {
+            access.insert("is_wanted".to_owned(), json!(true));
         }
         if let Some(candidates) = candidates {
             access.insert("candidates".to_owned(), json!(candidates));

@@ -92,6 +92,25 @@ pub fn is_management(path: &str) -> bool {
     Call::of(path).is_some()
 }
 
+/// Whether the answer to this call may have the URL of an upstream.
+pub fn is_about_upstream(path: &str) -> bool {
+    let ends = [
+        "repository",
+        "fetched",
+        "last-sync",
+        "logs",
+        "remote",
+        "settings",
+        "sync",
+        "sync:plan",
+        "sync:status",
+        "upstream",
+    ];
+    // Most requests are downloads, for which nothing is decoded.
+    (path.contains("/api/") || path.contains('%'))
+        && Call::of(path).is_some_and(|call| ends.iter().any(|end| call.name.ends_with(end)))
+}
+
 /// A call of the API, whatever its version.
 struct Call {
     plugin: String,

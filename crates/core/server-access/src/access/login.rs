@@ -82,7 +82,7 @@ impl From<Login> for Authenticated {
 // === impl Refusal ===
 
 impl Refusal {
-    pub(super) fn new(kind: RefusalKind, word: &'static str, reason: impl Display) -> Self {
+    pub fn new(kind: RefusalKind, word: &'static str, reason: impl Display) -> Self {
         Self { kind, code: None, word, reason: reason.to_string(), cause: None, account: None }
     }
 

@@ -12,7 +12,7 @@ use super::{Action, Principal};
 /// Decisions kept at once, about 100 bytes each: enough for every repository in use.
 const ANSWERS_MAX: usize = 16_384;
 
-type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>, Option<Right>, [bool; 3]);
+type Key = (Principal, Action, Option<RepositoryName>, Option<Tag>, Option<Right>, [bool; 4]);
 
 /// A bounded cache of decisions. It is emptied when full, because a decision takes only microseconds to repeat.
 #[derive(Debug, Default)]
@@ -37,13 +37,14 @@ impl Memo {
 }
 
 fn key(question: &Question<'_>) -> Key {
-    let Question { principal, action, repository, tag, right, is_included, is_part, is_stored } = question;
+    let Question { principal, action, repository, tag, right, is_included, is_part, is_stored, is_wanted } =
+        question;
     (
         principal.clone(),
         *action,
         repository.cloned(),
         tag.cloned(),
         *right,
-        [*is_included, *is_part, *is_stored],
+        [*is_included, *is_part, *is_stored, *is_wanted],
     )
 }

@@ -1,6 +1,8 @@
 //! The clean-up of images, and what was deleted.
 
-pub use gossamer_keep::{KeepRule, Origin as VersionOrigin, Origins, Period, calls::PUSHED_HEADER};
+pub use gossamer_keep::{
+    KeepRule, Origin as VersionOrigin, Origins, Period, calls::PUSHED_HEADER, calls::RESTORED_HEADER,
+};
 
 requests! {
     struct CleanUp {

@@ -70,6 +70,7 @@ pub(super) async fn check_decision(
     trail: &Trail,
 ) -> Result<(), Problem> {
     check_blobs(access, head, &trail.input).await?;
+    check_lookups(access, plugin, trail).await?;
     let (actions, repository) = match &trail.decision {
         Decision::Blob { repository, .. } => (&[Action::Pull][..], Some(repository.clone())),
         Decision::Forward { key } => {
@@ -100,6 +101,20 @@ pub(super) async fn check_decision(
 pub(super) async fn check_blobs(access: &Access, head: &Parts, input: &Input) -> Result<(), Problem> {
     for repository in input.blob_repositories() {
         check_stored(access, head, &[Action::Pull], repository).await?;
+    }
+    Ok(())
+}
+
+/// A policy reads no more than its plugin may: it could pass on what it has seen.
+async fn check_lookups(access: &Access, plugin: &PluginName, trail: &Trail) -> Result<(), Problem> {
+    let looked_into = trail.lookups.iter().map(|(lookup, _)| lookup.repository());
+    for repository in looked_into.chain(trail.input.blob_repositories()) {
+        if repository.plugin().as_ref() != Some(plugin) {
+            let reader = Principal::Plugin(plugin.clone());
+            Box::pin(access.require(&reader, &[Action::Pull], repository))
+                .await
+                .map_err(|missing| refusal(&missing))?;
+        }
     }
     Ok(())
 }

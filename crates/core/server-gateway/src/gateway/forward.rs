@@ -93,8 +93,9 @@ impl Gateway {
         };
         let is_change = is_management(head.uri.path()) && !head.method.is_safe();
         let _call = is_change.then(|| self.memory.indexes.begin_call(plugin));
+        let asked = super::upstream_urls::Asked::of(&head);
         let delegation = self
-            .delegation(&head, repository)
+            .delegation(&head, repository.clone())
             .await?
             .for_request(&head.method, head.uri.path())
             .with_client(record.client())
@@ -111,8 +112,14 @@ impl Gateway {
         let first = destination.instances.first().filter(|_| record.is_counted());
         let mut waiting =
             first.and_then(|first| Unanswered::watch(self.trials.plans(), first, request.body_mut()));
-        let mut answered = self.send_to_owner(record, destination, request).await.map(for_client);
+        let answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
+        let mut answered = match answered {
+            Ok(answer) if asked.may_name_upstream(answer.status()) => {
+                Box::pin(asked.show(answer, &self.access, &principal, &repository)).await
+            }
+            other => other,
+        };
         answered.iter_mut().for_each(super::supplied::set_aside);
         answered.iter_mut().for_each(super::indexes::set_aside);
         let status = answered.as_ref().ok().map(Response::status);

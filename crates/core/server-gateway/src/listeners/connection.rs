@@ -56,6 +56,7 @@ pub(super) type Ended = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Clone, Debug)]
 pub(super) struct Origin {
     pub(super) client: SocketAddr,
+    pub(super) is_stranger: bool,
     pub(super) is_secured: bool,
     pub(super) principal: Option<Principal>,
     pub(super) certificate_end: Option<CertificateEnd>,
@@ -95,6 +96,9 @@ impl Origin {
         }
         if let Some(hop) = self.hop.clone() {
             extensions.insert(hop);
+        }
+        if self.is_stranger {
+            extensions.insert(super::Stranger);
         }
         if self.is_secured {
             extensions.insert(Secured);

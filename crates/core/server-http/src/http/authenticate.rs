@@ -15,7 +15,7 @@ use gossamer_server_access::access::{
 use gossamer_server_base::headers::escape;
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::input::used_url;
-use gossamer_server_gateway::listeners::CertificateEnd;
+use gossamer_server_gateway::listeners::{CertificateEnd, Stranger};
 use gossamer_server_routing::decisions::{self, Refusal};
 use http::header::{self, HeaderValue};
 use http::{Extensions, HeaderMap, Method, StatusCode};
@@ -27,6 +27,9 @@ use super::denied::Denials;
 use super::forgery::{self, CONSOLE};
 use super::logs::{self, Entry};
 use super::problem::{CHALLENGE, DECISION, Problem};
+
+const NOT_OWN_USER: &str =
+    "only the user who started `gossamer dev` needs no login; others need its admin.token";
 
 /// npm prints this header.
 pub(super) const NPM_NOTICE: &str = "npm-notice";
@@ -161,6 +164,10 @@ pub(super) async fn who(
         // Several could name different principals.
         (Some(_), _) => Err(Refused::wrong("scheme", "Authorization is repeated, or is not ASCII")),
     };
+    let login = login.and_then(|login| {
+        let is_unknown = login.principal.is_anonymous() && extensions.get::<Stranger>().is_some();
+        if is_unknown { Err(Refused::new(RefusalKind::Ended, "stranger", NOT_OWN_USER)) } else { Ok(login) }
+    });
     // A certificate and a connection's last password have not been through that check.
     login.and_then(|login| access.admit(login)).inspect_err(|refused| refused.log(client))
 }

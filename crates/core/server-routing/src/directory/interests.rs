@@ -50,6 +50,29 @@ impl Snapshot {
             || self.subscribed(plugin).is_some_and(|subscribed| self.selects(subscribed, head))
     }
 
+    /// Whether the plugin claims or subscribes to something that the repository has, or has had of late.
+    pub async fn wants(
+        &self,
+        plugin: &PluginName,
+        repository: gossamer_oci::RepositoryName,
+        registry: &gossamer_registry::Registry,
+    ) -> Result<bool, gossamer_registry::Error> {
+        let mut head = Head { sequence: gossamer_events::Sequence::ZERO, repository, media_type: None };
+        let subscribed = self.subscribed(plugin).filter(|subscribed| {
+            subscribed.subscription.media_types.is_empty() && subscribed.limit.media_types.is_none()
+        });
+        if subscribed.is_some_and(|of_any_type| self.selects(of_any_type, &head)) {
+            return Ok(true);
+        }
+        for media_type in registry.media_types_in(head.repository.clone()).await? {
+            head.media_type = Some(media_type);
+            if self.is_for(plugin, &head) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether the subscription asks for the event, as far as its head tells.
     #[doc(hidden)]
     pub fn selects(&self, subscribed: &Subscribed, head: &Head) -> bool {

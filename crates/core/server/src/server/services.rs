@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use gossamer_cluster::Cluster;
 use gossamer_node::Presence;
-use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_delivery::fanout::{self, Fanout, retention};
 use gossamer_server_gateway::gateway::{Gateway, Memory};
 use gossamer_server_http::http::AppState;
@@ -62,6 +61,7 @@ impl Services {
         let cluster = presence.cluster().clone();
         let routing = Routing::start(local, presence, background).await?;
         routing.guard_parts(local);
+        routing.admit_readers(local);
         let delivery = Delivery::start(local, &routing, background);
         let (agents, follower) = Agents::of(cluster.clone());
         background.tasks().spawn(follower.run(background.closing()));
@@ -174,6 +174,15 @@ impl Routing {
         local.registry.keep_tags_where(move |stored| directory.snapshot().keeps_tags(stored));
     }
 
+    /// Lets plugins read what they claim or subscribe to.
+    fn admit_readers(&self, local: &LocalState) {
+        let (directory, registry) = (self.directory.clone(), local.registry.clone());
+        local.access.find_interests_by(Box::new(move |plugin, repository| {
+            let (snapshot, registry) = (directory.snapshot(), registry.clone());
+            Box::pin(async move { snapshot.wants(&plugin, repository, &registry).await.ok() })
+        }));
+    }
+
     fn gateway(&self, local: &LocalState) -> Gateway {
         Gateway {
             directory: self.directory.clone(),
@@ -217,9 +226,7 @@ impl Delivery {
         let access = Arc::clone(&local.access);
         let may_pull: fanout::MayPull = Arc::new(move |plugin, repository| {
             let access = Arc::clone(&access);
-            Box::pin(
-                async move { access.try_may(&Principal::Plugin(plugin), Action::Pull, &repository).await },
-            )
+            Box::pin(async move { access.may_subscribe(plugin, &repository).await })
         });
         let (fanout, dispatcher) = fanout::start(config, may_pull, background.closing());
         background.tasks().spawn(dispatcher);

@@ -92,6 +92,7 @@ async fn serve(
     let has_seeds = !place.network.seeds.is_empty();
     let public =
         bind(&local.settings, place.bind_for(Some(listen.http))).await?.behind(local.settings.proxies());
+    let public = if local.settings.program.is_for_own_user { public.for_own_user() } else { public };
     let mesh = bind(&local.settings, place.bind_for(Some(listen.mesh))).await?;
     let Node { presence, cores, .. } = membership::join(&local, place, &background).await?;
     let cluster = presence.cluster().clone();

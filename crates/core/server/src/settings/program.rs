@@ -24,10 +24,12 @@ pub(crate) struct Program {
     pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
     /// Plugins without which the core is not ready.
     pub(crate) awaited: Vec<PluginName>,
+    /// Whether the other users of this machine need credentials, although the core is open.
+    pub(crate) is_for_own_user: bool,
 }
 
 impl Settings {
-    /// A core for trying things out: open to everyone who can reach `listen`, with its other ports on loopback, and ready
+    /// A core for trying things out: open to root and the user who runs it, with its other ports on loopback, and ready
     /// only while the `awaited` plugins are.
     pub fn for_development(
         mesh: MeshName,
@@ -42,6 +44,7 @@ impl Settings {
         settings.cluster.listen = any_port.into();
         settings.access.mode = Mode::Open;
         settings.program.awaited = awaited;
+        settings.program.is_for_own_user = true;
         settings
     }
 

@@ -263,7 +263,7 @@ fn refused(error: Error) -> Status {
     match error {
         // Hosts recognise this error only by its text.
         Error::UnknownTask(_) => Status::not_found(text),
-        Error::Refused { .. } => Status::invalid_argument(text),
+        Error::Refused { .. } | Error::NoPrivatePort(_) => Status::invalid_argument(text),
         Error::Unsupported { .. } => Status::unimplemented(text),
         Error::TaskExists(_)
         | Error::StillRunning(_)

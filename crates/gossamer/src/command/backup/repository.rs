@@ -12,8 +12,8 @@ use gossamer_events::owner_key;
 use gossamer_oci::attachments::{name_of, named_after};
 use gossamer_oci::push::Step;
 use gossamer_oci::{Algorithm, Digest, RepositoryName};
-use gossamer_server::api::PUSHED_HEADER;
 use gossamer_server::api::RepositoryResource;
+use gossamer_server::api::{PUSHED_HEADER, RESTORED_HEADER};
 use gossamer_server::backup::{Progress, ProgressCallback, Snapshot, SnapshotEntry, Target};
 use reqwest::header::{IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Body, RequestBuilder};
@@ -383,7 +383,7 @@ impl Restorer {
             }
         }
         let step = Step::put_manifest(repository, reference, stored.manifest.media_type().as_str());
-        Ok(Some(self.api.request_for(&step).body(stored.content)))
+        Ok(Some(self.api.request_for(&step).header(RESTORED_HEADER, "1").body(stored.content)))
     }
 }
 

@@ -84,17 +84,11 @@ pub(in crate::command) fn agent(layout: &Layout, plugins: &[&Bundled], is_dedica
         "# An agent. config/agent.toml of Gossamer has every key.\ndata = \"{data}\"\njoin_file = \"agent.token\"\n"
     );
     let catalog = "# Also runs what administrators add with `gossamer plugin add`.\ncatalog_plugins = true\n";
-    let confine =
-        "# Keeps each process from the data, keys and configuration of the others.\nconfine = true\n";
     let proxy = "# Bundled plugins reach upstreams through the agent's HTTPS_PROXY.\nshare_proxy = true\n";
     let hide = if is_dedicated {
         "# Jobs see nothing of this directory, and a process only what its manifest names.\nhide = [\".\"]\n"
     } else {
         ""
     };
-    plugins
-        .iter()
-        .copied()
-        .map(process)
-        .fold(head + catalog + proxy + confine + hide, |text, process| text + &process)
+    plugins.iter().copied().map(process).fold(head + catalog + proxy + hide, |text, process| text + &process)
 }

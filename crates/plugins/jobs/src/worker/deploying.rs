@@ -239,7 +239,14 @@ impl Worker {
 
 fn with_deployed(saved: Saved, manifest: Digest, bundle: &Bytes) -> Saved {
     let bundle = Some((Digest::sha256(bundle), bundle.len() as u64));
-    Saved { deployed: Some(manifest), bundle, limit: Limit::Pull, honours_empty_truncation: true, ..saved }
+    Saved {
+        deployed: Some(manifest),
+        bundle,
+        limit: Limit::Pull,
+        honours_empty_truncation: true,
+        is_restricted: true,
+        ..saved
+    }
 }
 
 fn layer(manifest: Option<&Manifest>) -> Result<Digest, &'static str> {

@@ -107,12 +107,12 @@ impl Worker {
         let view = self.project.view.borrow();
         let about = deployment.jobs.get(&delivery.job).zip(view.history.get(&delivery.job, delivery.run));
         let message = about.map(|(job, run)| Message::new(&project, &job.spec, run, &delivery));
+        let secrets = self.host.secrets_of(&self.project.name, view.saved.is_restricted);
         let host = Arc::clone(&self.host);
         self.notifier.requests.spawn(async move {
             // Neither is missing: a delivery is for a deployed job, and runs with notices are kept.
             let Some(message) = message else { return (delivery, Ok(())) };
-            let result =
-                host.webhooks.post(&delivery.channel, &host.secrets.for_project(&project), &message).await;
+            let result = host.webhooks.post(&delivery.channel, &secrets, &message).await;
             count(if result.is_ok() { "delivered" } else { "failed" }, 1);
             (delivery, result)
         });
@@ -135,7 +135,7 @@ impl Worker {
                 channels.entry(channel).or_insert(name);
             }
         }
-        let secrets = self.host.secrets.for_project(&self.project.name.to_string());
+        let secrets = self.host.secrets_of(&self.project.name, true);
         let deadline = Instant::now() + CHECKED_WITHIN;
         let mut warnings = Vec::new();
         for (channel, job) in channels {

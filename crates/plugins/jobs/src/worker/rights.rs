@@ -78,10 +78,11 @@ impl View {
     }
 }
 
-/// Names the projects whose jobs see every push, and those whose jobs see none.
+/// Names the projects whose jobs see too much, and those whose jobs see no push.
 pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<Finding> {
     let mut unlimited = Vec::new();
     let mut stopped = Vec::new();
+    let mut unrestricted = Vec::new();
     for Project { name, view, .. } in projects {
         let view = view.borrow();
         if view.sees_all_pushes() {
@@ -89,13 +90,24 @@ pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<F
                 "the jobs of the project {name} see all pushes, as no core knows who deployed it"
             ));
         }
+        if view.saved.deployed.is_some() && !view.saved.is_restricted {
+            unrestricted
+                .push(format!("the project {name} sees its machine's files, and secrets without `projects`"));
+        }
         stopped.extend(view.deployer_problem().map(|problem| format!("project {name}: {problem}")));
     }
     // Warning `deployer-unknown`: No core knows who deployed a project, so its jobs see all pushes, whatever the access
     // rules say. Deploy the project again.
     // Warning `pushes-not-followed`: Pushes start no job of a project, because the user who deployed it was removed, or
     // because that user's rights cannot be checked.
+    // Warning `project-unrestricted`: A project was deployed before 0.5.0, and keeps the files and secrets that it had
+    // until it is deployed again.
     let all = [
+        (
+            "project-unrestricted",
+            unrestricted,
+            "Name what it needs in GOSSAMER_JOBS_EXPOSE and in the secrets' `projects`, then run `gossamer job deploy`.",
+        ),
         ("deployer-unknown", unlimited, "Upgrade the cores, then run `gossamer job deploy` for each again."),
         (
             "pushes-not-followed",

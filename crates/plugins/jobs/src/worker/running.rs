@@ -91,6 +91,7 @@ impl Worker {
             deployment,
             deployer: Deployer::of(&self.host.context.registry, &self.project.name, &given),
             endpoint: Endpoint::of(&directory)?,
+            home: given.is_restricted.then(|| self.project.directory.join("home")),
             directory,
             attempt: Attempt::new(&run, signals, live, self.checkpoint_sender.clone()),
             run,

@@ -1,13 +1,13 @@
 //! The local address at which a program listens.
 
 use std::fmt;
+use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::Deserialize;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpStream, UnixStream};
 
 /// Where a program speaks plain HTTP: on the loopback interface or on a unix socket, where nobody else can eavesdrop.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -50,6 +50,20 @@ impl Address {
         }
     }
 
+    /// The path of a socket in a deep directory is too long for the kernel. Returns one that leads through this process's
+    /// descriptor of the directory, and that descriptor.
+    pub(super) fn shortened(self) -> std::io::Result<(Self, Option<File>)> {
+        let Self::Socket(path) = &self else { return Ok((self, None)) };
+        let is_long = path.as_os_str().len() > SOCKET_BYTES_MAX;
+        let Some((directory, name)) = path.parent().zip(path.file_name()).filter(|_| is_long) else {
+            return Ok((self, None));
+        };
+        std::fs::create_dir_all(directory)?;
+        let opened = File::open(directory)?;
+        let short = Path::new(&format!("/proc/{}/fd/{}", std::process::id(), opened.as_raw_fd())).join(name);
+        Ok((Self::Socket(short), Some(opened)))
+    }
+
     /// Whether two instances would both want it. A relative path leads into each one's own directory.
     pub(crate) fn is_exclusive(&self) -> bool {
         match self {
@@ -65,29 +79,6 @@ impl Address {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
             Ok(()) | Err(_) => Ok(()),
         }
-    }
-
-    /// Succeeds if something accepts connections at the address.
-    pub async fn listens(&self) -> std::io::Result<()> {
-        match self {
-            Self::Loopback(address) => TcpStream::connect(address).await.map(drop),
-            Self::Socket(path) => UnixStream::connect(path).await.map(drop),
-        }
-    }
-
-    /// Completes once the program itself has taken a connection, and not only the kernel for it. It gets no request, which
-    /// it might not expect: every server closes a connection that its client has ended.
-    pub(super) async fn accepts(&self) -> std::io::Result<()> {
-        async fn until_closed(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
-            // A reset shows as much as an orderly end.
-            drop(stream.shutdown().await);
-            drop(stream.read_u8().await);
-        }
-        match self {
-            Self::Loopback(address) => until_closed(TcpStream::connect(address).await?).await,
-            Self::Socket(path) => until_closed(UnixStream::connect(path).await?).await,
-        }
-        Ok(())
     }
 
     /// The environment variable that tells the program where to listen: `PORT`, as on most platforms, or `SOCKET`.

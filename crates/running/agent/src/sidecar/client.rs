@@ -1,21 +1,21 @@
 //! The connection to the program: plain HTTP/1.1, streaming in both directions.
 
 use std::io;
-use std::path::PathBuf;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::body::Body;
 use futures::future::BoxFuture;
+use gossamer_drivers::PrivatePort;
 use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderValue, Request, Response, Uri, Version, header};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::client::legacy::{Client, Error};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::UnixStream;
-use tower::{BoxError, Service, ServiceExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UnixStream};
+use tower::{BoxError, Service};
 
 use super::address::Address;
 
@@ -33,29 +33,25 @@ pub(super) struct ProgramClient {
     authority: Authority,
 }
 
-/// One type for both kinds of address, so that hyper's client is compiled once.
+/// The way to a program. One type for all kinds, so that hyper's client is compiled once.
 #[derive(Clone, Debug)]
-enum Connector {
-    Loopback(HttpConnector),
-    Socket(PathBuf),
+pub(super) struct Connector {
+    pub(super) address: Address,
+    /// Present if the address is one of a private network.
+    pub(super) private_port: Option<PrivatePort>,
 }
 
-trait Stream: AsyncRead + AsyncWrite + Connection + Unpin + Send {}
+pub(super) trait Stream: AsyncRead + AsyncWrite + Connection + Unpin + Send {}
 
 // === impl ProgramClient ===
 
 impl ProgramClient {
-    pub(super) fn to(address: &Address) -> Self {
+    pub(super) fn to(connector: Connector) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
         builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX);
-        let (connector, authority) = match address {
-            Address::Loopback(address) => {
-                let mut connector = HttpConnector::new();
-                connector.set_nodelay(true);
-                connector.set_connect_timeout(Some(CONNECT_MAX));
-                (Connector::Loopback(connector), address.to_string().parse().ok())
-            }
-            Address::Socket(path) => (Connector::Socket(path.clone()), None),
+        let authority = match &connector.address {
+            Address::Loopback(address) => address.to_string().parse().ok(),
+            Address::Socket(_) => None,
         };
         let client = builder.build(connector);
         Self { client, authority: authority.unwrap_or_else(|| Authority::from_static("localhost")) }
@@ -85,14 +81,29 @@ impl ProgramClient {
 // === impl Connector ===
 
 impl Connector {
-    async fn connect(self, uri: Uri) -> Result<Box<dyn Stream>, BoxError> {
-        match self {
-            Self::Loopback(connector) => Ok(Box::new(connector.oneshot(uri).await?.into_inner())),
-            Self::Socket(path) => {
-                let connected = tokio::time::timeout(CONNECT_MAX, UnixStream::connect(path)).await;
-                Ok(Box::new(connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??))
-            }
-        }
+    pub(super) async fn connect(&self) -> io::Result<Box<dyn Stream>> {
+        let stream = match (&self.private_port, &self.address) {
+            (Some(port), _) => port.connect().await?,
+            (None, Address::Loopback(address)) => TcpStream::connect(address).await?,
+            (None, Address::Socket(path)) => return Ok(Box::new(UnixStream::connect(path).await?)),
+        };
+        stream.set_nodelay(true)?;
+        Ok(Box::new(stream))
+    }
+
+    /// Succeeds if something accepts connections at the address.
+    pub(super) async fn listens(&self) -> io::Result<()> {
+        self.connect().await.map(drop)
+    }
+
+    /// Completes once the program itself has taken a connection, and not only the kernel for it. It gets no request, which
+    /// it might not expect: every server closes a connection that its client has ended.
+    pub(super) async fn accepts(&self) -> io::Result<()> {
+        let mut stream = self.connect().await?;
+        // A reset shows as much as an orderly end.
+        drop(stream.shutdown().await);
+        drop(stream.read_u8().await);
+        Ok(())
     }
 }
 
@@ -105,9 +116,12 @@ impl Service<Uri> for Connector {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, uri: Uri) -> Self::Future {
-        let connecting = self.clone().connect(uri);
-        Box::pin(async move { connecting.await.map(TokioIo::new) })
+    fn call(&mut self, _: Uri) -> Self::Future {
+        let connector = self.clone();
+        Box::pin(async move {
+            let connected = tokio::time::timeout(CONNECT_MAX, connector.connect()).await;
+            Ok(TokioIo::new(connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??))
+        })
     }
 }
 

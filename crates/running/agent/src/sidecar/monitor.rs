@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::address::Address;
+use super::client::Connector;
 use super::client::ProgramClient;
 use super::crashes::UnderWay;
 use super::health::{Health, Probed, Probes};
@@ -35,7 +35,7 @@ pub(super) const EXITING_MAX: Duration = Duration::from_secs(1);
 /// One run of a program.
 pub(super) struct Monitor {
     client: ProgramClient,
-    address: Address,
+    connector: Connector,
     path: Option<PathAndQuery>,
     probes: Probes,
     state: Mutex<State>,
@@ -73,10 +73,10 @@ struct WorkGuard {
 // === impl Monitor ===
 
 impl Monitor {
-    pub(super) fn new(address: Address, path: Option<PathAndQuery>, probes: Probes) -> Self {
+    pub(super) fn new(connector: Connector, path: Option<PathAndQuery>, probes: Probes) -> Self {
         Self {
-            client: ProgramClient::to(&address),
-            address,
+            client: ProgramClient::to(connector.clone()),
+            connector,
             path,
             probes,
             state: Mutex::default(),
@@ -240,8 +240,8 @@ impl Monitor {
         let is_doubted = self.state().health.is_doubted;
         let probed = match &self.path {
             Some(path) => self.ask(path).await,
-            None if is_doubted => self.judge(self.address.accepts()).await,
-            None => return self.judge(self.address.listens()).await,
+            None if is_doubted => self.judge(self.connector.accepts()).await,
+            None => return self.judge(self.connector.listens()).await,
         };
         if probed == Probed::Well {
             self.state().health.is_doubted = false;
@@ -268,7 +268,7 @@ impl Monitor {
     }
 
     async fn has_port(&self) -> bool {
-        !matches!(self.judge(self.address.listens()).await, Probed::Refused(_))
+        !matches!(self.judge(self.connector.listens()).await, Probed::Refused(_))
     }
 
     async fn judge(&self, connecting: impl Future<Output = std::io::Result<()>>) -> Probed {

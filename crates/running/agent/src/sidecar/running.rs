@@ -1,22 +1,28 @@
 //! The program beside the sidecar: started by a driver or found at its address, and watched.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_drivers::manifest::Credential;
-use gossamer_drivers::{Driver, Error, Exit, Manifest, Secret, Secrets, Signal, Task, TaskId};
+use gossamer_drivers::{
+    Driver, Error, Exit, Handle, Manifest, PrivatePort, Secret, Secrets, Signal, Task, TaskId,
+};
 use gossamer_node::log::Stream;
 use gossamer_sdk::Chain;
 use tokio::time::{sleep, timeout};
+use tracing::warn;
 
 use super::address::Address;
+use super::client::Connector;
 use super::health::{Probed, Probes};
 use super::mesh_config::MeshConfig;
 use super::monitor::{EXITING_MAX, Monitor};
 use super::output::Output;
+use crate::confinement::ALLOWED_BY;
 use crate::places;
 use crate::supervision::{End, EndKind};
 
@@ -26,12 +32,29 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The time from SIGTERM to SIGKILL. The program has answered its requests by then.
 const GRACE: Duration = Duration::from_secs(10);
 
+/// Variable `GOSSAMER_SIDECAR_PORT`: With `private`, a sidecar refuses a program whose port it cannot keep from the other
+/// users of the machine. With `open`, it does not try to. An agent sets it by `confine`.
+const PORT_VARIABLE: &str = "GOSSAMER_SIDECAR_PORT";
+
+/// What an agent tells a sidecar for its program.
+const PASSED_ON: [&str; 2] = ["HOME", "TMPDIR"];
+
 /// A program that is or was healthy.
 pub(super) struct Running<'a> {
     driver: &'a dyn Driver,
     /// `None` for a program that something else looks after.
     task: Option<(TaskId, Output)>,
     pub(super) monitor: Arc<Monitor>,
+    /// The address may lead through it.
+    _socket_directory: Option<File>,
+}
+
+/// Whether the other users of the machine may reach the program's port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PortRule {
+    Private,
+    PrivateIfPossible,
+    Open,
 }
 
 /// How a program that was healthy has ended.
@@ -78,15 +101,14 @@ impl<'a> Running<'a> {
             Some(address) => address.clone(),
             None => Address::free()?,
         };
+        let (address, socket_directory) = address.shortened()?;
+        let mut connector = Connector { address, private_port: None };
         let task = match launch {
-            Some(launch) => Some(launch.by(driver, &address).await?),
+            Some(launch) => Some(launch.by(driver, &mut connector).await?),
             None => None,
         };
-        Ok(Self {
-            driver,
-            task,
-            monitor: Arc::new(Monitor::new(address, mesh_config.health.clone(), probes)),
-        })
+        let monitor = Arc::new(Monitor::new(connector, mesh_config.health.clone(), probes));
+        Ok(Self { driver, task, monitor, _socket_directory: socket_directory })
     }
 
     /// Waits up to `patience` until the program is healthy.
@@ -160,7 +182,11 @@ impl<'a> Running<'a> {
 // === impl Launch ===
 
 impl Launch<'_> {
-    async fn by(self, driver: &dyn Driver, address: &Address) -> Result<(TaskId, Output), RunningError> {
+    async fn by(
+        self,
+        driver: &dyn Driver,
+        connector: &mut Connector,
+    ) -> Result<(TaskId, Output), RunningError> {
         let Self { manifest, secrets, id, directory, registry } = self;
         let mut credentials = match passed(&manifest.credentials, |name| std::env::var(name).ok()) {
             Some(credentials) => credentials,
@@ -170,14 +196,72 @@ impl Launch<'_> {
             credentials.insert(super::endpoint::VARIABLE.to_owned(), Secret::new(registry.to_owned()));
         }
         places::passable_again(&directory)?;
-        address.clear()?;
+        connector.address.clear()?;
         let output = Output::open()?;
         let mut task = Task::new(manifest, id, directory, &BTreeMap::new(), credentials)?;
-        let (name, value) = address.variable();
+        let (name, value) = connector.address.variable();
         task.environment.entry(name.to_owned()).or_insert(value);
+        let rule = PortRule::from_environment();
+        for name in PASSED_ON.into_iter().filter(|_| rule == PortRule::Private) {
+            if let Ok(value) = std::env::var(name) {
+                task.environment.entry(name.to_owned()).or_insert(value);
+            }
+        }
         (task.stdout, task.stderr) = output.paths();
-        let id = driver.start(task).await?.task;
-        Ok((id, output))
+        Ok((rule.start(driver, task, connector).await?.task, output))
+    }
+}
+
+// === impl PortRule ===
+
+impl PortRule {
+    pub(crate) fn variable(self) -> Option<(String, String)> {
+        let value = match self {
+            Self::Private => "private",
+            Self::PrivateIfPossible => return None,
+            Self::Open => "open",
+        };
+        Some((PORT_VARIABLE.to_owned(), value.to_owned()))
+    }
+
+    fn from_environment() -> Self {
+        match std::env::var(PORT_VARIABLE).as_deref() {
+            Ok("open") => Self::Open,
+            Ok("") | Err(_) => Self::PrivateIfPossible,
+            Ok(_) => Self::Private,
+        }
+    }
+
+    /// Starts the program, and tells `connector` the way to its port.
+    async fn start(
+        self,
+        driver: &dyn Driver,
+        task: Task,
+        connector: &mut Connector,
+    ) -> Result<Handle, Error> {
+        let (Address::Loopback(address), false) = (&connector.address, self == Self::Open) else {
+            return driver.start(task).await;
+        };
+        let port = PrivatePort::new(*address, rand::random());
+        let mut private = task.clone();
+        let started = match port.give(driver.name(), &mut private) {
+            Ok(()) => driver.start(private).await,
+            Err(error) => Err(error),
+        };
+        let advice = "have the program listen at a Unix socket";
+        match started {
+            Err(error @ Error::NoPrivatePort(_)) if self == Self::Private => {
+                Err(Error::refused("mesh.address", format!("{error}; {advice}, or {ALLOWED_BY}")))
+            }
+            Err(error @ Error::NoPrivatePort(_)) => {
+                warn!(%error, advice, "Other users of this machine can reach the program");
+                driver.start(task).await
+            }
+            started => {
+                connector.private_port = Some(port);
+                started
+            }
+        }
     }
 }
 

@@ -73,9 +73,10 @@ fn status(error: &RegisterError) -> StatusCode {
 }
 
 /// Errors look like those of gRPC gateways.
-fn refusal(status: StatusCode, reason: &str) -> Response {
+pub(super) fn refusal(status: StatusCode, reason: &str) -> Response {
     let code = match status {
         StatusCode::NOT_FOUND => tonic::Code::NotFound,
+        StatusCode::FORBIDDEN => tonic::Code::PermissionDenied,
         StatusCode::BAD_REQUEST => tonic::Code::InvalidArgument,
         _ => tonic::Code::Internal,
     };

@@ -154,6 +154,10 @@ impl EventCatalog for SqlCatalog {
         self.readers.with(|connection| read::stored_media_types(connection, manifests_max))
     }
 
+    fn media_types_in(&self, repository: &RepositoryName) -> Result<Vec<MediaType>, Error> {
+        self.readers.with(|connection| read::media_types_in(connection, repository))
+    }
+
     fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {
         self.readers.with(|connection| read::receipt(connection, subscriber, instance))
     }

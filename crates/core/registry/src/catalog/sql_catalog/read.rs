@@ -28,7 +28,8 @@ pub(super) use collect::{
     unreferenced_contents,
 };
 pub(super) use events::{
-    NO_LETTERS, damages, details, extent, gaps, heads, list, one, stored_media_types, trimmable,
+    NO_LETTERS, damages, details, extent, gaps, heads, list, media_types_in, one, stored_media_types,
+    trimmable,
 };
 pub(super) use letters::{
     backfill, backfill_heads, cursors, due, due_lanes, letter_counts, letters, low_water_marks, owner,

@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use gossamer_events::{Origin, Sequence};
 use gossamer_oci::{MediaType, Reference, RepositoryName, Tag};
-use gossamer_registry::clean_up::calls::PUSHED_HEADER;
+use gossamer_registry::clean_up::calls::{PUSHED_HEADER, RESTORED_HEADER};
 use gossamer_registry::{Author, PutManifest, Replaced, Stored};
 use gossamer_server_access::access::Action;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
@@ -90,6 +90,7 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let repository = put.repository.clone();
     let tags = put.tags.clone();
     let dated = stated_time(call.headers())?.filter(|_| repository.plugin().is_none());
+    let past = gossamer_registry::Past { dated, is_restored: call.headers().contains_key(RESTORED_HEADER) };
     let scan = Box::pin(scans::Push::of(call, &put)).await?;
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;
@@ -108,7 +109,7 @@ async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
         }
     }
     let replaced = replaced(call, &put);
-    let stored = match call.registry().push_manifest(put, dated, replaced).await {
+    let stored = match call.registry().push_manifest(put, past, replaced).await {
         Ok(stored) => stored,
         Err(error) => return Err(not_stored(call, &repository, error).await),
     };

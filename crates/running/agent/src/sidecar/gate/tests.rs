@@ -10,13 +10,15 @@ use tokio_util::task::TaskTracker;
 
 use super::*;
 use crate::sidecar::address::Address;
+use crate::sidecar::client::Connector;
 use crate::sidecar::health::Probes;
 use crate::sidecar::works::ANSWERED_FOR;
 
 /// A program that never answers `/hang`, and reports each such request.
 async fn program() -> (Arc<Monitor>, mpsc::UnboundedReceiver<()>, DropGuard) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = Address::Loopback(listener.local_addr().unwrap());
+    let address =
+        Connector { address: Address::Loopback(listener.local_addr().unwrap()), private_port: None };
     let (report, reports) = mpsc::unbounded_channel();
     let hang = move || {
         report.send(()).unwrap();

@@ -165,7 +165,9 @@ impl<'a> Edit<'a> {
                 return Ok(false);
             }
         } else {
-            let sql = "INSERT INTO contents (digest, bytes) VALUES (?1, ?2) ON CONFLICT DO NOTHING";
+            // Events may have kept the rest of an erased one.
+            let sql = "INSERT INTO contents (digest, bytes) VALUES (?1, ?2)
+                ON CONFLICT (digest) DO UPDATE SET bytes = excluded.bytes WHERE contents.bytes <> excluded.bytes";
             self.writes.execute(sql, params![digest, &stored.content[..]]);
             let sql =
                 "INSERT INTO manifests (repository, digest, media_type, artifact_type, pushed, sequence)
@@ -284,6 +286,11 @@ impl<'a> Edit<'a> {
         let sql = "UPDATE pushes SET at = ?4 WHERE repository = ?1 AND manifest = ?2 AND at = ?3";
         self.writes.execute(sql, params![id, digest, now, dated]);
         activity::count_as_used(&mut self.writes, id, &digest, now);
+    }
+
+    /// Keeps every clean-up from the manifest.
+    pub(super) fn spare(&mut self, manifest: Digest) {
+        activity::spare(&mut self.writes, self.known.id, &manifest.to_string(), microseconds(self.stamp.at));
     }
 
     fn append(&mut self, event: &NewEvent<'_>, file: Option<String>) {

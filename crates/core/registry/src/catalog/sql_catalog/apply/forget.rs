@@ -135,6 +135,10 @@ fn forget(
                 until
             ])?;
         }
+        // Without a limit, somebody has asked for it, and not a lack of room.
+        if until == i64::MAX {
+            erase(connection, &digest)?;
+        }
         for child in children {
             open.extend(select(listed, &child)?.is_empty().then_some(child));
         }
@@ -181,4 +185,16 @@ fn set_aside(
         blobs::unlink(connection, effects, (repository, &digest), at)?;
     }
     Ok(Applied::default())
+}
+
+/// Takes the text of a manifest out of its events, unless a repository still has it or can bring it back.
+fn erase(connection: &Connection, digest: &Digest) -> sql::Result<()> {
+    let name = digest.to_string();
+    let sql = "SELECT bytes FROM contents WHERE digest = ?1 AND NOT EXISTS (SELECT 1 FROM manifests WHERE digest = ?1)
+        AND NOT EXISTS (SELECT 1 FROM deleted_manifests WHERE digest = ?1)";
+    let whole = connection.query_row(sql, [name.as_str()], |row| row.get::<Vec<u8>>("bytes")).optional()?;
+    let Some(whole) = whole else { return Ok(()) };
+    let rest = crate::catalog::erased::erase(digest, &whole);
+    let sql = "UPDATE contents SET bytes = ?2 WHERE digest = ?1";
+    connection.prepare_cached(sql)?.execute(params![name, &rest[..]]).map(drop)
 }

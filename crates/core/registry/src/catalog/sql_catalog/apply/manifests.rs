@@ -17,7 +17,7 @@ pub(super) fn put(
     effects: &mut Effects,
     new: &NewManifest,
 ) -> Result<Applied, Fault> {
-    let NewManifest { repository, manifest, tags, condition, kept, sparse, dated, identities, stamp, .. } =
+    let NewManifest { repository, manifest, tags, condition, kept, sparse, past, identities, stamp, .. } =
         new;
     owners::check(connection, repository, stamp)?;
     let id = make_repository(connection, repository, stamp.at)?;
@@ -43,8 +43,11 @@ pub(super) fn put(
     replacement.record(&moved.collect::<Vec<_>>())?;
     let replaced: Vec<_> = replaced.into_iter().map(|(_, before)| before).collect();
     edit.put(manifest, tags)?;
-    if let Some(dated) = dated {
-        edit.date(manifest.digest, *dated);
+    if let Some(dated) = past.dated {
+        edit.date(manifest.digest, dated);
+    }
+    if past.is_restored {
+        edit.spare(manifest.digest);
     }
     edit.identify(identities);
     replaced.iter().for_each(|digest| edit.mark_replaced(*digest));

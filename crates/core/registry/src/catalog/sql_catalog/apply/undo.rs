@@ -146,7 +146,7 @@ impl<'a> Target<'a> {
             // A transaction cannot read content, so this is left to the deferred work.
             identities: Default::default(),
             sparse: *sparse,
-            dated: None,
+            past: crate::Past::default(),
             replaced: Replaced::Goes,
             keeps_replaced: false,
             stamp: stamp.clone(),

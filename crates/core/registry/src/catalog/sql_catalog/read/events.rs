@@ -145,7 +145,9 @@ fn pusher(connection: &Connection, event: &Event) -> sql::Result<Option<String>>
 /// The event, if its payload matches its digest.
 fn whole(event: Event) -> Found {
     let digest = event.digest;
-    if Digest::of(digest.algorithm(), &event.payload) == digest {
+    if Digest::of(digest.algorithm(), &event.payload) == digest
+        || crate::catalog::erased::is_rest_of(&digest, &event.payload)
+    {
         Found::Whole(Box::new(event))
     } else {
         Found::Damaged { reason: format!("the manifest no longer matches {digest}") }
@@ -242,6 +244,23 @@ pub(in crate::catalog::sql_catalog) fn stored_media_types(
     })?;
     let is_whole = manifests <= manifests_max as u64 && media_types.len() < MEDIA_TYPES_MAX;
     Ok(is_whole.then_some(media_types))
+}
+
+/// The events count too, so that a plugin which handles one finds a deleted manifest missing, and not forbidden.
+pub(in crate::catalog::sql_catalog) fn media_types_in(
+    connection: &Connection,
+    repository: &RepositoryName,
+) -> sql::Result<Vec<MediaType>> {
+    let sql = "SELECT m.artifact_type FROM manifests m JOIN repositories r ON r.id = m.repository WHERE r.name = ?1
+        UNION SELECT media_type
+        FROM (SELECT media_type FROM events WHERE repository = ?1 ORDER BY sequence DESC LIMIT 10000) AS latest";
+    let mut media_types = Vec::new();
+    connection.prepare_cached(sql)?.each(params![repository.as_str()], |row| {
+        let media_type: Option<MediaType> = maybe_parsed(row, "artifact_type")?;
+        media_types.extend(media_type);
+        Ok(media_types.len() < MEDIA_TYPES_MAX)
+    })?;
+    Ok(media_types)
 }
 
 pub(in crate::catalog::sql_catalog) fn extent(connection: &Connection) -> sql::Result<Extent> {

@@ -1,6 +1,7 @@
 //! Finds what keeps the catalog's resources from having the effect that they seem to have.
 
 use gossamer_server_access::access::managed::meant_for_formats;
+use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_api::api;
 use gossamer_server_resources::resources::Resources;
 use gossamer_wire::agent_status::AssignmentState;
@@ -114,6 +115,7 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // Warning `unsafe-setting`: A key of the core's configuration turns a protection off.
         warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], advice));
     }
+    warnings.extend(plugins_that_read_all(&access.managed().rules));
     if admin.gateway.registry.has_short_undo() {
         let evidence = "registry.collection.undo_seconds gives deletions up in less than seven days";
         warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], "Remove the key."));
@@ -126,4 +128,16 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         warnings.push(finding_of(&here, "event-log-unlimited", &[evidence.to_owned()], advice));
     }
     warnings
+}
+
+fn plugins_that_read_all(rules: &[Rule]) -> Option<api::Finding> {
+    let is_for_all = |rule: &&Rule| rule.actions == [Right::Pull] && rule.repositories == ["**"];
+    let named = rules.iter().filter(is_for_all).flat_map(|rule| &rule.principals);
+    let plugins = named.filter(|name| name.starts_with("plugin/"));
+    let evidence: Vec<_> =
+        plugins.map(|name| format!("a rule lets {name} pull from every repository")).collect();
+    let advice = "A plugin reads what it claims or subscribes to without a rule. If that is enough, delete the rule that \
+        `gossamer rule list` shows for it.";
+    // Warning `plugin-reads-all`: A rule lets a plugin pull from every repository, as all could before 0.5.0.
+    (!evidence.is_empty()).then(|| finding_of(&[], "plugin-reads-all", &evidence, advice))
 }
