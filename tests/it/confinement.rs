@@ -95,8 +95,7 @@ fn mesh(prefix: &str) -> Option<(Site, Process, Process)> {
     );
     site.sh("sed -i '1a drivers = \"../drivers.toml\"' depot/agent.toml");
     let mut jobs: Value = serde_json::from_str(&site.read("depot/jobs.json")).unwrap();
-    jobs["environment"] =
-        json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker"), "GOSSAMER_JOBS_EXPOSE": site.path("") });
+    jobs["environment"] = json!({ "GOSSAMER_DRIVERS": site.path("drivers.toml"), "DOCKER_CONFIG": site.path(".docker"), "GOSSAMER_JOBS_EXPOSE": site.path("") });
     site.write("depot/jobs.json", jobs.to_string());
     site.write("scratch/agent.toml", format!("data = {:?}", site.path("depot/data/agent")));
     let start = |node: &str| {
@@ -197,8 +196,10 @@ fn without_namespaces_landlock_confines_and_without_that_foreign_code_is_refused
     site.eventually("[ $(gossamer doctor | grep -c 'no way to confine') = 2 ]");
     let said = run_job(&site, "refused", "", json!({}));
     assert!(said.contains("GOSSAMER_JOBS_UNCONFINED=exec") && !said.contains("ended"), "{said}");
-    site.sh("gossamer plugin new notes --language python");
-    assert!(site.fails(HOST, "gossamer plugin add ./notes").contains("confine = false"));
+    site.write("scratch/foreign.json", json!({ "name": "foreign", "command": ["true"] }).to_string());
+    site.sh("printf '[[process]]\\nname = \"foreign\"\\nmanifest = \"../scratch/foreign.json\"\\n' >>depot/agent.toml");
+    site.sh("gossamer agent --config depot/agent.toml upgrade || true");
+    site.eventually("gossamer agent --config depot/agent.toml status --output json | grep 'confine = false'");
 }
 
 #[test]

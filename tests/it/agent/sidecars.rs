@@ -94,7 +94,8 @@ async fn a_sidecar_that_is_killed_leaves_no_container_behind() {
     let manifest = json!({
         "name": "it", "driver": "container", "image_and_tag": IMAGE, "mesh": { "version": "1.0.0" },
     });
-    let mut agent = with(manifest, "").await;
+    // The port of a container cannot be private.
+    let mut agent = with(manifest, "confine = false").await;
     agent.config.insert_str(0, "drivers = \"drivers.toml\"\n");
     let daemon = Daemon::start(&agent.path(""));
     agent.start();

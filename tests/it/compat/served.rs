@@ -61,6 +61,12 @@ fn is_whole(site: &Site) {
     let changes: Vec<serde_json::Value> = serde_json::from_str(&changes).unwrap();
     let names: Vec<_> = changes.iter().map(|change| &change["name"]).collect();
     assert_eq!(names, ["notes-reads-all"], "only the rule that keeps the plugin's rights is new");
+    let recorded = format!("{RECORDINGS}/{}/rights.txt", RAC0FD97B.directory);
+    assert_eq!(
+        site.sh(&format!("{RECORDINGS}/rights | diff {recorded} - || true")),
+        "",
+        "everybody's rights"
+    );
     content_is_served(site);
     logins_hold(site);
 

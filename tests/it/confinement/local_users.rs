@@ -46,7 +46,9 @@ fn write_plugin(site: &Site, name: &str, python: &str, mut mesh: serde_json::Val
 
 fn evaluate(site: &Site, plugin: &str, expression: &str) -> String {
     site.write("expression", expression);
-    site.eventually(&format!("curl -fsSG {ADA} --data-urlencode @expression {CORE}/artifacts/{plugin}/docs/a >said"));
+    site.eventually(&format!(
+        "curl -fsSG {ADA} --data-urlencode @expression {CORE}/artifacts/{plugin}/docs/a >said"
+    ));
     site.read("said")
 }
 
@@ -55,16 +57,19 @@ fn a_plugin_has_its_interpreter_its_home_and_the_network_and_nobody_else_has_its
     for prefix in ["", AS_USER] {
         let Some((site, _serve)) = registry(prefix, "static") else { return };
         site.sh("/usr/bin/python3 -m venv --without-pip tools/venv");
-        site.sh("echo 'x = 7' >$(echo tools/venv/lib/*/site-packages)/own.py; echo no >tools/beside");
-        write_plugin(&site, "notes", site.path("tools/venv/bin/python3").to_str().unwrap(), json!({}));
-        site.sh("gossamer plugin add ./notes");
-        let said = |expression: &str| evaluate(&site, "notes", expression);
+        site.sh("echo 'x = 7' >$(echo tools/venv/lib/*/site-packages)/own.py; echo no >tools/beside; chmod -R a+rX tools");
+        write_plugin(&site, "memo", site.path("tools/venv/bin/python3").to_str().unwrap(), json!({}));
+        site.sh("gossamer plugin add ./memo");
+        let said = |expression: &str| evaluate(&site, "memo", expression);
         assert_eq!(said("__import__('own').x"), "7");
         for hidden in [".aws/credentials", "tools/beside", "depot/core.toml"] {
             assert_eq!(said(&format!("open({:?}).read()", site.path(hidden))), "refused", "{hidden}");
         }
         assert_eq!(said("open('/etc/shadow').read()"), "refused");
-        assert_eq!(said("[open(it, 'w').write('a') for it in ['/tmp/a', os.path.expanduser('~/a')]]"), "[1, 1]");
+        assert_eq!(
+            said("[open(it, 'w').write('a') for it in ['/tmp/a', os.path.expanduser('~/a')]]"),
+            "[1, 1]"
+        );
         assert_eq!(said(&format!("get('{CORE}/livez')")), "200");
         let port = said("os.environ['PORT']");
         for user in ["", NEIGHBOUR] {
@@ -79,14 +84,14 @@ fn a_plugin_has_its_interpreter_its_home_and_the_network_and_nobody_else_has_its
 fn without_a_private_port_a_plugin_needs_a_socket_or_the_operators_leave() {
     let prefix = "env KINDS=net sh without";
     let Some((site, _serve)) = registry(prefix, "static") else { return };
-    write_plugin(&site, "notes", "python3", json!({}));
-    let refusal = site.fails(HOST, "gossamer plugin add ./notes");
+    write_plugin(&site, "memo", "python3", json!({}));
+    let refusal = site.fails(HOST, "gossamer plugin add ./memo");
     assert!(refusal.contains("confine = false") && refusal.contains("Unix socket"), "{refusal}");
     site.sh("gossamer plugin new fresh --language python && gossamer plugin add ./fresh");
     site.sh("sed -i '1a confine = false' depot/agent.toml; gossamer agent --config depot/agent.toml upgrade");
-    site.eventually("gossamer plugin add ./notes");
-    assert_eq!(evaluate(&site, "notes", "1 + 1"), "2");
-    site.eventually("gossamer doctor | grep 'notes has `confine = false`'");
+    site.eventually("gossamer plugin add ./memo");
+    assert_eq!(evaluate(&site, "memo", "1 + 1"), "2");
+    site.eventually("gossamer doctor | grep 'memo has `confine = false`'");
 }
 
 #[test]
@@ -98,10 +103,16 @@ fn a_plugin_reads_what_it_subscribes_to_or_was_granted_and_what_is_public() {
     site.sh("gossamer rule set grant --principals plugin/reader --repositories static/granted --rights pull");
     site.sh("gossamer repo set static/public --readers anonymous");
     let subscribe = json!({ "repositories": ["static/followed"], "media_types": ["application/vnd.ciq.*"] });
-    write_plugin(&site, "reader", "python3", json!({ "events": { "path": "/events", "from": "now" }, "subscribe": subscribe }));
+    write_plugin(
+        &site,
+        "reader",
+        "python3",
+        json!({ "events": { "path": "/events", "from": "now" }, "subscribe": subscribe }),
+    );
     site.sh("gossamer plugin add ./reader");
     for (name, expected) in [("followed", "200"), ("granted", "200"), ("public", "200"), ("closed", "403")] {
-        let read = format!("get(os.environ['GOSSAMER_REGISTRY'] + '/v2/artifacts/static/{name}/files/tags/list')");
+        let read =
+            format!("get(os.environ['GOSSAMER_REGISTRY'] + '/v2/artifacts/static/{name}/files/tags/list')");
         assert_eq!(evaluate(&site, "reader", &read), expected, "{name}");
     }
 }
@@ -120,7 +131,10 @@ fn a_step_has_the_system_and_its_projects_home_and_alone_gets_its_context() {
 
     site.sh("cp -r second waiting; sed -i s/second/waiting/ waiting/optimus.yaml");
     let manifest = json!({ "command": ["sh", "-c", "echo at $OPTIMUS_HOSTNAME; sleep 600"] });
-    site.write("waiting/optimus-plugin-shell.yaml", json!({ "name": "shell", "plugintype": "task", "manifest": manifest }).to_string());
+    site.write(
+        "waiting/optimus-plugin-shell.yaml",
+        json!({ "name": "shell", "plugintype": "task", "manifest": manifest }).to_string(),
+    );
     site.sh("gossamer job deploy waiting");
     site.eventually("(cd waiting; gossamer job logs once) | grep -o '127.0.0.1:[0-9]*' >address");
     let url = format!("{}/api/v1/project/waiting/job/once/instance", site.read("address").trim());
@@ -136,7 +150,8 @@ fn dev_asks_other_users_for_a_token() {
     let _dev = site.start(HOST, "dev.log", "exec gossamer dev --data dev --plugins static --instances 1");
     let file = format!("{CORE}/artifacts/static/docs/file/a");
     site.eventually(&format!("curl -fsS -T notes {file}"));
-    let status = |options: &str| site.sh(&format!("{NEIGHBOUR} curl -sS -o /dev/null -w '%{{http_code}}' {options}"));
+    let status =
+        |options: &str| site.sh(&format!("{NEIGHBOUR} curl -sS -o /dev/null -w '%{{http_code}}' {options}"));
     for request in [file.clone(), format!("-X PUT -d theirs {file}"), format!("-u : {CORE}/api/v1/members")] {
         assert_eq!(status(&request), "401", "{request}");
     }

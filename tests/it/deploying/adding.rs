@@ -15,7 +15,7 @@ const CURL: &str = "curl -sS --fail-with-body -m 60 -u admin:$(cat admin.token)"
 
 /// Has the template print its variable, and its secret backwards, so that no log has that.
 const TELLING: &str = r#"
-sed -i 's/^ThreadingHTTPServer(/print("started with", os.environ.get("LEVEL"), os.environ.get("API_KEY", "")[::-1], flush=True)\n&/' notes/plugin.py
+sed -i 's/^Server(/print("started with", os.environ.get("LEVEL"), os.environ.get("API_KEY", "")[::-1], flush=True)\n&/' notes/plugin.py
 "#;
 
 /// The commands of the manual's page.

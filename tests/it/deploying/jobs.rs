@@ -411,7 +411,7 @@ fn neo_fires_twice(site: &Site, feed: &Process) {
 fn the_neo_job_fires_on_schedule() {
     let Some((site, _core)) = mesh(&["python3"], "") else { return };
     let feed = neo(&site);
-    site.write("drivers.toml", "secrets.optimus-task-neo.file = 'key.json'");
+    site.write("drivers.toml", "secrets.optimus-task-neo = { file = 'key.json', projects = ['*'] }");
     let _jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
     neo_fires_twice(&site, &feed);
     let said = plugin(&site, "jobs", "two", "GOSSAMER_JOBS_PROVIDR=nomad");

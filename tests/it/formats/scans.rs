@@ -26,7 +26,7 @@ pub(super) fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
     world.write("env", world.read("env") + COMMANDS + ALPINE);
     world.write(
         "drivers.toml",
-        "secrets.SCANNER_KEY.file = 'scanner.key'\nsecrets.SCANNER_PASSWORD.file = 'password'",
+        "secrets.SCANNER_KEY = { file = 'scanner.key', projects = ['*'] }\nsecrets.SCANNER_PASSWORD = { file = 'password', projects = ['*'] }",
     );
     world.sh("for key in release stranger; do cosign generate-key-pair --output-key-prefix $key; done
         COSIGN_PASSWORD=a-long-password cosign generate-key-pair --output-key-prefix scanner

@@ -240,6 +240,7 @@ impl Access {
         tokio::join!(
             closing.run_until_cancelled(self.record_uses()),
             closing.run_until_cancelled(self.adopt_names()),
+            closing.run_until_cancelled(self.copy_revocations()),
             self.recheck_users(&closing)
         );
     }

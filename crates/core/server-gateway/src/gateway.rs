@@ -31,7 +31,7 @@ pub mod store;
 mod supplied;
 mod token_places;
 mod unanswered;
-mod upstream_urls;
+pub mod upstream_urls;
 
 use std::sync::{Arc, Mutex};
 

@@ -64,6 +64,18 @@ pub async fn shown(registry: &Registry, stored: &RepositoryName, manifest: &Mani
     Some(pypi::shown(&settings).into())
 }
 
+/// The origin of the repository's upstream with the first part of its path. None unless it has an upstream with a path.
+pub async fn upstream_start(registry: &Registry, part: &Part) -> Result<Option<String>, Error> {
+    let Some(((stored, _), found)) = part.settings().zip(manifest(registry, part).await?) else {
+        return Ok(None);
+    };
+    let settings = shown(registry, &stored, &found.manifest).await.unwrap_or_default();
+    let url = settings.get("upstream").and_then(Value::as_str).unwrap_or_default();
+    // The scheme, nothing, the host, and that part.
+    let start: Vec<_> = url.trim_end_matches('/').split('/').take(4).collect();
+    Ok((start.len() == 4).then(|| start.join("/")))
+}
+
 /// OpenPGP keys fill pages. The digest in their place still changes with them.
 fn abridge_keys(settings: &mut Value) {
     if let Some(Value::String(keys)) = settings.pointer_mut("/options/gpg_key") {

@@ -35,7 +35,7 @@ export function tokenTable(all, mayRevoke) {
     token.rights.join(", "),
     path(token.repositories.join(", ")),
     token.ended ? [badge("ended"), ` ${inWords(token.ended)}`] : when(token.expires),
-    when(token.last_used) ?? "never",
+    [when(token.last_used) ?? "never", token.warning && ` (${inWords(token.warning)})`],
     mayRevoke(token) && revoke(token),
   ];
   const rows = all.toSorted((one, other) => other.created - one.created).map(row);

@@ -27,6 +27,7 @@ mod revalidate;
 mod seen;
 pub mod token;
 mod unhandled;
+mod upstream_urls;
 mod upstreams;
 pub mod v2;
 
@@ -142,7 +143,7 @@ fn for_users(state: AppState, search: &Arc<Search>, subsystems: Option<&Subsyste
     v2::router(v2)
         .layer(from_fn_with_state(Arc::clone(&gateway), artifacts::offers))
         .merge(images)
-        .merge(api)
+        .merge(api.route_layer(from_fn_with_state(Arc::clone(&gateway), upstream_urls::shorten)))
         .layer(from_fn_with_state(Arc::clone(&entrance), artifacts::mounted))
         .merge(token::router(Arc::clone(&gateway.access)))
         .layer(from_fn_with_state(Arc::clone(&gateway), authenticate::authenticate))

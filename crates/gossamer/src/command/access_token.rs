@@ -118,7 +118,11 @@ fn list(tokens: &[api::AccessToken], output: Output) -> anyhow::Result<()> {
                 .join(","),
             date(token.expires),
             token.last_used.map_or("never".to_owned(), date),
-            token.ended.as_deref().unwrap_or("valid").to_owned(),
+            token
+                .ended
+                .clone()
+                .or_else(|| Some(format!("valid, but {}", token.warning.as_ref()?)))
+                .unwrap_or_else(|| "valid".to_owned()),
         ]
     };
     let head = ["ID", "OWNER", "NAME", "RIGHTS", "REPOSITORIES", "EXPIRES", "LAST USED", "STATE"];

@@ -135,10 +135,15 @@ impl StepConfinement {
         let mut confinement = common.map_err(Error::failed("learn what to hide from the step"))?;
         // buildah looks for them itself, and fails on one that it cannot open.
         confinement.add(if driver == "build-steps" { Access::Visible } else { Access::Hidden }, &self.logins);
-        if let Some(home) = project_home.filter(|_| driver == "exec" && task.user.is_none()) {
-            std::fs::create_dir_all(home).map_err(unusable)?;
-            confinement.add(Access::Own, [home]);
-            task.environment.entry("HOME".to_owned()).or_insert(home.display().to_string());
+        if let Some(of_project) = project_home.filter(|_| driver == "exec") {
+            // Steps of several users could not share one.
+            let home = if task.user.is_none() { of_project.to_owned() } else { task.local() };
+            std::fs::create_dir_all(&home).map_err(unusable)?;
+            confinement.add(Access::Own, [&home]);
+            // A run has named the home of the step's user, unless the manifest names another.
+            if task.environment.get("HOME").is_none_or(|named| task.home_of_user() == Some(named.into())) {
+                task.environment.insert("HOME".to_owned(), home.display().to_string());
+            }
         }
         // Its secret lies here, and it must not replace the directories in which this process writes.
         confinement.add(Access::Readable, [&task.directory]);

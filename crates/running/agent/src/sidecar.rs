@@ -28,6 +28,7 @@ mod proxy;
 mod refusal;
 mod running;
 mod source;
+mod way;
 mod works;
 
 use std::path::{Path, PathBuf};
@@ -51,7 +52,8 @@ use gossamer_node::{Health, Notifier};
 pub(crate) use health::Probes;
 use keeper::Keeper;
 pub use mesh_config::{EventsAt, InvalidMeshConfig, MeshConfig, MeshDocument, default_policy};
-pub(crate) use running::{PortRule, passed_as};
+pub(crate) use running::passed_as;
+pub(crate) use way::PortRule;
 
 /// A manifest whose program is to be a plugin.
 #[derive(Clone, Debug)]

@@ -56,7 +56,7 @@ fn assert_withheld_and_limited(site: &Site) {
 fn secrets_can_be_withheld_from_hooks_and_fail_hooks_have_their_own_time() {
     let Some((site, _core)) = mesh(&[], "") else { return };
     site.write("key", "swordfish");
-    site.write("drivers.toml", "secrets.DB.file = 'key'\nsecrets.'db:password'.file = 'key'");
+    site.write("drivers.toml", "secrets.DB = { file = 'key', projects = ['*'] }\nsecrets.'db:password' = { file = 'key', projects = ['*'] }");
     let _jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
     deploy(&site, "exec");
     assert_eq!(site.sh("gossamer job logs given"), "task\nknown 9\nstranger 9 9");

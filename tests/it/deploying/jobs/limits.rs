@@ -220,7 +220,7 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     site.write("db", "it's tangerine\nline-4711\n");
     site.write("common", "clementine");
     let drivers = |projects: &str| {
-        let entry = |name| format!("secrets.{name}.file = {:?}\n", site.path(name));
+        let entry = |name| format!("secrets.{name} = {{ file = {:?}, projects = ['*'] }}\n", site.path(name));
         site.write(
             "drivers.toml",
             format!("{}{}secrets.db.projects = {projects}\n", entry("db"), entry("common")),

@@ -28,7 +28,7 @@ fn an_interrupted_run_keeps_its_finished_steps_its_log_and_its_project() {
     project(&site, &[("plain", after_hook("true"), WAIT), ("sharing", sharing, &reading)]);
     site.sh(r#"sed 's/"shell"/"first"/; s/"task"/"hook","hooktype":"pre"/' demo/optimus-plugin-shell.yaml >demo/optimus-plugin-first.yaml"#);
     site.write("key", "swordfish");
-    site.write("drivers.toml", "secrets.KEY.file = 'key'");
+    site.write("drivers.toml", "secrets.KEY = { file = 'key', projects = ['*'] }");
     let start = || plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
     let have_begun = |steps| site.eventually(&format!("[ $(cat *.times | wc -l) = {steps} ]"));
     let mut jobs = start();

@@ -75,7 +75,7 @@ fn the_example_renews_the_scans_that_the_policy_demands() {
     site.write("tools/trivy", TRIVY);
     site.write(
         "drivers.toml",
-        "secrets.SCANNER_KEY.file = 'cosign.key'\nsecrets.SCANNER_PASSWORD.file = 'password'",
+        "secrets.SCANNER_KEY = { file = 'cosign.key', projects = ['*'] }\nsecrets.SCANNER_PASSWORD = { file = 'password', projects = ['*'] }",
     );
     site.sh(&format!(
         "chmod +x tools/trivy; COSIGN_PASSWORD=$(cat password) cosign generate-key-pair; cp -r {CONFIG}/trivy scans

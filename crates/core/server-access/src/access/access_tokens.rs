@@ -71,12 +71,17 @@ impl AccessToken {
     /// Who has created or resumed a robot's token, if they were locked out since, or are no owner of its team any longer.
     fn departed_keeper(&self, managed: &Managed) -> Option<&str> {
         let robot = self.owner.strip_prefix(super::principal::ROBOT)?;
-        let (keeper, since) =
-            self.resumed.as_ref().map_or((&self.created_by, self.created), |(by, at)| (by, *at));
+        let (keeper, since) = self.keeper()?;
         let team = robot.split_once('/').map(|(team, _)| (team.to_owned(), keeper.clone()));
         let has_left =
             team.and_then(|key| managed.former_owners.get(&key)).is_some_and(|left| since <= *left);
         (has_left || managed.check_issued(keeper, since).is_err()).then_some(keeper)
+    }
+
+    /// For a robot's token: who has created or taken it over, and when.
+    fn keeper(&self) -> Option<(&String, u64)> {
+        let keeper = self.resumed.as_ref().map_or((&self.created_by, self.created), |(by, at)| (by, *at));
+        self.owner.starts_with(super::principal::ROBOT).then_some(keeper)
     }
 
     /// Whether it is a robot's, and somebody should replace it. One for a day or less is meant to end.

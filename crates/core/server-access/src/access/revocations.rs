@@ -1,6 +1,8 @@
 //! Keeps revoked tokens and ended sessions in files outside the catalog, so that they stay ended after a restore.
 
+use std::collections::HashSet;
 use std::path::PathBuf;
+use std::time::Duration;
 use std::{fs, io};
 
 use gossamer_disk::Readers;
@@ -10,7 +12,10 @@ use gossamer_server_base::warn;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
+use super::store::Record;
 use super::{Access, now};
+
+const COPY_EVERY: Duration = Duration::from_secs(30);
 
 /// A directory with a file for each.
 #[derive(Clone, Debug)]
@@ -28,6 +33,10 @@ pub(super) struct Revocation {
 }
 
 impl Revocation {
+    pub(super) fn id(&self) -> String {
+        self.key.replace('/', "-")
+    }
+
     pub(super) fn removal(row: CredentialRow) -> Self {
         Self { record: None, ..Self::addition(row) }
     }
@@ -37,13 +46,30 @@ impl Revocation {
     }
 }
 
+/// In the catalog, from which the other cores copy it.
+impl Record for Revocation {
+    const KIND: &str = "revocation";
+    const OUTLASTS_OUTAGE: bool = false;
+
+    fn owner(&self) -> &str {
+        &self.owner
+    }
+
+    fn kept_until(&self) -> u64 {
+        self.kept_until
+    }
+}
+
 impl Revocations {
     /// A full disk must not keep anybody from revoking a token, so a failure is only logged.
     pub(super) async fn add(&self, revocation: Revocation) {
         let directory = self.0.clone();
         let writing = spawn_blocking(move || {
             fs::create_dir_all(&directory)?;
-            let path = directory.join(revocation.key.replace('/', "-")).with_extension("json");
+            let path = directory.join(revocation.id()).with_extension("json");
+            if path.exists() {
+                return Ok(());
+            }
             gossamer_disk::replace(&path, &serde_json::to_vec(&revocation)?, Readers::Owner)
         });
         if let Err(error) = writing.await.map_err(io::Error::other).flatten() {
@@ -100,6 +126,24 @@ impl Revocations {
 }
 
 impl Access {
+    /// Keeps those of the other cores too, since any core may be the one that restores.
+    pub(super) async fn copy_revocations(&self) {
+        let mut copied = HashSet::new();
+        loop {
+            tokio::time::sleep(COPY_EVERY).await;
+            let mut after = String::new();
+            // A catalog that fails is asked again the next time.
+            while let Ok(page) = self.store.page::<Revocation>(None, &after).await
+                && let Some(last) = page.last()
+            {
+                after.clone_from(&last.id);
+                for stored in page.into_iter().filter(|stored| copied.insert(stored.id.clone())) {
+                    self.store.keep_outside(stored.record).await;
+                }
+            }
+        }
+    }
+
     /// Only the first call counts.
     pub fn note_revocations_in(&self, revocations: Revocations) {
         self.store.note_revocations_in(revocations);

@@ -283,6 +283,11 @@ impl Access {
         login.ok_or_else(|| Refusal::ended("the sign-in has ended at the provider"))
     }
 
+    /// Whether a provider or a directory has withdrawn the sign-in of this principal.
+    pub(in crate::access) async fn is_dropped(&self, name: &str) -> Result<bool, super::StoreError> {
+        Ok(self.store.get::<SignedIn>(name).await?.is_some_and(|user| user.record.id.is_none()))
+    }
+
     /// The user with this principal, if the provider still confirms them and the name is still theirs.
     pub(super) async fn signed_in(&self, name: &str) -> Result<Arc<SignedIn>, Refusal> {
         let rules = self.rules.load_full();

@@ -199,6 +199,12 @@ impl Store {
     }
 
     async fn note(&self, revocation: Revocation) {
+        // The credential has ended already, and this core keeps that in any case.
+        drop(self.change(CredentialChange::Put(row(&revocation.id(), &revocation))).await);
+        self.keep_outside(revocation).await;
+    }
+
+    pub(super) async fn keep_outside(&self, revocation: Revocation) {
         if let Some(revocations) = self.revocations.get() {
             revocations.add(revocation).await;
         }

@@ -62,6 +62,9 @@ answers! {
         last_used: Option<u64>,
         /// Why it does not work at present.
         ended: Option<String>,
+        /// Why it should be replaced although it works.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
         /// Only in the answer that creates it.
         #[serde(skip_serializing_if = "Option::is_none")]
         token: Option<String>,

@@ -13,13 +13,13 @@ use crate::responses::problem::Problem;
 const BYTES_MAX: usize = 32 << 20;
 
 /// What is needed of a request once its answer has come.
-pub(super) struct Asked {
+pub struct Asked {
     is_about_upstream: bool,
     host: Option<HeaderValue>,
 }
 
 impl Asked {
-    pub(super) fn of(head: &Parts) -> Self {
+    pub fn of(head: &Parts) -> Self {
         let host = head.headers.get(header::HOST).cloned();
         let host = host.or_else(|| head.uri.authority()?.as_str().parse().ok());
         Self { is_about_upstream: beskar::is_about_upstream(head.uri.path()), host }
@@ -39,6 +39,11 @@ impl Asked {
         if access.require_configure(&user.holder(), Action::Update, repository).await.is_ok() {
             return Ok(answer);
         }
+        self.shorten(answer).await
+    }
+
+    /// Leaves only the origins of the URLs of other hosts.
+    pub async fn shorten(&self, answer: Response<Body>) -> Result<Response<Body>, Problem> {
         let own = self.host.as_ref().and_then(|host| host.to_str().ok());
         let (mut head, body) = answer.into_parts();
         for value in head.headers.values_mut() {
@@ -46,8 +51,7 @@ impl Asked {
             let short = value.to_str().ok().map(|text| shortened(text, own).replace('…', "..."));
             *value = short.and_then(|short| short.parse().ok()).unwrap_or_else(|| value.clone());
         }
-        let unread =
-            |_| Problem::new(StatusCode::BAD_GATEWAY, "the plugin's answer is incomplete or too large");
+        let unread = |_| Problem::new(StatusCode::BAD_GATEWAY, "the answer is incomplete or too large");
         let whole = to_bytes(body, BYTES_MAX).await.map_err(unread)?;
         let Ok(text) = str::from_utf8(&whole) else { return Ok(Response::from_parts(head, whole.into())) };
         let short = shortened(text, own).into_owned();

@@ -292,7 +292,8 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    pub(super) fn finish(self) -> Result<Outcome, Error> {
+    pub(super) fn finish(mut self) -> Result<Outcome, Error> {
+        self.note_owners_by_groups();
         let teams = self.edited.iter().filter(|(kind, _)| *kind == Kind::Team);
         self.check_among_others(&teams.map(|(_, name)| name.as_str()).collect::<Vec<_>>())?;
         self.check_members_exist()?;

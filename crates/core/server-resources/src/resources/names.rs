@@ -26,6 +26,17 @@ impl Resources {
         .await
     }
 
+    /// Ends what rules have granted to a plugin that is removed, so that a later one of its name does not get it.
+    pub async fn release_plugin(&self, by: &Principal, name: &str) -> Result<(), Error> {
+        let released = self
+            .change(Request::of(by), &|draft, _| {
+                draft.remove_from_rules(&format!("plugin/{name}"));
+                Ok(())
+            })
+            .await;
+        released.map(drop)
+    }
+
     /// It follows the change that has taken their roles, so that a failure leaves none for a namesake.
     pub(super) async fn release_names(&self, names: &BTreeSet<String>) -> Result<(), Error> {
         for name in names {

@@ -50,7 +50,7 @@ impl Draft<'_> {
     }
 
     /// A rule for nobody else goes too.
-    fn remove_from_rules(&mut self, principal: &str) {
+    pub(super) fn remove_from_rules(&mut self, principal: &str) {
         let mut changed = Vec::new();
         for (name, record) in self.view().state.of_kind(Kind::Rule) {
             if let Record::Rule(rule) = record

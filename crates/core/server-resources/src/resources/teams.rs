@@ -13,7 +13,9 @@ use time::{Duration, OffsetDateTime};
 
 use super::draft::Draft;
 use super::state::{Kind, Record};
+use super::users;
 use super::users::PRINCIPAL_BYTES_MAX;
+use super::view::View;
 use super::{Error, InForce};
 
 const NAME_BYTES_MAX: usize = 64;
@@ -206,9 +208,36 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// Suspends the robots' tokens of accounts that were owners only through a group, and no longer are.
+    pub(super) fn note_owners_by_groups(&mut self) {
+        if !self.has_edits_of(Kind::User) && !self.has_edits_of(Kind::Team) {
+            return;
+        }
+        let is_owner = |view: &View<'_>, team: &str, user: &str| {
+            let Some((team, account)) = view.state.team(team).zip(view.account(user)) else { return false };
+            let groups = account.groups.iter().map(|group| format!("group/{group}"));
+            groups.chain([users::principal(user)]).any(|name| team.members.get(&name) == Some(&Role::Owner))
+        };
+        let (before, after) = (self.before(), self.view());
+        let mut changed = Vec::new();
+        for (name, team) in after.state.teams().filter(|(_, team)| !team.robot_stamps.is_empty()) {
+            let is_edited =
+                |user: &&str| self.is_edited(Kind::Team, name) || self.is_edited(Kind::User, user);
+            let accounts = before.state.of_kind(Kind::User).map(|(user, _)| user).filter(is_edited);
+            let former =
+                accounts.filter(|user| is_owner(&before, name, user) && !is_owner(&after, name, user));
+            let mut noted = team.clone();
+            noted.former_owners.extend(former.map(|user| (users::principal(user), self.now.seconds)));
+            changed.extend((noted != *team).then(|| (name.to_owned(), noted)));
+        }
+        for (name, team) in changed {
+            self.set(Kind::Team, &name, Some(Record::Team(team)));
+        }
+    }
+
     pub(super) fn note_disowned(&mut self, team: &str) {
         self.notes.push(format!(
-            "check the upstreams that {team} has set up: without a team, they get the unbound logins and networks of \
+            "check the upstreams that {team} has set up: without a team, they get the allowed networks of \
              their plugin's environment"
         ));
     }

@@ -70,7 +70,7 @@ impl Crawl<'_> {
             (None, _) => Ok(()),
             (Some(reason), Some(path)) => Ok(listing.cannot_read(path, reason)?),
             (Some(reason), None) => {
-                Err(format!("the upstream lists no file at {}: {reason}", self.source.url.path()).into())
+                Err(format!("the upstream lists no file at {}: {reason}", self.source.url).into())
             }
         }
     }

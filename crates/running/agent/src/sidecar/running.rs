@@ -1,28 +1,23 @@
 //! The program beside the sidecar: started by a driver or found at its address, and watched.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gossamer_drivers::manifest::Credential;
-use gossamer_drivers::{
-    Driver, Error, Exit, Handle, Manifest, PrivatePort, Secret, Secrets, Signal, Task, TaskId,
-};
+use gossamer_drivers::{Driver, Error, Exit, Manifest, Secret, Secrets, Signal, Task, TaskId};
 use gossamer_node::log::Stream;
 use gossamer_sdk::Chain;
 use tokio::time::{sleep, timeout};
-use tracing::warn;
 
 use super::address::Address;
-use super::client::Connector;
 use super::health::{Probed, Probes};
 use super::mesh_config::MeshConfig;
 use super::monitor::{EXITING_MAX, Monitor};
 use super::output::Output;
-use crate::confinement::ALLOWED_BY;
+use super::way::{PortRule, Way};
 use crate::places;
 use crate::supervision::{End, EndKind};
 
@@ -31,10 +26,6 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// The time from SIGTERM to SIGKILL. The program has answered its requests by then.
 const GRACE: Duration = Duration::from_secs(10);
-
-/// Variable `GOSSAMER_SIDECAR_PORT`: With `private`, a sidecar refuses a program whose port it cannot keep from the other
-/// users of the machine. With `open`, it does not try to. An agent sets it by `confine`.
-const PORT_VARIABLE: &str = "GOSSAMER_SIDECAR_PORT";
 
 /// What an agent tells a sidecar for its program.
 const PASSED_ON: [&str; 2] = ["HOME", "TMPDIR"];
@@ -45,16 +36,7 @@ pub(super) struct Running<'a> {
     /// `None` for a program that something else looks after.
     task: Option<(TaskId, Output)>,
     pub(super) monitor: Arc<Monitor>,
-    /// The address may lead through it.
-    _socket_directory: Option<File>,
-}
-
-/// Whether the other users of the machine may reach the program's port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PortRule {
-    Private,
-    PrivateIfPossible,
-    Open,
+    way: Way,
 }
 
 /// How a program that was healthy has ended.
@@ -85,6 +67,8 @@ pub(super) enum RunningError {
     Exited(Exit),
     #[error("was not healthy within {} s: {reason}", after.as_secs())]
     NeverWell { after: Duration, reason: String },
+    #[error("{error}. It got SOCKET in place of PORT, because {reason}")]
+    WithoutPort { error: Box<Self>, reason: String },
 }
 
 // === impl Running ===
@@ -101,18 +85,24 @@ impl<'a> Running<'a> {
             Some(address) => address.clone(),
             None => Address::free()?,
         };
-        let (address, socket_directory) = address.shortened()?;
-        let mut connector = Connector { address, private_port: None };
+        let mut way = Way::to(address)?;
         let task = match launch {
-            Some(launch) => Some(launch.by(driver, &mut connector).await?),
+            Some(launch) => Some(launch.by(driver, &mut way, mesh_config.address.is_none()).await?),
             None => None,
         };
-        let monitor = Arc::new(Monitor::new(connector, mesh_config.health.clone(), probes));
-        Ok(Self { driver, task, monitor, _socket_directory: socket_directory })
+        let monitor = Arc::new(Monitor::new(way.connector.clone(), mesh_config.health.clone(), probes));
+        Ok(Self { driver, task, monitor, way })
     }
 
     /// Waits up to `patience` until the program is healthy.
     pub(super) async fn until_well(&self, patience: Duration) -> Result<(), RunningError> {
+        self.wait_until_well(patience).await.map_err(|error| match self.way.why_no_port.clone() {
+            Some(reason) => RunningError::WithoutPort { error: Box::new(error), reason },
+            None => error,
+        })
+    }
+
+    async fn wait_until_well(&self, patience: Duration) -> Result<(), RunningError> {
         let mut last = "it does not listen".to_owned();
         let well = async {
             loop {
@@ -182,10 +172,12 @@ impl<'a> Running<'a> {
 // === impl Launch ===
 
 impl Launch<'_> {
+    /// `is_any_address` says that the manifest names none.
     async fn by(
         self,
         driver: &dyn Driver,
-        connector: &mut Connector,
+        way: &mut Way,
+        is_any_address: bool,
     ) -> Result<(TaskId, Output), RunningError> {
         let Self { manifest, secrets, id, directory, registry } = self;
         let mut credentials = match passed(&manifest.credentials, |name| std::env::var(name).ok()) {
@@ -196,11 +188,9 @@ impl Launch<'_> {
             credentials.insert(super::endpoint::VARIABLE.to_owned(), Secret::new(registry.to_owned()));
         }
         places::passable_again(&directory)?;
-        connector.address.clear()?;
+        let socket = is_any_address.then(|| directory.join("program.sock"));
         let output = Output::open()?;
         let mut task = Task::new(manifest, id, directory, &BTreeMap::new(), credentials)?;
-        let (name, value) = connector.address.variable();
-        task.environment.entry(name.to_owned()).or_insert(value);
         let rule = PortRule::from_environment();
         for name in PASSED_ON.into_iter().filter(|_| rule == PortRule::Private) {
             if let Ok(value) = std::env::var(name) {
@@ -208,60 +198,7 @@ impl Launch<'_> {
             }
         }
         (task.stdout, task.stderr) = output.paths();
-        Ok((rule.start(driver, task, connector).await?.task, output))
-    }
-}
-
-// === impl PortRule ===
-
-impl PortRule {
-    pub(crate) fn variable(self) -> Option<(String, String)> {
-        let value = match self {
-            Self::Private => "private",
-            Self::PrivateIfPossible => return None,
-            Self::Open => "open",
-        };
-        Some((PORT_VARIABLE.to_owned(), value.to_owned()))
-    }
-
-    fn from_environment() -> Self {
-        match std::env::var(PORT_VARIABLE).as_deref() {
-            Ok("open") => Self::Open,
-            Ok("") | Err(_) => Self::PrivateIfPossible,
-            Ok(_) => Self::Private,
-        }
-    }
-
-    /// Starts the program, and tells `connector` the way to its port.
-    async fn start(
-        self,
-        driver: &dyn Driver,
-        task: Task,
-        connector: &mut Connector,
-    ) -> Result<Handle, Error> {
-        let (Address::Loopback(address), false) = (&connector.address, self == Self::Open) else {
-            return driver.start(task).await;
-        };
-        let port = PrivatePort::new(*address, rand::random());
-        let mut private = task.clone();
-        let started = match port.give(driver.name(), &mut private) {
-            Ok(()) => driver.start(private).await,
-            Err(error) => Err(error),
-        };
-        let advice = "have the program listen at a Unix socket";
-        match started {
-            Err(error @ Error::NoPrivatePort(_)) if self == Self::Private => {
-                Err(Error::refused("mesh.address", format!("{error}; {advice}, or {ALLOWED_BY}")))
-            }
-            Err(error @ Error::NoPrivatePort(_)) => {
-                warn!(%error, advice, "Other users of this machine can reach the program");
-                driver.start(task).await
-            }
-            started => {
-                connector.private_port = Some(port);
-                started
-            }
-        }
+        Ok((way.start(driver, task, rule, socket).await?.task, output))
     }
 }
 
@@ -287,9 +224,10 @@ impl From<RunningError> for End {
         let kind = match &error {
             RunningError::Exited(exit) => return (*exit).into(),
             RunningError::Start(Error::Refused { .. }) => EndKind::ForGood,
-            RunningError::Start(_) | RunningError::Address(_) | RunningError::NeverWell { .. } => {
-                EndKind::Failed
-            }
+            RunningError::Start(_)
+            | RunningError::Address(_)
+            | RunningError::NeverWell { .. }
+            | RunningError::WithoutPort { .. } => EndKind::Failed,
         };
         Self { reason: error.to_string(), kind }
     }

@@ -35,6 +35,8 @@ pub struct Listed {
     pub token: AccessToken,
     /// Why it does not work at present.
     pub ended: Option<String>,
+    /// Why it should be replaced although it works.
+    pub warning: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -175,7 +177,7 @@ impl Access {
             is_for_password: false,
             resumed: None,
         };
-        Ok((Listed { id, token, ended: None }, text))
+        Ok((Listed { id, token, ended: None, warning: None }, text))
     }
 
     /// Only those can own tokens of whom a core can find out, without their request, whether they still exist.
@@ -267,10 +269,18 @@ impl Access {
                 }
                 Err(refusal) => Some(refusal.into_reason()),
             };
-            listed.push(Listed { id, token: record, ended });
+            let warning = if ended.is_none() { self.warning_of(&record).await? } else { None };
+            listed.push(Listed { id, token: record, ended, warning });
         }
         let next = listed.last().filter(|_| listed.len() == PAGE_MAX).map(|last| last.id.clone());
         Ok((listed, next))
+    }
+
+    /// When a provider or a directory drops the keeper of a robot's token, nobody can be asked, and builds must go on.
+    async fn warning_of(&self, token: &AccessToken) -> Result<Option<String>, StoreError> {
+        let Some((keeper, _)) = token.keeper().filter(|_| !token.is_exchanged) else { return Ok(None) };
+        let is_dropped = self.is_dropped(keeper).await?;
+        Ok(is_dropped.then(|| format!("{keeper} can no longer sign in, and may have a copy: replace it")))
     }
 
     /// The tokens of robots that are in the last quarter of their time, and end within two weeks.
@@ -295,7 +305,7 @@ impl Access {
     pub async fn access_token_of(&self, principal: &Principal) -> Option<Listed> {
         let id = principal.restrictions()?.id();
         let token = self.store.recent::<AccessToken>(id).await.ok()??;
-        Some(Listed { id: id.to_owned(), token: AccessToken::clone(&token), ended: None })
+        Some(Listed { id: id.to_owned(), token: AccessToken::clone(&token), ended: None, warning: None })
     }
 
     /// Makes the principal answer for a robot's token in place of its creator, who has left. It needs the right to create one.
@@ -316,7 +326,7 @@ impl Access {
             return Err(TokenError::Conflict("the token has just changed: try again".to_owned()));
         }
         let ended = self.token_owner(&stored.record).await.err().map(|refusal| refusal.into_reason());
-        Ok(Listed { id: stored.id, token: stored.record, ended })
+        Ok(Listed { id: stored.id, token: stored.record, ended, warning: None })
     }
 
     /// Its owner, an administrator and the token itself may revoke it. For others it does not exist.

@@ -79,6 +79,6 @@ impl Access {
             return Ok(None);
         };
         self.revoke(id, &token).await?;
-        Ok(Some(Listed { id: id.to_owned(), token, ended: Some("revoked".to_owned()) }))
+        Ok(Some(Listed { id: id.to_owned(), token, ended: Some("revoked".to_owned()), warning: None }))
     }
 }

@@ -80,7 +80,7 @@ pub(super) async fn revoke(
 ) -> Result<Response, Problem> {
     let revoked = admin.gateway.access.revoke_access_token(&principal, &id).await;
     let token = revoked.map_err(|error| problem(&principal, &error))?;
-    let answer = describe(Listed { id, token, ended: Some("revoked".to_owned()) });
+    let answer = describe(Listed { id, token, ended: Some("revoked".to_owned()), warning: None });
     if let Some(resources) = resources {
         resources.record_token(&principal, "delete", &answer).await;
     }
@@ -101,7 +101,7 @@ pub(super) async fn resume(
     Ok((Extension(Change::of(&answer)), Json(answer)).into_response())
 }
 
-pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::AccessToken {
+pub(in crate::http) fn describe(Listed { id, token, ended, warning }: Listed) -> api::AccessToken {
     let AccessToken { name, owner, created_by, repositories, rights, created, expires, last_used, .. } =
         token;
     Fields::<api::AccessToken> {
@@ -115,6 +115,7 @@ pub(in crate::http) fn describe(Listed { id, token, ended }: Listed) -> api::Acc
         expires,
         last_used,
         ended,
+        warning,
         token: None,
     }
     .build()

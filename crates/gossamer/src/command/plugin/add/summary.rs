@@ -98,7 +98,10 @@ impl Summary {
                 "{name} does not tell what it subscribes to; `gossamer mesh plugins` shows that once it runs."
             ),
         });
-        lines.push(format!("{name} may read every repository, and write {}.", self.may_write.join(", ")));
+        lines.push(format!(
+            "{name} may read what it claims or subscribes to, and write {}.",
+            self.may_write.join(", ")
+        ));
         lines
     }
 

@@ -102,7 +102,7 @@ impl Template {
             None => vec!["./plugin".to_owned()],
         };
         fs::create_dir_all(directory)?;
-        let mut mesh = match self.kind {
+        let mesh = match self.kind {
             Kind::General => {
                 fs::write(directory.join("policy.rego"), POLICY)?;
                 let events = json!({ "path": "/events", "concurrency": EVENTS_CONCURRENCY });
@@ -119,8 +119,6 @@ impl Template {
                 json!({ "version": "0.1.0", "subscribe": subscribe, "policy": "policy.rego", "events": events })
             }
         };
-        // Unlike a port, a socket is private on every machine.
-        mesh.as_object_mut().map(|mesh| mesh.insert("address".to_owned(), "unix:plugin.sock".into()));
         fs::write(
             directory.join(MANIFEST),
             format!("{:#}\n", json!({ "name": name, "command": command, "mesh": mesh })),

@@ -62,6 +62,17 @@ pub(super) async fn remove(
         error!(%plugin, error = %Chain(&error), "Cannot record the removal of a plugin");
         return Err(Problem::of_registry(&error, "the removal is not in the catalog yet; repeat it"));
     }
+    let resources = head.extensions.get::<Arc<gossamer_server_resources::resources::Resources>>();
+    if let Some((resources, by)) =
+        resources.zip(head.extensions.get()).filter(|_| !other_cores::is_relayed(&head))
+    {
+        resources.release_plugin(by, &name).await.map_err(|error| {
+            Problem::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                format!("rules still name the plugin; repeat this: {error}"),
+            )
+        })?;
+    }
     // They may have logs of their own.
     let unheard = other_cores::tell(&admin.cluster, &head).await;
     Ok(Json(Fields::<api::RemovedPlugin> { removed: name, unheard: texts(&unheard) }.build()))

@@ -133,6 +133,7 @@ pub(in crate::http::v2) async fn require_manifest(
     {
         Box::pin(require_members(call, &part, &found.manifest)).await?;
     }
+    Box::pin(super::upstream_urls::require_manifest(call, stored, reference)).await?;
     match withholding(call, stored).await? {
         Some(withholding) if Box::pin(withholding.withholds_manifest(reference)).await? => {
             Err(call.refusal(withholding.into_missing()).await)
@@ -146,6 +147,7 @@ pub(in crate::http::v2) async fn require_blob(
     stored: &RepositoryName,
     digest: &Digest,
 ) -> Result<(), Failure> {
+    Box::pin(super::upstream_urls::require_blob(call, stored)).await?;
     match withholding(call, stored).await? {
         Some(withholding) if Box::pin(withholding.withholds_blob(digest)).await? => {
             Err(call.refusal(withholding.into_missing()).await)
