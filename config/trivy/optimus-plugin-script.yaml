@@ -4,7 +4,6 @@ plugintype: task
 manifest:
   execution_timeout: 900
   command: [sh, -c, 'exec sh "$JOB_DIR/in/main.sh"']
-  # Trivy's own settings. Without a cache that outlasts a run, each scan downloads the database.
+  # Trivy's own settings. It keeps its database in the project's home.
   # environment:
-  #   TRIVY_CACHE_DIR: /var/cache/trivy
   #   TRIVY_DB_REPOSITORY: registry.example.org/mirror/trivy-db:2

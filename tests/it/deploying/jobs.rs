@@ -39,11 +39,11 @@ fn mesh(programs: &[&str], settings: &str) -> Option<(Site, Process)> {
     Some((site, core))
 }
 
-/// Starts an instance, or starts it again.
+/// Starts an instance, or starts it again. Steps may use the test's directory.
 pub(super) fn plugin(site: &Site, plugin: &str, instance: &str, variables: &str) -> Process {
     site.sh(&format!("[ -e {instance}.token ] || GOSSAMER_TOKEN_FILE=admin.token gossamer token create --plugin {plugin} >{instance}.token"));
     let command = format!(
-        "{variables} exec gossamer plugin run {plugin} --data {instance} --join-file {instance}.token"
+        "GOSSAMER_JOBS_EXPOSE=$PWD {variables} exec gossamer plugin run {plugin} --data {instance} --join-file {instance}.token"
     );
     site.start(HOST, &format!("{instance}.log"), &command)
 }

@@ -8,14 +8,14 @@ fn mirrors_use_the_proxy_the_certificates_and_the_passwords_of_their_process_and
     world.write("proxy.conf", "Port 3128\nListen 127.0.0.1\nBasicAuth eve proxy-secret\nLogLevel Connect\n");
     world.write(
         "netrc",
-        "\u{feff}# upstreams\r\nmachine mirror.example.org\r\n  login bob\r\n  password \"the-secret\"\r\n",
+        "\u{feff}# upstreams\r\nmachine mirror.example.org\r\n  login bob\r\n  password \"the-secret\"\r\n  repositories **\r\n",
     );
     world.write(
         "env",
         "export GOSSAMER_EGRESS_ALLOW=127.0.0.1 GOSSAMER_EGRESS_CERTS=$HOME/certs GOSSAMER_NETRC=$HOME/netrc \
         HTTPS_PROXY=http://eve:proxy-secret@127.0.0.1:3128 NO_PROXY=registry.example.org\n",
     );
-    world.sh("d=certs/mirror.example.org:8443; mkdir -p $d certs/registry.example.org; cp ca.crt certs/registry.example.org; cp ca.crt $d; cp server.crt $d/own.cert; cp server.key $d/own.key");
+    world.sh("d=certs/mirror.example.org:8443; mkdir -p $d certs/registry.example.org; cp ca.crt certs/registry.example.org; cp ca.crt $d; cp server.crt $d/own.cert; cp server.key $d/own.key; echo '**' >$d/repositories");
     let _proxy = world.listen("proxy", 3128, "tinyproxy -d -c proxy.conf");
     let _strict = world.listen("strict", 8443, "socat openssl-listen:8443,reuseaddr,fork,backlog=64,cert=server.crt,key=server.key,cafile=ca.crt tcp:127.0.0.1:8000");
     let world = world.with_web().with_rsync().with_core("", &["yum", "mirror"]);

@@ -23,7 +23,8 @@ alpine() {
 
 pub(super) fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
     let world = World::new(&[&["cosign", "podman", "skopeo"], programs].concat())?;
-    world.write("env", world.read("env") + COMMANDS + ALPINE);
+    let tools = "export GOSSAMER_JOBS_EXPOSE=$PWD/tools:$(dirname $(which cosign)):$(dirname $(which trivy || which cosign))\n";
+    world.write("env", world.read("env") + COMMANDS + ALPINE + tools);
     world.write(
         "drivers.toml",
         "secrets.SCANNER_KEY = { file = 'scanner.key', projects = ['*'] }\nsecrets.SCANNER_PASSWORD = { file = 'password', projects = ['*'] }",

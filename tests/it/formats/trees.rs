@@ -59,7 +59,7 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
 #[test]
 fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_http() {
     let Some(world) = World::new(&["rsync"]) else { return };
-    world.sh("echo 'machine 127.0.0.1 login ada password a-long-password' >netrc; echo 'export GOSSAMER_NETRC=$HOME/netrc' >>env");
+    world.sh("echo 'machine 127.0.0.1 login ada password a-long-password repositories **' >netrc; echo 'export GOSSAMER_NETRC=$HOME/netrc' >>env");
     let world = world.with_rsync().with_web().with_core("", &["mirror"]);
     world.sh(&format!("{TREE}; rm outside 9.4/[0-9]*"));
     for (name, upstream) in [

@@ -219,14 +219,15 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     let Some((site, _core)) = mesh(&[], "") else { return };
     site.write("db", "it's tangerine\nline-4711\n");
     site.write("common", "clementine");
-    let drivers = |projects: &str| {
-        let entry = |name| format!("secrets.{name} = {{ file = {:?}, projects = ['*'] }}\n", site.path(name));
+    let drivers = |projects: &str, of_common: &str| {
+        let entry = |name| format!("secrets.{name}.file = {:?}\n", site.path(name));
         site.write(
             "drivers.toml",
-            format!("{}{}secrets.db.projects = {projects}\n", entry("db"), entry("common")),
+            format!("{}{}secrets.db.projects = {projects}\n{of_common}", entry("db"), entry("common")),
         );
     };
-    drivers("['dem*']");
+    let for_all = "secrets.common.projects = ['*']";
+    drivers("['dem*']", "");
     let script = r#"cat $JOB_DIR/in/.secret; printf %s "$DB" | base64; echo "$DB" >&2; printf clemen; sleep 0.2; echo tine $LOUD; echo "$BOTH ${BOTH##*:}"
         curl -sS -d "{\"scheduled_at\": \"$SCHEDULED_AT\", \"instance_type\": 1}" $OPTIMUS_HOSTNAME/api/v1/project/demo/job/load/instance | grep -c 'DB":\|LOUD":'
         echo printed; sleep 600"#;
@@ -237,8 +238,12 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
         &site,
         &[("load", json!({ "schedule": schedule, "task": { "name": "shell", "config": config } }), "")],
     );
+    let mut first = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    site.refuses("gossamer job deploy demo", "the secret \"common\": the project demo may not use it");
+    assert!(first.stop().success());
+    drivers("['dem*']", for_all);
     let mut jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
-    site.sh("gossamer job deploy demo");
+    site.sh("echo '# again' >>demo/optimus.yaml; gossamer job deploy demo");
     site.eventually("gossamer job logs load | grep printed");
     let live = site.sh("gossamer job logs load");
     let id = runs_when(&site, "length == 1")[0]["id"].clone();
@@ -251,13 +256,6 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     for part in ["tangerine", "4711", "clemen", "CLEMEN", "TANGERINE", "aXQncyB0"] {
         assert!(!live.contains(part) && !jobs.logged().contains(part), "{part}: {live}");
     }
-    let doctor = "GOSSAMER_TOKEN=$(cat admin.token) gossamer doctor --output json | jq -c .warnings";
-    let warnings = site.sh(doctor);
-    assert!(warnings.contains("secret-unbound"), "{warnings}");
-    assert!(
-        warnings.contains(r#"secret \"common\""#) && !warnings.contains(r#"secret \"db\""#),
-        "{warnings}"
-    );
 
     // The name in optimus.yaml does not count, whichever way the secret is asked for.
     let refusal = "the secret \"db\": the project other may not use it";
@@ -267,7 +265,7 @@ fn a_secret_is_only_for_its_projects_and_no_log_shows_it() {
     site.refuses("gossamer job deploy copy --project other", refusal);
     // What is deployed loses a secret that is bound later.
     assert!(jobs.stop().success());
-    drivers("['other']");
+    drivers("['other']", for_all);
     let _jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
     site.eventually(&format!("gossamer job replay {id} --project demo"));
     site.eventually("gossamer job runs --project demo | grep 'failed.*the project demo may not use it'");

@@ -86,7 +86,8 @@ fn the_example_renews_the_scans_that_the_policy_demands() {
     let admission =
         format!("admission = {{ policy = '{CONFIG}/../policies/scans.rego', keys.scanner = 'cosign.pub' }}");
     let _core = core(&site, HOST, &format!("{LOOPBACK}{RULES}\n{admission}"));
-    let _jobs = plugin(&site, "jobs", "one", "GOSSAMER_DRIVERS=drivers.toml");
+    let variables = "GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_EXPOSE=$PWD:$(dirname $(which cosign))";
+    let _jobs = plugin(&site, "jobs", "one", variables);
     let pulls = |text: &str| {
         site.sh(&format!("curl -s -u bob:a-long-password '127.0.0.1:5000/v2/team/app/manifests/[1-{total}]' -w '\\n' | grep -c '{text}'"))
     };

@@ -53,7 +53,10 @@ fn mesh(site: &Site, settings: &str, plugin_keys: &str) -> [Process; 2] {
         format!("name: neo\nplugintype: task\nimage: neo:1\n{plugin_keys}"),
     );
     site.write("sky/job/job.yaml", JOB);
-    site.write("drivers.toml", format!("container.socket = {:?}", site.path("none")));
+    site.write(
+        "drivers.toml",
+        format!("container.socket = {:?}\nsecrets.optimus-task-neo.projects = ['sky']", site.path("none")),
+    );
     let core = core(site, host, LOOPBACK);
     site.sh("gossamer token create --plugin jobs >jobs.token");
     let command = format!(

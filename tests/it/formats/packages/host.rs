@@ -114,7 +114,7 @@ fn a_repository_is_promoted_and_restored(world: &World) {
 async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
     let mut mesh = crate::core().await;
     let netrc = mesh.path("netrc");
-    std::fs::write(&netrc, "default login a password b").unwrap();
+    std::fs::write(&netrc, "default login a password b repositories artifacts/npm/*").unwrap();
     std::fs::set_permissions(&netrc, std::fs::Permissions::from_mode(0o600)).unwrap();
     let token = mesh.token("npm", &["*"]).await;
     let mut command = mesh.command();

@@ -1833,6 +1833,8 @@ export interface components {
             rights: string[];
             /** @description Only in the answer that creates it. */
             token?: string | null;
+            /** @description Why it should be replaced although it works. */
+            warning?: string | null;
         };
         AccessTokens: {
             /**
