@@ -79,6 +79,8 @@ async fn an_agent_of_0_2_0_keeps_the_revision_that_has_served() {
     let served: Value = serde_json::from_str(&recorded).unwrap();
     let revision = served["pypi"]["revision"].as_str().unwrap();
 
+    // Confinement is a part of the revision, and that release had none by default.
+    mesh.write("agent.toml", &format!("confine = false\n{}", mesh.read("agent.toml")));
     let mut agent = mesh.start("agent --config agent.toml");
     let status = || mesh.json("agent --config agent.toml status")["processes"][0].clone();
     wait::until("the agent reports its process", async || !status().is_null()).await;

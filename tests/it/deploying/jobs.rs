@@ -303,7 +303,7 @@ fn a_run_can_attach_to_its_artifact_with_oras_and_do_nothing_else() {
         oras.display()
     );
     project(&site, &[("attach", json!({ "on": { "repositories": ["team/app", "closed/**"] } }), &script)]);
-    let _jobs = plugin(&site, "jobs", "one", "");
+    let _jobs = plugin(&site, "jobs", "one", &format!("GOSSAMER_JOBS_EXPOSE=$PWD:{}", oras.display()));
     let said = site.sh("gossamer job deploy demo 2>&1");
     assert!(
         said.contains("cannot attach results in closed/**") && !said.contains("results in team"),
@@ -427,7 +427,11 @@ fn under_nomad_the_neo_job_fires_and_a_step_outlives_the_plugin() {
     site.sh(r#"echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job shell db -"#);
     site.sh("sed -i 's/^manifest:/&\\n  driver: raw_exec/' sky/optimus-plugin-*.yaml");
     let address = site.net.address(HOST);
-    let settings = format!("{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={address}", nomad::TOKEN);
+    site.write("drivers.toml", "secrets.'*'.projects = ['*']");
+    let settings = format!(
+        "{} GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={address}",
+        nomad::TOKEN
+    );
     let mut jobs = plugin(&site, "jobs", "one", &settings);
     neo_fires_twice(&site, &feed);
 

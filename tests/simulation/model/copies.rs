@@ -175,14 +175,13 @@ impl Model {
         Ok(true)
     }
 
-    /// It deletes nothing. Images keep their dates, and files get new ones.
+    /// It deletes nothing. Images keep their dates, and files get new ones. No rule deletes what it pushes.
     pub(super) fn restore(&mut self, repo: Repo, overwrites: bool) {
         let now = self.now;
         for repo in repo.with_nested() {
             let then = self.backup.as_ref().unwrap().1[&repo].clone();
             let repository = self.at_mut(repo);
             for mut artifact in then.live {
-                artifact.is_spared = false;
                 let present = |item: &Item| repository.find(*item, artifact.is_fetched);
                 let is_same = |present: &Artifact| {
                     present.build == artifact.build
@@ -197,6 +196,8 @@ impl Model {
                 let is_untagged = artifact.names.is_empty();
                 let mut names = artifact.names.clone();
                 names.retain(|item, _| !same.contains(item) && (overwrites || present(item).is_none()));
+                artifact.is_spared =
+                    !names.is_empty() || (is_untagged && repository.image(artifact.build).is_none());
                 artifact.names = names;
                 if repo.0 == Kind::Image {
                     restore_image(repository, artifact, is_untagged, now);

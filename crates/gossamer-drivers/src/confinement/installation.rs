@@ -34,7 +34,6 @@ pub fn installations(program: &str, path: &str, directory: &Path) -> BTreeSet<Pa
         searched.iter().map(|entry| entry.join(name)).find(|file| is_program(file))
     };
     let mut found: BTreeSet<_> = searched.iter().flat_map(|programs| around(programs)).collect();
-    found.extend(searched.iter().cloned());
     let mut next = find(program);
     for _ in 0..STEPS_MAX {
         let Some(file) = next.filter(|file| is_program(file)) else { break };

@@ -64,10 +64,12 @@ pub(crate) fn main() -> ExitCode {
 fn start() -> Result<(Record, Executor), Answer> {
     let failed = |error: io::Error| Answer::Failed(error.to_string());
     let (order, owner) = prepare().map_err(failed)?;
+    // From a user namespace, the pipes of the owner could not be opened.
+    let command = command(&order).map_err(failed)?;
     if let Some(port) = &order.private_port {
         network::open(port, owner.pid).map_err(|error| Answer::NoPrivatePort(error.to_string()))?;
     }
-    Executor::start(&order, owner).map_err(failed)
+    Executor::start(&order, command, owner).map_err(failed)
 }
 
 fn prepare() -> io::Result<(Order, ProcessIdentity)> {
@@ -111,10 +113,10 @@ struct Executor {
 // === impl Executor ===
 
 impl Executor {
-    fn start(order: &Order, owner: ProcessIdentity) -> io::Result<(Record, Self)> {
+    fn start(order: &Order, command: Command, owner: ProcessIdentity) -> io::Result<(Record, Self)> {
         let groups = &order.surroundings.groups;
         groups.iter().try_for_each(Group::make)?;
-        let task = spawn(order).inspect_err(|_| groups.iter().for_each(Group::remove))?;
+        let task = spawn(order, command).inspect_err(|_| groups.iter().for_each(Group::remove))?;
         groups.iter().for_each(Group::weigh);
         let mut executor = Self {
             ended: pidfd_open(Pid::from_child(&task), PidfdFlags::empty())?,
@@ -249,9 +251,8 @@ fn is_executor(process: Pid) -> bool {
     name.trim_ascii_end() == NAME.to_bytes()
 }
 
-fn spawn(order: &Order) -> io::Result<Child> {
+fn spawn(order: &Order, mut command: Command) -> io::Result<Child> {
     let (mut complaint, complain) = io::pipe()?;
-    let mut command = command(order)?;
     settle(&mut command, &order.surroundings, complain)?;
     // A confined task gets its view in its own process, because the executor must still reach its records.
     if order.surroundings.confinement.is_none() {

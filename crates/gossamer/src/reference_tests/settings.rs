@@ -130,9 +130,7 @@ fn read_core(table: Table) -> Result<String, String> {
     Ok(format!("{settings:#?}"))
 }
 
-fn read_agent(mut table: Table) -> Result<String, String> {
-    // An agent refuses `expose` unless it confines.
-    table.entry("confine").or_insert(true.into());
+fn read_agent(table: Table) -> Result<String, String> {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("agent.toml");
     std::fs::write(&path, table.to_string()).unwrap();

@@ -161,6 +161,11 @@ impl StepConfinement {
         if self.unconfined.contains("exec") {
             return Ok(());
         }
+        if let Some(obstacle) = self.confiner.obstacle("exec").filter(|_| is_restricted) {
+            return Err(io::Error::other(format!(
+                "{obstacle}; the operator can allow task plugins with {UNCONFINED}=exec"
+            )));
+        }
         let mut confinement = self.common(is_restricted)?;
         confinement.add(Access::Hidden, &self.logins);
         self.confiner.confine_launch(launch, confinement, self.withheld.clone())

@@ -32,7 +32,13 @@ pub(crate) struct Deployment {
 
 impl Deployment {
     /// Fails only for reasons of this machine.
-    pub(crate) async fn open(host: &Host, below: &Path, manifest: Digest, bundle: &[u8]) -> io::Result<Self> {
+    pub(crate) async fn open(
+        host: &Host,
+        below: &Path,
+        manifest: Digest,
+        bundle: &[u8],
+        is_restricted: bool,
+    ) -> io::Result<Self> {
         let files = tempfile::tempdir_in(below)?;
         let mut deployment =
             Self { manifest, files, jobs: Jobs::new(), problems: Vec::new(), warnings: Vec::new() };
@@ -47,7 +53,8 @@ impl Deployment {
                 return Ok(deployment);
             }
         }
-        let checked = CheckedProject::of(root, host.plugins(root).await?, Missing::IsProblem).await;
+        let checked =
+            CheckedProject::of(root, host.plugins(root, is_restricted).await?, Missing::IsProblem).await;
         deployment.jobs = checked
             .jobs
             .into_iter()

@@ -116,8 +116,7 @@ impl Execution {
         let job = deployment.jobs.get(&run.job).ok_or("its job is no longer deployed")?;
         let mut spec = job.spec.clone();
         spec.service_account = host.service_accounts.choose(project, job.spec.service_account.as_deref())?;
-        let runtime =
-            Runtime::of(spec, host.plugins_for(deployment.files.path(), self.home.is_some()).await?);
+        let runtime = Runtime::of(spec, host.plugins(deployment.files.path(), self.home.is_some()).await?);
         let now = OffsetDateTime::now_utc();
         let started_at = run.started_at.unwrap_or(now);
         runtime.fix_execution_time(started_at.to_utc());

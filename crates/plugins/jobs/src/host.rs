@@ -173,12 +173,8 @@ impl Host {
         if is_restricted { self.secrets.bound_to(&name) } else { self.secrets.for_project(&name) }
     }
 
-    pub(crate) async fn plugins(&self, project: &Path) -> io::Result<Plugins> {
-        self.plugins_for(project, true).await
-    }
-
     /// Anew each time, so that what was installed since counts, and a program that has crashed starts again.
-    pub(crate) async fn plugins_for(&self, project: &Path, is_restricted: bool) -> io::Result<Plugins> {
+    pub(crate) async fn plugins(&self, project: &Path, is_restricted: bool) -> io::Result<Plugins> {
         let project = project.to_owned();
         let find_all = self.plugins;
         let find_trusted = self.trusted_plugins;

@@ -16,7 +16,7 @@ pub(crate) async fn problems(
 ) -> io::Result<Vec<check::Finding>> {
     let mut problems = Vec::new();
     let secrets = host.secrets_of(project, true);
-    let plugins = host.plugins(deployment.files.path()).await?;
+    let plugins = host.plugins(deployment.files.path(), true).await?;
     for (name, job) in &deployment.jobs {
         for secret in check::secrets(&job.spec, &plugins).await {
             let checked =

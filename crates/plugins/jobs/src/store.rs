@@ -41,9 +41,10 @@ pub(crate) struct Saved {
     /// False for what 0.1.0 has accepted, which took an empty `truncate_to` for `d`.
     #[serde(default)]
     pub(crate) honours_empty_truncation: bool,
-    /// False for what was accepted before 0.5.0, which keeps the files of the machine and the secrets without `projects`.
+    /// The name of the project's home, which a later namesake does not get. None for what was accepted before 0.5.0, which
+    /// keeps the files of the machine and the secrets without `projects`.
     #[serde(default)]
-    pub(crate) is_restricted: bool,
+    pub(crate) home: Option<String>,
     /// The names of jobs.
     #[serde(default)]
     pub(crate) paused: std::collections::BTreeSet<String>,

@@ -218,8 +218,9 @@ impl Worker {
                 run
             })
         });
-        let open: BTreeSet<_> = history.waiting().map(|run| self.project.directory_of(run)).collect();
-        for part in ["runs", "files"].map(|part| self.project.directory.join(part)) {
+        let mut open: BTreeSet<_> = history.waiting().map(|run| self.project.directory_of(run)).collect();
+        open.extend(saved.home.iter().map(|name| self.project.directory.join("homes").join(name)));
+        for part in ["runs", "files", "homes"].map(|part| self.project.directory.join(part)) {
             std::fs::create_dir_all(&part)?;
             for left in
                 part.read_dir()?.flatten().map(|entry| entry.path()).filter(|path| !open.contains(path))

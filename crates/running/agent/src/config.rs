@@ -55,6 +55,9 @@ pub struct Config {
     /// How much of each process's log is kept on disk.
     #[serde(default = "log_bytes_max")]
     pub log_bytes_max: u64,
+    /// With `false`, processes can read and change all that the agent's user can, and other users can reach their ports.
+    #[serde(default = "confine")]
+    pub confine: bool,
     #[serde(default, rename = "process")]
     pub processes: Vec<Process>,
 }
@@ -142,6 +145,10 @@ fn resolved<'de, D: serde::Deserializer<'de>>(text: D) -> Result<Option<SocketAd
     gossamer_node::Address::deserialize(text)?.resolve_first().map(Some).map_err(serde::de::Error::custom)
 }
 
+fn confine() -> bool {
+    true
+}
+
 fn survive_seconds() -> u64 {
     120
 }
@@ -203,7 +210,8 @@ impl Config {
             }
             process.manifest = directory.join(&process.manifest);
         }
-        Ok((config, keys.within(directory).map_err(invalid)?))
+        let keys = keys.within(directory, config.confine).map_err(invalid)?;
+        Ok((config, keys))
     }
 
     /// Parses all but the [`Keys`].

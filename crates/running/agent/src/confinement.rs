@@ -1,5 +1,6 @@
 //! What each process is given besides the system's files: its home, and the files that its manifest names.
 
+mod author;
 mod exemptions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use gossamer_wire::Finding;
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 
+use self::author::Author;
 use crate::catalog;
 use crate::config::{Config, Desired};
 use crate::program::Program;
@@ -40,7 +42,7 @@ const PARTS: [&str; 8] =
     [catalog::DIRECTORY, exemptions::FILE, "lock", "logs", "mesh", "notify", "processes", "runs"];
 
 /// The keys of `agent.toml` that [`Config`] has no fields for. Programs construct that field by field.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Keys {
     /// Also runs the plugins that administrators add with `gossamer plugin add`, as far as the agent's join token names
@@ -50,8 +52,6 @@ pub(crate) struct Keys {
     /// The name by which `gossamer plugin add --agents` chooses this agent. Several agents may share one. Without this
     /// key it is the machine's host name. Example: `"depot"`.
     pub(crate) name: Option<String>,
-    /// With `false`, processes can read and change all that the agent's user can, and other users can reach their ports.
-    confine: bool,
     /// Further files and directories to hide from confined processes, and from the jobs on this machine. Example:
     /// `["/srv/backups"]`.
     hide: Vec<PathBuf>,
@@ -129,21 +129,8 @@ pub(crate) struct RunConfinement {
 
 // === impl Keys ===
 
-impl Default for Keys {
-    fn default() -> Self {
-        Self {
-            catalog_plugins: false,
-            name: None,
-            confine: true,
-            hide: Vec::new(),
-            share_proxy: false,
-            process: Vec::new(),
-        }
-    }
-}
-
 impl Keys {
-    pub(crate) const TOP: [&str; 5] = ["catalog_plugins", "name", "confine", "hide", "share_proxy"];
+    pub(crate) const TOP: [&str; 4] = ["catalog_plugins", "name", "hide", "share_proxy"];
     pub(crate) const OF_PROCESS: [&str; 2] = ["confine", "expose"];
 
     /// The agent's own keys, for a process that has none.
@@ -151,13 +138,13 @@ impl Keys {
         Self { process: vec![ProcessKeys::default()], ..self.clone() }
     }
 
-    /// Makes the paths lead from `directory`.
-    pub(crate) fn within(mut self, directory: &Path) -> Result<Self, String> {
+    /// Makes the paths lead from `directory`. `confine` is the agent's.
+    pub(crate) fn within(mut self, directory: &Path, confine: bool) -> Result<Self, String> {
         if self.name.as_deref().is_some_and(|name| !is_agent_name(name)) {
             return Err("`name` must have 1 to 128 letters, digits, dots, hyphens and underscores".to_owned());
         }
         for process in &self.process {
-            if !process.expose.is_empty() && !process.confine.unwrap_or(self.confine) {
+            if !process.expose.is_empty() && !process.confine.unwrap_or(confine) {
                 return Err("`expose` has no effect on a process with `confine = false`".to_owned());
             }
         }
@@ -196,7 +183,7 @@ impl Rules {
         let mut rules = Self { data: config.data.clone(), private, sockets, ..Self::default() };
         for (process, own) in config.processes.iter().zip(&keys.process) {
             let Some(workload) = desired.workloads.get(&process.name) else { continue };
-            let mut grant = rules.grant(workload, catalog::is_its_manifest(&process.manifest));
+            let mut grant = rules.grant(workload, &Author::of(process, workload, config.plugins.as_deref()));
             if process.installed.is_none() {
                 rules.private.hidden.insert(process.manifest.clone());
             }
@@ -218,7 +205,7 @@ impl Rules {
             }
             let is_exempt = !grant.is_trusted && exempt.contains(&process.name);
             grant.is_trusted |= is_exempt;
-            let is_confined = own.confine.unwrap_or(keys.confine);
+            let is_confined = own.confine.unwrap_or(config.confine);
             let unsafe_setting = if !is_confined {
                 Some("has `confine = false`".to_owned())
             } else if own.expose.iter().any(|path| path.parent().is_none()) {
@@ -230,8 +217,8 @@ impl Rules {
             };
             rules.unsafe_settings.extend(unsafe_setting.map(|setting| (process.name.clone(), setting)));
             if is_confined {
-                desired
-                    .revise(&process.name, &format!("confined {:?} {:?} {is_exempt}", keys.hide, own.expose));
+                let how = if grant.is_trusted { "confined" } else { "restricted" };
+                desired.revise(&process.name, &format!("{how} {:?} {:?}", keys.hide, own.expose));
                 rules.grants.insert(process.name.clone(), grant);
             }
         }
@@ -239,13 +226,14 @@ impl Rules {
     }
 
     /// Also notes what `workload` names, to keep it from the others.
-    fn grant(&mut self, workload: &Workload, is_added: bool) -> Grant {
+    fn grant(&mut self, workload: &Workload, author: &Author) -> Grant {
+        let is_added = author.is_added;
         let manifest = &workload.manifest;
         let directory =
             manifest.config.get("working_directory").and_then(|value| value.as_str()).map(Path::new);
         let whole = |path: &Path| directory.unwrap_or(Path::new("/")).join(path);
         let variable = |name: &str| {
-            let found = manifest.environment.iter().find(|variable| variable.name.to_string() == name);
+            let found = author.variables.iter().find(|variable| variable.name.to_string() == name);
             found.map(|variable| OsString::from(&variable.value))
         };
         let mut grant = Grant { driver: workload.driver.clone(), is_added, ..Grant::default() };
@@ -259,8 +247,9 @@ impl Rules {
         // The paths of a container mean nothing on this machine.
         if manifest.image_and_tag.is_none() {
             let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
+            let granting = if author.is_operator { words.as_slice() } else { &[] };
             let mut named: BTreeSet<_> =
-                PrivatePaths::named_by(variable).chain(options(&words)).map(|path| whole(&path)).collect();
+                PrivatePaths::named_by(variable).chain(options(granting)).map(|path| whole(&path)).collect();
             if let Some(file) = variable("GOSSAMER_DRIVERS") {
                 let drivers = read_drivers(&whole(Path::new(&file)));
                 named.extend(drivers.secret_files().map(|path| whole(&path)));
@@ -269,10 +258,11 @@ impl Rules {
             }
             grant.own_files =
                 program_files(&words, |word| Some(whole(Path::new(word))).filter(|path| path.is_file()));
-            let path = variable("PATH").map_or(exec::PATH.into(), |path| path.to_string_lossy().into_owned());
+            let path = manifest.environment.iter().find(|variable| variable.name.as_str() == "PATH");
+            let path = path.map_or(exec::PATH, |path| &path.value).to_owned();
             grant.program = words.first().map(|program| ((*program).to_owned(), path));
-            let values = manifest.environment.iter().map(|variable| variable.value.as_str());
-            let texts = words.iter().copied().chain(values);
+            let values = author.variables.iter().map(|variable| variable.value.as_str());
+            let texts = granting.iter().copied().chain(values);
             let parts = texts.flat_map(|text| text.split([' ', '=', ':', ',', ';']).chain([text]));
             grant.mentioned =
                 parts.filter(|part| !part.is_empty()).map(|part| whole(Path::new(part))).collect();
@@ -287,7 +277,7 @@ impl Rules {
                 named.remove(&whole(Path::new(&token)));
             }
             grant.named = named;
-            grant.directory = directory.map(Path::to_owned);
+            grant.directory = directory.filter(|directory| author.may_name(directory)).map(Path::to_owned);
             // A plugin that could change its own manifest could have the agent give it any file.
             if let Some(files) = directory.filter(|_| is_added) {
                 self.private.hidden.insert(files.to_owned());
@@ -326,7 +316,7 @@ impl Rules {
 
     /// Fixes which processes ran before the upgrade. This must come before the first process starts. Blocks.
     pub(crate) fn record_exemptions(&self) -> io::Result<()> {
-        exemptions::record(&self.data)
+        exemptions::record(&self.data, &self.grants.keys().collect())
     }
 }
 

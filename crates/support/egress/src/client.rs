@@ -309,7 +309,7 @@ impl Client {
     /// The only way by which a login leaves its file.
     fn choose(&self, netrc: &Netrc, host: &str, has_default: bool) -> Credentials {
         let settings = &self.routes.settings;
-        let choose = if settings.repository.is_some() { Netrc::choose_bound } else { Netrc::choose };
+        let choose = if settings.takes_unbound() { Netrc::choose } else { Netrc::choose_bound };
         let choice = choose(netrc, host, settings.repository.as_deref(), has_default && !self.is_linked);
         let withheld =
             choice.withheld.map(|reason| settings.withholding(&format!("a login for {host}"), reason));

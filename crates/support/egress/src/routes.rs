@@ -52,7 +52,7 @@ impl Routes {
         Self { guard, settings, trust, builder: Arc::new(builder), clients: Arc::default() }
     }
 
-    /// Takes away the leave that the process has for all repositories.
+    /// Takes away the leave and the credentials that the process has for all repositories.
     pub(crate) fn confine_to_team(&mut self) {
         self.guard = Guard::default();
         self.settings.is_of_team = true;

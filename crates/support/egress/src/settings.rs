@@ -171,13 +171,18 @@ impl Settings {
         self.hosts.get_key_value(&with_port).or_else(|| self.hosts.get_key_value(host))
     }
 
+    /// Credentials that name no repository are for the operator's own requests, such as those of an import.
+    pub(crate) fn takes_unbound(&self) -> bool {
+        self.repository.is_none() && !self.is_of_team
+    }
+
     /// The client certificate for this URL, if the repository may present it.
     pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<dyn ResolvesClientCert>> {
         let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
         own.as_ref().filter(|_| {
             binding
                 .as_ref()
-                .map_or(self.repository.is_none(), |binding| binding.covers(self.repository.as_deref()))
+                .map_or(self.takes_unbound(), |binding| binding.covers(self.repository.as_deref()))
         })
     }
 
@@ -195,7 +200,7 @@ impl Settings {
         format!("{what} was withheld from {user}, because {reason}")
     }
 
-    /// The hosts whose client certificate every repository may present.
+    /// The hosts whose client certificate is bound to no repository.
     pub(crate) fn unbound_certificates(&self) -> impl Iterator<Item = &String> {
         let is_unbound =
             |certificates: &Certificates| certificates.own.is_some() && certificates.binding.is_none();

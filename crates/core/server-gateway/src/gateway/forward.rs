@@ -8,7 +8,7 @@ use gossamer_oci::files::supplied::Serve;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_policy::{Decision, Mount};
-use gossamer_server_access::access::{Principal, Purpose};
+use gossamer_server_access::access::{Principal, Purpose, beskar};
 use gossamer_server_base::headers::{
     ADMISSION, BASE_URL, DELEGATION, GUARDS, REFUSAL, REPOSITORY_URL, STORED, X_ACCEL_BUFFERING, escape,
     unescape, value,
@@ -93,7 +93,7 @@ impl Gateway {
         };
         let is_change = is_management(head.uri.path()) && !head.method.is_safe();
         let _call = is_change.then(|| self.memory.indexes.begin_call(plugin));
-        let asked = super::upstream_urls::Asked::of(&head);
+        let is_about_upstream = beskar::is_about_upstream(head.uri.path());
         let delegation = self
             .delegation(&head, repository.clone())
             .await?
@@ -115,8 +115,8 @@ impl Gateway {
         let answered = self.send_to_owner(record, destination, request).await.map(for_client);
         waiting.iter_mut().for_each(|waiting| waiting.answered());
         let mut answered = match answered {
-            Ok(answer) if asked.may_name_upstream(answer.status()) => {
-                Box::pin(asked.show(answer, &self.access, &principal, &repository)).await
+            Ok(answer) if is_about_upstream || answer.status().is_server_error() => {
+                Box::pin(super::upstream_urls::show(answer, &self.access, &principal, &repository)).await
             }
             other => other,
         };

@@ -53,15 +53,16 @@ async fn page(
     Path(repository): Path<String>,
     Query(Place { after, digests }): Query<Place>,
 ) -> Response {
+    // The user first, who is told what is missing.
+    if let Some((delegated, name)) = delegated.zip(repository.parse::<RepositoryName>().ok())
+        && let Err(missing) = delegated.check(Action::Pull, &name, None).await
+    {
+        return refused(&missing);
+    }
     let repository = match allowed(&access, principal.as_deref(), &repository, Action::Pull).await {
         Ok(repository) => repository,
         Err(refusal) => return refusal.into_response(),
     };
-    if let Some(delegated) = delegated
-        && let Err(missing) = delegated.check(Action::Pull, &repository, None).await
-    {
-        return refused(&missing);
-    }
     let page = Page { after, limit: Some(TAGGED_MAX) };
     let encoded = if digests {
         registry.tag_digests(&repository, &page).await.map(|tags| contents::encode_digests(&tags))

@@ -58,6 +58,10 @@ impl Delegated {
         self.delegation.counts_downloads()
     }
 
+    pub(super) fn repository(&self) -> &RepositoryName {
+        self.delegation.repository()
+    }
+
     pub(super) fn purpose(&self) -> Option<Purpose> {
         self.delegation.purpose()
     }

@@ -7,19 +7,17 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use gossamer_server_access::access::{Action, Principal};
 use gossamer_server_gateway::gateway::Gateway;
-use gossamer_server_gateway::gateway::upstream_urls::Asked;
+use gossamer_server_gateway::gateway::upstream_urls;
 
 pub(super) async fn shorten(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
     let principal =
         request.extensions().get::<Principal>().filter(|_| quotes_settings(request.uri().path())).cloned();
     let Some(principal) = principal else { return next.run(request).await };
-    let (head, body) = request.into_parts();
-    let asked = Asked::of(&head);
-    let answer = next.run(Request::from_parts(head, body)).await;
+    let answer = next.run(request).await;
     if gateway.access.may_everywhere(&principal, Action::Administer).await {
         return answer;
     }
-    asked.shorten(answer).await.unwrap_or_else(|problem| problem.into_response())
+    upstream_urls::shorten(answer).await.unwrap_or_else(|problem| problem.into_response())
 }
 
 /// Activity has settings before and after, an event has its manifest, and `doctor` has the errors of syncs.

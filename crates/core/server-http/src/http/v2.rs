@@ -295,6 +295,9 @@ impl Call<'_> {
     ) -> Result<(), Box<Missing>> {
         // The user first, who is told what is missing.
         self.check_delegated(action, repository, tag).await?;
+        if action == Action::Pull && self.delegated.is_some() {
+            Box::pin(guards::upstream_urls::check_snapshot(self, repository)).await?;
+        }
         let target = tag.map_or(Target::Repository(repository), |tag| Target::Tag(repository, tag));
         if !self.state.guard.allows(self.principal, action, target).await {
             return Err(Box::new(Missing::new(self.principal, action, Some(repository)).for_tag(tag)));
@@ -316,6 +319,16 @@ impl Call<'_> {
 
     async fn require(&self, action: Action, repository: &RepositoryName) -> Result<(), Failure> {
         self.refuse(self.check(action, repository, None).await).await
+    }
+
+    /// Whether the user may change the settings of the repository that `stored` is, or is a part of.
+    async fn check_configure(&self, stored: &RepositoryName) -> Result<(), Box<Missing>> {
+        let Some(access) = self.state.guard.access() else { return Ok(()) };
+        let whole = access.part(stored).map(|part| part.repository);
+        let whole = whole.or_else(|| gossamer_events::owner_key(stored).parse().ok());
+        access
+            .require_configure(&self.user().holder(), Action::Update, whole.as_ref().unwrap_or(stored))
+            .await
     }
 
     /// Like `check`, regardless of the scopes of the principal's token.

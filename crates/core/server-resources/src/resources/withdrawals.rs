@@ -1,6 +1,6 @@
 //! Keeps a restore from bringing back access that was withdrawn after the backup.
 //!
-//! A core keeps a copy of the latest users, teams, rules, readers, guards and webhooks outside its catalog. Revisions only grow, so
+//! A core keeps a copy of the latest users, teams, rules, readers, guards, webhooks and plugins outside its catalog. Revisions only grow, so
 //! a catalog that has an earlier one of a resource has gone back in time. It then loses the access that the copy lacks.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,8 @@ use time::OffsetDateTime;
 use super::state::{Kind, Record, State};
 use super::{ATTEMPTS_MAX, Error, history_entry};
 
-const KINDS: [Kind; 6] = [Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard, Kind::Webhook];
+const KINDS: [Kind; 7] =
+    [Kind::Plugin, Kind::User, Kind::Team, Kind::Rule, Kind::Repository, Kind::Guard, Kind::Webhook];
 
 /// The kind of a row that is written with each narrowing. It has the newest revision of the copy that was applied.
 const NARROWED: &str = "narrowed";
@@ -121,9 +122,11 @@ pub async fn grants(registry: &Registry) -> Result<Vec<String>, Error> {
     let mut lines = BTreeSet::from_iter(managed.accounts.keys().map(|name| format!("user {name}")));
     for ((kind, name), entry) in &state.entries {
         let grants = match &*entry.record {
-            Record::Team(_) | Record::Rule(_) | Record::Guard(_) | Record::Webhook(_) => true,
+            Record::Team(_) | Record::Rule(_) | Record::Guard(_) | Record::Webhook(_) | Record::Plugin(_) => {
+                true
+            }
             Record::Repository(repository) => repository.for_access(name).is_some(),
-            Record::User(_) | Record::Plugin(_) | Record::Unreadable => false,
+            Record::User(_) | Record::Unreadable => false,
         };
         lines.extend(grants.then(|| format!("{} {name}", kind.word())));
     }
@@ -220,7 +223,7 @@ fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record>
             return rule.narrowed_to(latest).map(Record::Rule);
         }
         (Record::Webhook(webhook), Some(Record::Webhook(latest))) if webhook.has_receiver_of(latest) => {}
-        (Record::Rule(_) | Record::Webhook(_), _) => return None,
+        (Record::Rule(_) | Record::Webhook(_), _) | (Record::Plugin(_), None) => return None,
         (Record::Guard(guard), Some(Record::Guard(latest))) => {
             **guard = tightened(Guard::clone(guard), latest)
         }

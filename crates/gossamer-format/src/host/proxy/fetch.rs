@@ -91,6 +91,12 @@ impl Remote {
         let body = String::from_utf8_lossy(&body);
         // A complaint about credentials may quote them.
         let reason = reason(&body).filter(|_| !matches!(code, 400 | 401 | 407));
+        // Readers get it, and servers quote the path, which may have a token.
+        let own_path = self.url.path().trim_end_matches('/');
+        let reason =
+            reason.map(
+                |reason| if own_path.is_empty() { reason.to_string() } else { reason.replace(own_path, "") },
+            );
         let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
         // A bucket that may not be listed does not tell what it lacks from what is private.
         let is_of_bucket = code == 403

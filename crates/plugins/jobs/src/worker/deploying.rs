@@ -199,7 +199,7 @@ impl Worker {
     /// Opens a pushed project, and checks what its jobs may use.
     async fn examine(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         let name = &self.project.name;
-        let mut deployment = self.open(manifest, bundle).await?;
+        let mut deployment = self.open(manifest, bundle, true).await?;
         let problems = secrets::problems(&self.host, name, &deployment).await?;
         deployment.add_problems(problems);
         deployment.check_service_accounts(&self.host, name);
@@ -225,26 +225,35 @@ impl Worker {
         manifest: Digest,
         bundle: &Bytes,
     ) -> Result<Deployment, Error> {
-        let mut opened = self.open(manifest, bundle).await?;
+        let mut opened = self.open(manifest, bundle, saved.home.is_some()).await?;
         if !saved.honours_empty_truncation {
             opened.jobs.values_mut().for_each(|job| job.spec.truncate_by_default());
         }
         Ok(opened)
     }
 
-    async fn open(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
-        Ok(Deployment::open(&self.host, &self.project.directory.join("files"), manifest, bundle).await?)
+    async fn open(&self, manifest: Digest, bundle: &Bytes, is_restricted: bool) -> Result<Deployment, Error> {
+        Ok(Deployment::open(
+            &self.host,
+            &self.project.directory.join("files"),
+            manifest,
+            bundle,
+            is_restricted,
+        )
+        .await?)
     }
 }
 
 fn with_deployed(saved: Saved, manifest: Digest, bundle: &Bytes) -> Saved {
     let bundle = Some((Digest::sha256(bundle), bundle.len() as u64));
+    let home =
+        saved.home.clone().or_else(|| Some(OffsetDateTime::now_utc().unix_timestamp_nanos().to_string()));
     Saved {
         deployed: Some(manifest),
         bundle,
         limit: Limit::Pull,
         honours_empty_truncation: true,
-        is_restricted: true,
+        home,
         ..saved
     }
 }

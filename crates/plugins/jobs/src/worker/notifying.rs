@@ -107,7 +107,7 @@ impl Worker {
         let view = self.project.view.borrow();
         let about = deployment.jobs.get(&delivery.job).zip(view.history.get(&delivery.job, delivery.run));
         let message = about.map(|(job, run)| Message::new(&project, &job.spec, run, &delivery));
-        let secrets = self.host.secrets_of(&self.project.name, view.saved.is_restricted);
+        let secrets = self.host.secrets_of(&self.project.name, view.saved.home.is_some());
         let host = Arc::clone(&self.host);
         self.notifier.requests.spawn(async move {
             // Neither is missing: a delivery is for a deployed job, and runs with notices are kept.

@@ -90,7 +90,7 @@ pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<F
                 "the jobs of the project {name} see all pushes, as no core knows who deployed it"
             ));
         }
-        if view.saved.deployed.is_some() && !view.saved.is_restricted {
+        if view.saved.deployed.is_some() && view.saved.home.is_none() {
             unrestricted
                 .push(format!("the project {name} sees its machine's files, and secrets without `projects`"));
         }

@@ -91,7 +91,7 @@ impl Worker {
             deployment,
             deployer: Deployer::of(&self.host.context.registry, &self.project.name, &given),
             endpoint: Endpoint::of(&directory)?,
-            home: given.is_restricted.then(|| self.project.directory.join("home")),
+            home: given.home.as_ref().map(|name| self.project.directory.join("homes").join(name)),
             directory,
             attempt: Attempt::new(&run, signals, live, self.checkpoint_sender.clone()),
             run,

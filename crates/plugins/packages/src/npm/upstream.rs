@@ -34,7 +34,11 @@ pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
             object.fit_readme(&packument.text("readme"))?;
         }
         let mut file = names::tarball(package, &version);
-        file.url = object.get::<Object>("dist").get("tarball");
+        let mut dist: Object = object.get("dist");
+        file.url = dist.get("tarball");
+        // Readers get the facts, and the upstream's URL may have a token.
+        dist.0.remove("tarball");
+        object.set("dist", dist)?;
         file.published = OffsetDateTime::parse(&times.text(&version), &Rfc3339).ok();
         (file.checksums, file.facts) = (object.checksums(), Facts::new(&object)?);
         files.push(file);

@@ -387,7 +387,11 @@ async fn list(
     let answer = client.fetch(client.request(Method::GET, url).map_err(SendError::from)?, how).await?;
     let host = host(url).to_owned();
     if !answer.status().is_success() {
-        return Err(FetchError::Status { host, status: Status::of(&answer), path: url.path().to_owned() });
+        return Err(FetchError::Status {
+            host,
+            status: Status::of(&answer),
+            path: url.path().rsplit('/').next().unwrap_or_default().to_owned(),
+        });
     }
     sources::parse(&read(answer, DOCUMENT_BYTES_MAX).await?, variables)
         .map_err(|error| FetchError::List { host, error })

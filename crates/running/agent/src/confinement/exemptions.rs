@@ -25,13 +25,17 @@ pub(super) fn read(data: &Path) -> BTreeSet<String> {
     }
 }
 
-/// Blocks.
-pub(super) fn record(data: &Path) -> io::Result<()> {
-    if data.join(FILE).exists() {
-        return Ok(());
+/// Keeps only those that are `configured` or added: the homes of removed processes stay on the disk. Blocks.
+pub(super) fn record(data: &Path, configured: &BTreeSet<&String>) -> io::Result<()> {
+    let named = read(data);
+    let is_added = |name: &String| data.join(crate::catalog::DIRECTORY).join(name).is_dir();
+    let left: BTreeSet<_> =
+        named.iter().filter(|name| configured.contains(name) || is_added(name)).cloned().collect();
+    let is_first = !data.join(DECIDED).exists();
+    if left != named || (is_first && !left.is_empty()) {
+        write(data, &left)?;
     }
-    write(data, &of_earlier_release(data))?;
-    std::fs::write(data.join(DECIDED), "")
+    if is_first { std::fs::write(data.join(DECIDED), "") } else { Ok(()) }
 }
 
 /// A later process of the same name is another one. Blocks.
@@ -72,17 +76,19 @@ mod tests {
     fn only_what_ran_before_is_exempt_and_only_until_it_or_the_file_is_removed() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path();
+        let names = ["notes", "scan", "later"].map(str::to_owned);
+        let configured = names.iter().collect();
         let ran = |seat: &str| std::fs::create_dir_all(data.join("processes").join(seat)).unwrap();
-        ["notes.1", "notes.2", "scan.1"].into_iter().for_each(ran);
+        ["notes.1", "notes.2", "scan.1", "removed.1"].into_iter().for_each(ran);
         std::fs::create_dir(data.join("mesh")).unwrap();
-        record(data).unwrap();
+        record(data, &configured).unwrap();
         ran("later.1");
-        record(data).unwrap();
+        record(data, &configured).unwrap();
         assert_eq!(Vec::from_iter(read(data)), ["notes", "scan"]);
         end(data, &BTreeSet::from([&"scan".to_owned()]));
         assert_eq!(Vec::from_iter(read(data)), ["notes"]);
         std::fs::remove_file(data.join(FILE)).unwrap();
-        record(data).unwrap();
+        record(data, &configured).unwrap();
         assert!(read(data).is_empty());
     }
 }

@@ -59,8 +59,11 @@ impl Caller {
             return self == Self::Anybody || (is_elsewhere && matches!(self, Self::Container(_)));
         };
         let host = std::process::id().cast_signed();
+        let is_other_user = !peer.is_own_user();
         // The processes of another user cannot be inspected.
-        let has = |pid: i32| peer.is_held_by(pid).unwrap_or_else(|_| user_of(pid) == Some(peer.user));
+        let has = |pid: i32| {
+            peer.is_held_by(pid).unwrap_or_else(|_| is_other_user && user_of(pid) == Some(peer.user))
+        };
         match self {
             Self::Anybody => true,
             _ if has(host) => true,

@@ -12,7 +12,7 @@ pub(super) mod parts;
 pub(super) mod pulls;
 pub(super) mod pushes;
 pub(super) mod snapshots;
-mod upstream_urls;
+pub(super) mod upstream_urls;
 
 use std::sync::Arc;
 
