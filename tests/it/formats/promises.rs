@@ -336,7 +336,7 @@ async fn a_clean_up_spares_what_is_protected_and_can_be_undone(repository: Repos
 }
 
 async fn unused_fetched_files_go_while_nothing_is_pushed(cache: Repository<'_>, upstream: Repository<'_>) {
-    let rule = json!({ "unused_for": "1s", "protect": [cache.version(2)] });
+    let rule = json!({ "unused_for": "1s", "only": "both", "protect": [cache.version(2)] });
     cache.follow(upstream, json!({})).await.ok();
     cache.call(Method::PUT, "/retention", json!({ "keep": rule })).await.ok();
     cache.listed().await;

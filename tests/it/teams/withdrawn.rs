@@ -161,3 +161,51 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
     let said = Person::admin(&mesh).run("restore saved --config core.toml");
     assert!(said.contains("no record") && said.contains("user disabled"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owner_through_a_group_leaves_with_the_group_and_a_restore_is_not_cleaned_up_again() {
+    let mesh = TestMesh::start_private(PROGRAMS, "registry.collection.grace_seconds = 0\n", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    admin.run("team add shop group/leads --role owner");
+    let ann = admin.add_user("ann");
+    admin.run("user groups ann leads");
+    for tag in ["1", "2"] {
+        assert_eq!(admin.push("shop/web", tag, tag).await, 201);
+    }
+    let robot = ann.token("access-token create of-ann --robot ci --team shop");
+    assert_eq!(pull(&robot, "shop/web").await, 200);
+    admin.run("user groups ann");
+    assert_eq!(pull(&robot, "shop/web").await, 401);
+
+    admin.run("backup saved --config core.toml");
+    admin.run("repo keep shop/web 1 --yes");
+    admin.run("gc");
+    assert_eq!(pull(&admin, "shop/web").await, 404);
+    admin.run("restore saved --repository shop/web");
+    admin.run("gc");
+    assert_eq!(pull(&admin, "shop/web").await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_gets_the_path_of_an_upstream_in_no_way() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("static").await;
+    let admin = Person::admin(&mesh);
+    admin.run("team create shop");
+    let bob = owner(&admin, "shop", "bob");
+    admin.run("team add shop user/bob --role reader");
+    admin.run("rule set own --principals user/bob --repositories static/bob --rights *");
+    admin.run("repo set static/shop --upstream http://127.0.0.1:9/tangerine/ --upstream-allow 127.0.0.1/32");
+    assert!(admin.run("repo show static/shop").contains("tangerine"));
+    for command in ["repo show static/shop", "activity --output json"] {
+        let shown = bob.run(command);
+        assert!(shown.contains("127.0.0.1:9/…") && !shown.contains("tangerine"), "{shown}");
+    }
+    let tag = &gossamer_tests::oci::digest(b"settings")["sha256:".len()..];
+    let settings = format!("/v2/artifacts/static/shop/settings/manifests/{tag}");
+    assert_eq!(
+        [admin.status(Method::GET, &settings).await, bob.status(Method::GET, &settings).await],
+        [200, 403]
+    );
+    bob.is_refused("repo snapshot static/shop static/bob", "configure");
+}

@@ -181,6 +181,27 @@ impl Registry {
         self.inner.rule_source.get().is_some_and(|source| source.allows_deletes())
     }
 
+    /// Whether a rule of `repo keep` can delete in the repository that has this name for users.
+    pub async fn has_clean_up(&self, name: &str) -> Result<bool, Error> {
+        let rules = self.keep_rules().await?;
+        let rule = rules.named(name).or_else(|| Some(rules.inherited(name)?.1));
+        Ok(rule.is_some_and(|rule| !rule.keeps_all()) || self.has_rule_in_format(name).await?)
+    }
+
+    /// Whether a format has stored a rule of its own for the repository.
+    pub async fn has_rule_in_format(&self, name: &str) -> Result<bool, Error> {
+        let part = format!("{name}{}", crate::manifests::RULE_PART).parse::<RepositoryName>().ok();
+        let part = part.filter(|part| part.plugin().is_some());
+        let Some((part, tag)) = part.zip("retention".parse::<Tag>().ok()) else { return Ok(false) };
+        let stored = match self.manifest(&part, &tag.into()).await {
+            Err(Error::NameUnknown(_) | Error::ManifestUnknown(_)) => return Ok(false),
+            stored => stored?,
+        };
+        let rule = stored.manifest.annotations().get("dev.gossamer.retention");
+        let rule = rule.and_then(|text| serde_json::from_str::<serde_json::Value>(text).ok());
+        Ok(rule.is_some_and(|rule| rule.get("keep_versions") != Some(&0.into())))
+    }
+
     /// Removes a manifest whose place an upload has taken, unless it is spared, or a tag or an index names it. That cannot
     /// be undone.
     pub async fn remove_replaced(&self, repository: &RepositoryName, manifest: &Digest) -> Result<(), Error> {

@@ -16,7 +16,7 @@ use crate::{Condition, Error, Registry, blocking};
 mod layers;
 
 /// Where a format keeps the clean-up of a repository.
-const RULE_PART: &str = "/gossamer.retention";
+pub(crate) const RULE_PART: &str = "/gossamer.retention";
 
 /// A manifest to store.
 #[derive(Clone, Debug)]

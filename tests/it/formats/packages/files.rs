@@ -41,11 +41,13 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
         "kind static, which has no minimum age",
     );
     world.eventually(
-        "gossamer repo keep static/shop-releases --older-than 1s --dry-run | grep 'tool.tar.gz (fetched)'",
+        "gossamer repo keep static/shop-releases --older-than 1s --only both --dry-run | grep 'tool.tar.gz (fetched)'",
     );
 
     assert!(
-        !world.sh("gossamer repo keep static/shop-releases --older-than 1s --dry-run").contains("latest")
+        !world
+            .sh("gossamer repo keep static/shop-releases --older-than 1s --only both --dry-run")
+            .contains("latest")
     );
 
     let entries = world

@@ -4,11 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_events::owner_key;
-use gossamer_oci::{Reference, RepositoryName};
 use gossamer_registry::clean_up::KeepRules;
-use serde_json::{Value, json};
 
-use super::repositories::is_of_format;
 use super::state::State;
 use super::{Error, InForce, Resources};
 
@@ -45,7 +42,7 @@ impl Resources {
         }
         let mut unseen = Vec::new();
         for name in gained {
-            if unseen.len() < NAMED_MAX && !self.has_rule_in_format(&name).await? {
+            if unseen.len() < NAMED_MAX && !self.registry.has_rule_in_format(&name).await? {
                 unseen.push(name.trim_start_matches("artifacts/").to_owned());
             }
         }
@@ -57,21 +54,6 @@ impl Resources {
              After this change, `gossamer repo keep NAME 0` lists what the other rule deletes, and asks",
             unseen.join(", ")
         )))
-    }
-
-    async fn has_rule_in_format(&self, name: &str) -> Result<bool, Error> {
-        let part = format!("{name}/gossamer.retention").parse::<RepositoryName>().ok();
-        let Some(part) = part.filter(|_| is_of_format(name)) else { return Ok(false) };
-        let tag = Reference::Tag("retention".parse().map_err(Error::invalid)?);
-        let stored = match self.registry.manifest(&part, &tag).await {
-            Err(gossamer_registry::Error::NameUnknown(_) | gossamer_registry::Error::ManifestUnknown(_)) => {
-                return Ok(false);
-            }
-            stored => stored?,
-        };
-        let rule = stored.manifest.annotations().get("dev.gossamer.retention");
-        let rule = rule.and_then(|text| serde_json::from_str::<Value>(text).ok());
-        Ok(rule.is_some_and(|rule| rule.get("keep_versions") != Some(&json!(0))))
     }
 }
 
