@@ -77,7 +77,7 @@ async fn an_agent_runs_installed_plugins_and_replaces_them_after_an_upgrade() {
     let plugins = machine.path(".optimus/plugins");
     agent.configure_with(&format!(
         "plugins = {plugins:?}\n[[process]]\nname = \"notes\"\ninstalled = \"notes\"\nmanifest = \"notes.json\"\n\
-         [[process]]\nname = \"neo\"\ninstalled = \"neo\"\n"
+         [[process]]\nname = \"neo\"\ninstalled = \"neo\"\nexpose = [{GUEST:?}]\n"
     ));
     agent.start();
     let before = agent.until("notes", "running").await;

@@ -17,7 +17,7 @@ import { counted } from "./listing.js";
 const LISTED_MAX = 500;
 
 const ORIGINS = [
-  ["", "own ones, and with a time also fetched ones"],
+  ["", "own ones; with a time and an upstream, choose below"],
   ["own", "only own ones"],
   ["fetched", "only fetched ones"],
   ["both", "own and fetched ones"],
