@@ -33,6 +33,8 @@ pub struct Model {
     upstream: Upstream,
     /// The member from which a group has served a package.
     served_from: BTreeMap<(Kind, Package), Place>,
+    /// Whether a member with images has ever left their group.
+    has_lost_image_member: bool,
     sources: sources::Sources,
     /// The repositories that a group has ever included.
     former_members: BTreeSet<Repo>,
@@ -81,6 +83,7 @@ impl Model {
             repositories: repos.map(|repo| (repo, Repository::new(repo.0))).collect(),
             upstream: Upstream::default(),
             served_from: BTreeMap::new(),
+            has_lost_image_member: false,
             sources: sources::Sources::default(),
             former_members: BTreeSet::new(),
             exported: None,

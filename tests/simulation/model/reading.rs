@@ -50,6 +50,8 @@ enum Supplier {
     Undecided,
     /// The group has got the name from a source that it no longer has.
     Gone,
+    /// No member of a group of images has the name, and one that had it has left.
+    GoneOrNobody,
 }
 
 use Expected::Exactly;
@@ -228,8 +230,12 @@ impl Model {
     /// A published name comes before any upstream.
     fn supplier(&self, repo: Repo, item: Item) -> Supplier {
         if repo == Repo(Kind::Image, Place::Group) {
-            let member = self.member_with_images(repo);
-            return member.map_or(Supplier::Undecided, |it| it.map_or(Supplier::Nobody, Supplier::Published));
+            return match self.member_with_images(repo) {
+                Ok(Some(member)) => Supplier::Published(member),
+                Ok(None) if self.has_lost_image_member => Supplier::GoneOrNobody,
+                Ok(None) => Supplier::Nobody,
+                Err(()) => Supplier::Undecided,
+            };
         }
         if repo.1 == Place::Group {
             match self.is_source_gone(repo.0, item.0) {
@@ -269,6 +275,7 @@ impl Model {
         match supplier {
             Supplier::Undecided => Vec::new(),
             Supplier::Gone => vec![Exactly(Found::Refused)],
+            Supplier::GoneOrNobody => [vec![Exactly(Found::Refused)], answer(Supplier::Nobody)].concat(),
             Supplier::Published(member) if !self.may(who, Right::Pull, member) => {
                 vec![Exactly(Found::Refused)]
             }
@@ -283,7 +290,7 @@ impl Model {
 
     fn file(&self, asked: Repo, supplier: Supplier, item: Item) -> Vec<Expected> {
         let (source, build) = match supplier {
-            Supplier::Nobody | Supplier::Undecided | Supplier::Gone => (asked, None),
+            Supplier::Nobody | Supplier::Undecided | Supplier::Gone | Supplier::GoneOrNobody => (asked, None),
             Supplier::Published(member) => (member, self.at(member).own(item).map(|file| file.build)),
             Supplier::Cache(cache) => {
                 let offered = self.upstream.offers.get(&(asked.0, item)).filter(|_| !self.upstream.is_down);
@@ -333,7 +340,9 @@ impl Model {
 
     fn index(&self, asked: Repo, supplier: Supplier, package: Package) -> Vec<Expected> {
         match supplier {
-            Supplier::Nobody | Supplier::Undecided | Supplier::Gone => vec![Expected::names([], [])],
+            Supplier::Nobody | Supplier::Undecided | Supplier::Gone | Supplier::GoneOrNobody => {
+                vec![Expected::names([], [])]
+            }
             Supplier::Published(member) => vec![self.own_index(member, package)],
             Supplier::Cache(cache) => self.upstreams_index([asked, cache], package),
         }

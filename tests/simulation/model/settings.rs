@@ -142,6 +142,10 @@ impl Model {
     }
 
     pub(super) fn set(&mut self, setting: Setting) {
+        if let Setting::Include(Kind::Image, place, false) = setting {
+            let member = Repo(Kind::Image, place);
+            self.has_lost_image_member |= self.settings.members.contains(&member) && self.at(member).was_used;
+        }
         let settings = &mut self.settings;
         match setting {
             Setting::Role(team, user, role) => assign(&mut settings.roles, (team, user), role),

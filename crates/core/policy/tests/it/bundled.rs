@@ -164,7 +164,7 @@ async fn nothing_that_changes_state_is_anonymous() {
     let rows = [
         ("pull", 401, 401, 0, 0), // `/v2/` itself, where clients find out whether to log in
         ("pull artifacts/yum/epel/packages", 0, 401, 0, 0),
-        ("pull library/alpine", 0, 401, 0, 0),
+        ("pull library/alpine", 0, 401, 403, 0),
         ("list", 401, 401, 0, 0),
         ("push library/alpine", 401, 401, 403, 0),
         ("create library/alpine", 401, 401, 403, 0),

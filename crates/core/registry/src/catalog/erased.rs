@@ -62,7 +62,8 @@ mod tests {
         let rest = erase(&digest, whole.to_string().as_bytes());
         assert!(!String::from_utf8_lossy(&rest).contains("secret") && is_rest_of(&digest, &rest));
         assert!(!is_rest_of(&Digest::sha256(b"other"), &rest));
-        let parsed = gossamer_oci::Manifest::parse(&rest, None).unwrap();
+        let media_type = gossamer_oci::media_type::IMAGE_MANIFEST.parse().unwrap();
+        let parsed = gossamer_oci::Manifest::parse(&rest, Some(&media_type)).unwrap();
         assert_eq!(parsed.layers()[0].annotations["org.opencontainers.image.title"], "a.tgz");
     }
 }
