@@ -36,9 +36,19 @@ pub struct Secrets {
 #[derive(Debug)]
 struct Scope {
     project: String,
-    /// Whether it gets only the secrets that name it.
-    needs_binding: bool,
+    reach: Reach,
     resolved: Mutex<Vec<Secret>>,
+}
+
+/// Which secrets a project gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reach {
+    /// Those that name it.
+    Bound,
+    /// Also those that only a provider knows.
+    Unlisted,
+    /// Also those that are listed without `projects`.
+    Unbound,
 }
 
 /// The source of a secret.
@@ -88,23 +98,29 @@ impl Secrets {
     /// project already stay with it.
     #[must_use]
     pub fn for_project(&self, project: &str) -> Self {
-        self.scoped(project, false)
+        self.scoped(project, Reach::Unbound)
     }
 
     /// Like [`for_project`](Self::for_project), with only the secrets whose `projects` name it.
     #[must_use]
     pub fn bound_to(&self, project: &str) -> Self {
-        self.scoped(project, true)
+        self.scoped(project, Reach::Bound)
     }
 
-    fn scoped(&self, project: &str, needs_binding: bool) -> Self {
+    /// Like [`bound_to`](Self::bound_to), with the secrets of a provider that are not listed.
+    #[must_use]
+    pub fn bound_to_or_unlisted(&self, project: &str) -> Self {
+        self.scoped(project, Reach::Unlisted)
+    }
+
+    fn scoped(&self, project: &str, reach: Reach) -> Self {
         let project = project.to_ascii_lowercase();
-        let new = || Arc::new(Scope { project, needs_binding, resolved: Mutex::default() });
+        let new = || Arc::new(Scope { project, reach, resolved: Mutex::default() });
         Self { entries: self.entries.clone(), scope: Some(self.scope.clone().unwrap_or_else(new)) }
     }
 
-    fn needs_binding(&self) -> bool {
-        self.scope.as_ref().is_some_and(|scope| scope.needs_binding)
+    fn reach(&self) -> Reach {
+        self.scope.as_ref().map_or(Reach::Unbound, |scope| scope.reach)
     }
 
     /// The values that were resolved since [`for_project`](Self::for_project), so that they can be masked.
@@ -119,8 +135,9 @@ impl Secrets {
     /// [`Error::Refused`] if it is bound to other projects.
     pub fn check(&self, secret: &str) -> Result<(), Error> {
         let project = self.scope.as_ref().map(|scope| scope.project.as_str());
-        let allows =
-            |entry: &Entry| entry.allows(project) && (entry.projects.is_some() || !self.needs_binding());
+        let allows = |entry: &Entry| {
+            entry.allows(project) && (entry.projects.is_some() || self.reach() == Reach::Unbound)
+        };
         if self.fitting(secret).next().is_none_or(allows) {
             return Ok(());
         }
@@ -135,12 +152,12 @@ impl Secrets {
     ///
     /// # Errors
     ///
-    /// Also if it is not listed, unless the project may use unbound secrets and none of a provider is bound: a provider
+    /// Also if it is not listed, unless the project may use unlisted secrets and none of a provider is bound: a provider
     /// has several names for one secret, and another name would evade the binding.
     pub fn check_remote(&self, secret: &str) -> Result<(), Error> {
         let is_remote_bound =
             self.entries.values().any(|entry| entry.source.is_none() && entry.projects.is_some());
-        if (is_remote_bound || self.needs_binding()) && self.fitting(secret).next().is_none() {
+        if (is_remote_bound || self.reach() == Reach::Bound) && self.fitting(secret).next().is_none() {
             let project = self.scope.as_ref().map_or("NAME", |scope| scope.project.as_str());
             let reason = format!("it must be listed in the drivers file, with `projects = [{project:?}]`");
             return Err(Error::refused(format!("the secret {secret:?}"), reason));

@@ -85,6 +85,9 @@ async fn a_bound_secret_is_only_for_its_projects() {
     assert!(Secrets::default().check_remote("secretsmanager:db::").is_ok());
     assert!(secrets.for_project("any").check("vault:x").is_ok());
     assert!(secrets.bound_to("any").check("vault:x").is_err(), "it names no project");
+    assert!(secrets.bound_to_or_unlisted("any").check("vault:x").is_err(), "it names no project");
+    assert!(local.bound_to("sales").check_remote("TOKEN").is_err());
+    assert!(local.bound_to_or_unlisted("sales").check_remote("TOKEN").is_ok());
 }
 
 #[test]

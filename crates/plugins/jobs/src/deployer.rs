@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use gossamer_sdk::feed::{DeployerQuery, DeployerRights};
-use gossamer_sdk::{RegistryClient, RepositoryName};
+use gossamer_sdk::{ClientError, RegistryClient, RepositoryName};
 use serde::{Deserialize, Serialize};
 
 use crate::store::Saved;
@@ -67,6 +67,11 @@ impl Deployer {
         let mut asking = self.clone();
         asking.query.is_without_push = true;
         asking.rights(BTreeSet::new()).await
+    }
+
+    pub(crate) async fn is_administrator(&self) -> Result<bool, ClientError> {
+        let rights = self.registry.deployer_rights(&self.query).await?;
+        Ok(rights.and_then(|rights| rights.deployer).is_some_and(|name| name == "admin"))
     }
 
     pub(crate) async fn rights_in(&self, repository: &RepositoryName) -> Result<Rights, CheckError> {

@@ -26,6 +26,8 @@ pub(crate) struct Deployment {
     pub(crate) manifest: Digest,
     pub(crate) files: TempDir,
     pub(crate) jobs: Jobs,
+    /// The administrator names the receiver of a provider's secret by deploying it.
+    pub(crate) is_by_administrator: bool,
     pub(crate) problems: Vec<Finding>,
     pub(crate) warnings: Vec<Finding>,
 }
@@ -40,8 +42,14 @@ impl Deployment {
         is_restricted: bool,
     ) -> io::Result<Self> {
         let files = tempfile::tempdir_in(below)?;
-        let mut deployment =
-            Self { manifest, files, jobs: Jobs::new(), problems: Vec::new(), warnings: Vec::new() };
+        let mut deployment = Self {
+            manifest,
+            files,
+            jobs: Jobs::new(),
+            is_by_administrator: false,
+            problems: Vec::new(),
+            warnings: Vec::new(),
+        };
         let root = deployment.files.path();
         match Bundle::from_json(bundle).and_then(|bundle| bundle.unpack(root)) {
             Ok(()) => {}

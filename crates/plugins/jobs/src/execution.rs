@@ -78,7 +78,10 @@ impl Execution {
     pub(crate) async fn execute(self) -> Conclusion {
         let Self { host, project, directory, endpoint, attempt, run, .. } = &self;
         // The right to deploy was checked for this name. That in optimus.yaml is only a claim.
-        let secrets = host.secrets_of(project, self.home.is_some());
+        let secrets = match &self.deployment {
+            Ok(deployment) if self.home.is_some() => host.secrets_of_steps(project, deployment),
+            Ok(_) | Err(_) => host.secrets_of(project, self.home.is_some()),
+        };
         let key =
             format!("{}/{project}/{}/{}", host.context.mesh, run.id, run.queued_at.unix_timestamp_nanos());
         let remote = host.provider.as_ref().map(|(kind, provider)| Steps {

@@ -13,6 +13,7 @@ use gossamer_jobs::plugin::Plugins;
 use gossamer_sdk::{Context, PluginError};
 
 use crate::confinement::{self, StepConfinement};
+use crate::deployment::Deployment;
 use crate::permits::Permits;
 use crate::service_accounts::{self, ServiceAccounts};
 use crate::types::ProjectName;
@@ -166,6 +167,15 @@ impl Host {
         self.drivers
             .clone()
             .checked_by(move |driver, task| confinement.confine(driver, task, home.as_deref()))
+    }
+
+    /// Those for the steps of this deployment.
+    pub(crate) fn secrets_of_steps(&self, project: &ProjectName, deployment: &Deployment) -> Secrets {
+        if deployment.is_by_administrator {
+            self.secrets.bound_to_or_unlisted(&project.to_string())
+        } else {
+            self.secrets_of(project, true)
+        }
     }
 
     pub(crate) fn secrets_of(&self, project: &ProjectName, is_restricted: bool) -> Secrets {

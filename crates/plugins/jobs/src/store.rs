@@ -45,6 +45,9 @@ pub(crate) struct Saved {
     /// keeps the files of the machine and the secrets without `projects`.
     #[serde(default)]
     pub(crate) home: Option<String>,
+    /// Known only with a compute provider.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_by_administrator: bool,
     /// The names of jobs.
     #[serde(default)]
     pub(crate) paused: std::collections::BTreeSet<String>,

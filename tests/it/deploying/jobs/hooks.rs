@@ -82,9 +82,8 @@ fn on_nomad_a_hook_runs_without_the_secrets_of_its_task_that_it_cannot_read() {
     site.sh(r#"for name in shell known; do nomad var put nomad/jobs/$name DB=swordfish; done
         echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job shell db -
         echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job stranger far -"#);
-    site.write("drivers.toml", "secrets.'*'.projects = ['demo']");
     let settings = format!(
-        "{} GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}",
+        "{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}",
         nomad::TOKEN,
         site.net.address(HOST)
     );

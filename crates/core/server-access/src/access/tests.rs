@@ -94,7 +94,7 @@ async fn a_plugin_writes_to_its_own_repositories_only() {
     assert!(access.allows(&yum, Action::Push, &repository("artifacts/yum/epel/packages")));
     assert!(!access.allows(&yum, Action::Push, &repository("artifacts/static/docs/files")));
     assert!(!access.allows(&yum, Action::Push, &repository("artifacts/yum-extra/epel")));
-    assert!(access.allows(&yum, Action::Pull, &repository("library/alpine")));
+    assert!(!access.allows(&yum, Action::Pull, &repository("library/alpine")));
     assert!(!access.allows_everywhere(&yum, Action::Administer));
 }
 

@@ -79,6 +79,7 @@ impl Worker {
         }
         if let Some((deployment, bundle)) = &accepted {
             saved = with_deployed(saved, manifest, bundle);
+            saved.is_by_administrator = deployment.is_by_administrator;
             verdict.warnings.extend(self.note_edits(deployment, &mut saved));
             self.count_starts(deployment, &saved, &mut verdict);
             saved.cursor = match self.cursor.clone() {
@@ -200,6 +201,11 @@ impl Worker {
     async fn examine(&self, manifest: Digest, bundle: &Bytes) -> Result<Deployment, Error> {
         let name = &self.project.name;
         let mut deployment = self.open(manifest, bundle, true).await?;
+        let accepted = with_deployed(Saved::default(), manifest, bundle);
+        let deployer = Deployer::of(&self.host.context.registry, name, &accepted);
+        if let Some(deployer) = deployer.as_ref().filter(|_| self.host.provider.is_some()) {
+            deployment.is_by_administrator = deployer.is_administrator().await?;
+        }
         let problems = secrets::problems(&self.host, name, &deployment).await?;
         deployment.add_problems(problems);
         deployment.check_service_accounts(&self.host, name);
@@ -210,8 +216,7 @@ impl Worker {
         let warnings = self.schedule_warnings(&deployment).await;
         deployment.warnings.extend(warnings);
         deployment.warn_of_rights(&self.host).await;
-        let accepted = with_deployed(Saved::default(), manifest, bundle);
-        if let Some(deployer) = Deployer::of(&self.host.context.registry, name, &accepted) {
+        if let Some(deployer) = deployer {
             deployment.warn_of_deployer(&deployer).await;
         }
         Ok(deployment)
@@ -226,6 +231,7 @@ impl Worker {
         bundle: &Bytes,
     ) -> Result<Deployment, Error> {
         let mut opened = self.open(manifest, bundle, saved.home.is_some()).await?;
+        opened.is_by_administrator = saved.is_by_administrator;
         if !saved.honours_empty_truncation {
             opened.jobs.values_mut().for_each(|job| job.spec.truncate_by_default());
         }

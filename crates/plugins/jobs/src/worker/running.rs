@@ -62,6 +62,7 @@ impl Worker {
         let given = Saved {
             deployed: run.deployed,
             bundle: progress.bundle,
+            is_by_administrator: saved.is_by_administrator && run.deployed == saved.deployed,
             honours_empty_truncation: progress.honours_empty_truncation,
             ..saved
         };
