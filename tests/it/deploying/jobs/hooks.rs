@@ -82,8 +82,9 @@ fn on_nomad_a_hook_runs_without_the_secrets_of_its_task_that_it_cannot_read() {
     site.sh(r#"for name in shell known; do nomad var put nomad/jobs/$name DB=swordfish; done
         echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job shell db -
         echo 'namespace "default" { variables { path "db" { capabilities = ["read"] } } }' | nomad acl policy apply -namespace default -job stranger far -"#);
+    site.write("drivers.toml", "secrets.'*'.projects = ['demo']");
     let settings = format!(
-        "{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}",
+        "{} GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}",
         nomad::TOKEN,
         site.net.address(HOST)
     );
@@ -91,4 +92,26 @@ fn on_nomad_a_hook_runs_without_the_secrets_of_its_task_that_it_cannot_read() {
     deploy(&site, "raw_exec");
     assert_eq!(site.sh("gossamer job logs given"), "task\nknown 9\nstranger 0 9");
     assert_withheld_and_limited(&site);
+}
+
+#[test]
+fn only_what_the_administrator_deploys_gets_an_unlisted_secret_of_a_provider() {
+    let Some((site, _core)) = mesh(&["nomad", "unshare"], "") else { return };
+    let _nomad = nomad::start(&site);
+    site.eventually("nomad var put -force nomad/jobs/shell DB=swordfish");
+    let settings = format!(
+        "{} GOSSAMER_JOBS_PROVIDER=nomad GOSSAMER_JOBS_ADDRESS={}",
+        nomad::TOKEN,
+        site.net.address(HOST)
+    );
+    let _jobs = plugin(&site, "jobs", "one", &settings);
+    let mut load = job("echo ${#DB}", &[], &json!({}));
+    load["task"]["config"].as_object_mut().unwrap().remove("FAR");
+    project(&site, &[("load", load, "")]);
+    site.sh(r#"sed -i 's/"command"/"driver":"raw_exec",&/' demo/optimus-plugin-*"#);
+    site.refuses_with_all("gossamer job deploy demo", &["\"DB\"", "must be listed"]);
+
+    site.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer job deploy demo");
+    runs_when(&site, "any(.ended_at)");
+    assert_eq!(site.sh("gossamer job logs load"), "9");
 }
