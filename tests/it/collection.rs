@@ -45,7 +45,8 @@ async fn gc_lists_what_it_would_delete_and_then_deletes_it() {
     assert_eq!(mesh.request(Method::HEAD, &gone).send().await.unwrap().status(), 404);
     assert_eq!(gc(&mesh, &["--undo"])["restored"], 2);
     assert_eq!(mesh.get("/v2/ci/app/manifests/nightly-1").await.status(), 200);
-    assert_eq!(gc(&mesh, &[])["tags"], 1);
     let again = gc(&mesh, &[]);
-    assert_eq!(again["tags"].as_u64(), Some(0), "{again}");
+    assert_eq!(again["tags"].as_u64(), Some(0), "what was brought back stays: {again}");
+    tool::run(mesh.command().args(["repo", "keep", "ci/app", "0", "--yes", "--address", &mesh.base()]));
+    assert_eq!(gc(&mesh, &[])["tags"], 1);
 }

@@ -106,6 +106,9 @@ impl Game {
             compare_answer(Verdict::Accept, &answer).map_err(broken("a clean-up can be set again"))?;
             self.model.apply(step);
         }
+        if step == Step::Operate(Operation::Restore) {
+            self.product.allow_upstreams(&self.model);
+        }
         let is_operation =
             matches!(step, Step::Operate(Operation::Outage(_) | Operation::Apply | Operation::Restore));
         if is_operation || matches!(step, Step::Set(_, Setting::Upstream(..))) {

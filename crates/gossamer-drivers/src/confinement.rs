@@ -24,7 +24,7 @@ use crate::executor::record::{self, Files};
 use crate::executor::{self, files};
 use crate::{Error, Task};
 
-pub use installation::installations;
+pub use installation::{PathAuthor, installations, is_interpreter};
 pub(crate) use program::main as program_main;
 
 /// The key of a task's `config` that carries its confinement to the driver.
@@ -191,7 +191,9 @@ impl Confiner {
         confinement.add(Access::Readable, [&self.executor.executor, &launch.program]);
         let path = std::env::var("PATH").unwrap_or_default();
         let program = std::path::absolute(&launch.program)?;
-        confinement.add(Access::Visible, installations(&program.to_string_lossy(), &path, Path::new(ROOT)));
+        let installed =
+            installations(&program.to_string_lossy(), &path, PathAuthor::Operator, Path::new(ROOT));
+        confinement.add(Access::Visible, installed);
         program::wrap(launch, &self.executor, Enforced { mechanism, confinement }, withheld)
     }
 }

@@ -27,7 +27,7 @@ const KEY: &str = "$private_port";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrivatePort {
     address: SocketAddr,
-    /// Of the abstract socket at which the executor hands out sockets.
+    /// The name of the abstract socket at which the executor hands out sockets.
     name: String,
 }
 

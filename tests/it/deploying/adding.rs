@@ -89,7 +89,9 @@ fn what_does_not_start_changes_nothing(site: &Site) {
     site.refuses_with_all("gossamer plugin add ./broken --canary 10", &["out of ink", "serves as before"]);
     assert_runs(site, "0.2.0 0.2.0", NO_PLAN);
     site.sh("gossamer plugin new stray --language python; cp broken/plugin.py stray");
+    site.sh("gossamer rule set ahead --principals plugin/stray --repositories 'a/**' --rights pull");
     site.refuses_with_all("gossamer plugin add ./stray", &["out of ink", "Nothing was added"]);
+    site.sh("gossamer rule list | grep plugin/stray; gossamer rule delete ahead");
     assert!(!site.sh("gossamer export; gossamer mesh agents; gossamer policy list").contains("stray"));
 }
 

@@ -376,10 +376,27 @@ async fn a_clean_up_spares_what_clients_use_and_what_was_brought_back() {
     for (repository, name) in [("shop/app", "1.0.0"), ("npm/shop", "ui@1.0.0")] {
         admin.run(&format!("repo keep {repository} 2 --yes"));
         admin.run(&format!("repo undo {repository} {name}"));
+        admin.is_refused(&format!("repo keep {repository} 1 --protect none"), "1.0.0");
+        admin.run(&format!("repo keep {repository} 1 --yes"));
+        admin.run(&format!("gc --undo {repository}"));
+    }
+    for version in ["4.0.0", "5.0.0"] {
+        assert_eq!(admin.push("shop/app", version, version).await, 201);
+    }
+    let body = npm_publish("ui", "4.0.0", &npm_tarball("ui", "4.0.0", ""));
+    admin.request(Method::PUT, "/artifacts/npm/shop/ui").json(&body).send().await.unwrap();
+    admin.run("gc --force");
+    assert_eq!(admin.tags("shop/app").await, json!(["1.0.0", "2.0.0", "5.0.0"]));
+    mesh.until("npm has cleaned up", async || {
+        wait::equal(admin.deleted("npm/shop"), vec!["ui@3.0.0".to_owned()])
+    })
+    .await;
+
+    for repository in ["shop/app", "npm/shop"] {
         admin.run(&format!("repo keep {repository} 1 --yes"));
     }
-    assert_eq!(admin.tags("shop/app").await, json!(["1.0.0", "3.0.0"]));
-    assert_eq!(admin.deleted("npm/shop"), ["ui@2.0.0"]);
+    assert_eq!(admin.tags("shop/app").await, json!(["5.0.0"]));
+    assert_eq!(admin.deleted("npm/shop").len(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -405,6 +422,14 @@ async fn a_teams_rule_gains_stored_content_only_after_somebody_has_seen_the_list
         admin.run(&format!("team set shop --own {owned}"));
         admin.is_refused(&format!("repo keep {repository} 0"), "--yes");
     }
+    for tag in ["1", "2"] {
+        assert_eq!(admin.push("lab/ci/app", tag, tag).await, 201);
+    }
+    admin.run("repo keep lab/ci/** 5 --yes");
+    admin.run("repo keep lab/** 1 --yes");
+    admin.is_refused("repo keep lab/ci/** 0 --yes", "lab/ci/app");
     admin.run("gc");
     assert_eq!(admin.tags("web/site").await, json!(["1.0.0", "2.0.0"]));
+    admin.run("repo keep lab/ci/** 1 --yes");
+    admin.run("repo keep lab/ci/** 0");
 }

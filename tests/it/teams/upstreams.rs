@@ -171,8 +171,14 @@ async fn an_undo_restores_a_cached_index_whose_platforms_nobody_has_pulled() {
     for tag in ["a", "b"] {
         assert_eq!(admin.status(Method::GET, &format!("/v2/hub/app/manifests/{tag}")).await, 200);
     }
+    assert!(!admin.run("repo keep hub 1 --yes").contains("Deleted"), "the upstream lacks its digest");
+    let whole = gossamer_oci::Digest::sha256(index.to_string().as_bytes());
+    upstream.put(&format!("v2/app/manifests/{whole}"), index.to_string());
     assert!(admin.run("repo keep hub 1 --yes").contains("Deleted hub/app:a"));
     assert!(admin.run("gc --undo hub").contains("tag a: restored"));
+
+    admin.run("repo keep h*/** 1 --yes");
+    admin.is_refused("repo set hub --no-upstream", "hub/app");
 
     let of_absent_plugin =
         format!("repo set npm/shop --upstream {} --upstream-allow 127.0.0.1", upstream.url(""));

@@ -1,5 +1,7 @@
 //! Access that was taken away comes back only when somebody grants it anew.
 
+use gossamer_tests::oci::digest;
+
 use super::*;
 
 async fn pull(person: &Person<'_>, repository: &str) -> u16 {
@@ -127,8 +129,16 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
     admin.run("repo set shop/web --readers user/reader");
     admin.run("rule set ruled --principals user/ruled --repositories shop/** --rights pull");
     logins.push(admin.run("access-token create ci --robot ci --team shop"));
+    assert_eq!(admin.push("ci/app", "1", "one").await, 201);
+    admin.run("repo keep ci/app --unused-for 1s --yes");
+    std::fs::write(mesh.path("password"), "of-the-upstream").unwrap();
+    admin.run(
+        "repo set hub --upstream https://hub.invalid --upstream-user ada --upstream-password-file password",
+    );
     admin.run("backup saved --config core.toml");
+    std::fs::write(mesh.path("before.toml"), admin.output("export").stdout).unwrap();
     for command in [
+        "repo set hub --no-upstream-login",
         "user disable disabled",
         "user delete deleted",
         "team remove shop user/removed",
@@ -141,6 +151,8 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
         admin.run(command);
     }
 
+    std::fs::write(mesh.path("after.toml"), admin.output("export").stdout).unwrap();
+
     assert!(mesh.core().stop().success());
     std::fs::rename(mesh.path("core/registry"), mesh.path("set-aside")).unwrap();
     let said = Person::admin(&mesh).run("restore saved --config core.toml");
@@ -152,7 +164,14 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
     }
     assert_eq!(statuses, [200, 401, 401, 403, 401, 403, 403, 401]);
     assert_eq!(pull(&Person::with(&mesh, "changed:stays-password"), "shop/web").await, 200);
-    assert_eq!(pull(&Person::admin(&mesh), "shop/bad").await, 403);
+    let admin = Person::admin(&mesh);
+    assert_eq!(pull(&admin, "shop/bad").await, 403);
+    assert!(!admin.run("export").contains("username"));
+    admin.is_refused("apply -f before.toml", "restored since");
+    admin.run("apply -f after.toml");
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    admin.run("gc --grace-seconds 0 --force");
+    assert_eq!(pull(&admin, "ci/app").await, 200);
 
     assert!(mesh.core().stop().success());
     for directory in ["core/registry", "core/withdrawals"] {
@@ -185,6 +204,14 @@ async fn an_owner_through_a_group_leaves_with_the_group_and_a_restore_is_not_cle
     admin.run("restore saved --repository shop/web");
     admin.run("gc");
     assert_eq!(pull(&admin, "shop/web").await, 200);
+
+    // Here the rule comes back too, after the images.
+    admin.run("backup saved --config core.toml");
+    admin.run("repo delete shop/web --yes");
+    admin.run("restore saved --repository shop/web");
+    assert!(admin.run("repo keep shop/web").contains('1'));
+    admin.run("gc");
+    assert_eq!(pull(&admin, "shop/web").await, 200);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -208,4 +235,22 @@ async fn a_reader_gets_the_path_of_an_upstream_in_no_way() {
         [200, 403]
     );
     bob.is_refused("repo snapshot static/shop static/bob", "configure");
+
+    // No plugin says which parts of this repository are settings.
+    let part = "artifacts/yum/shop/repodata";
+    let config = admin.request(Method::POST, &format!("/v2/{part}/blobs/uploads/?digest={}", digest(b"{}")));
+    assert_eq!(config.body("{}").send().await.unwrap().status(), 201);
+    let empty =
+        json!({ "mediaType": "application/vnd.oci.empty.v1+json", "digest": digest(b"{}"), "size": 2 });
+    let media_type = "application/vnd.oci.image.manifest.v1+json";
+    let annotations = json!({ "dev.gossamer.yum.properties": r#"{"mirror_urls":["https://h/tangerine"]}"# });
+    let manifest = json!({ "schemaVersion": 2, "mediaType": media_type, "config": empty, "layers": [], "annotations": annotations });
+    let put =
+        admin.request(Method::PUT, &format!("/v2/{part}/manifests/old")).header("content-type", media_type);
+    assert_eq!(put.body(manifest.to_string()).send().await.unwrap().status(), 201);
+    for (person, expected) in [(&admin, "https://h/tangerine"), (&bob, "https://h/…")] {
+        let shown = person.request(Method::GET, &format!("/api/v1/content/artifact?stored={part}&tag=old"));
+        let shown = shown.send().await.unwrap().text().await.unwrap();
+        assert!(shown.contains(expected), "{shown}");
+    }
 }

@@ -61,7 +61,7 @@ impl Model {
         match change {
             Change::Publish(item, build) => {
                 self.publish(repo, item, build);
-                if repo.0 != Kind::Image && !self.may_be_paused(repo) {
+                if repo.0 != Kind::Image {
                     self.clean_up(repo, true);
                 }
             }

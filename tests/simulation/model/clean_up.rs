@@ -20,6 +20,9 @@ impl Model {
     pub(super) fn apply_rule(&mut self, scope: Scope) {
         for repo in self.repos() {
             if self.rule_of(repo).is_some_and(|(source, _)| source == scope || scope == Scope::Repo(repo)) {
+                if self.rule_of(repo).is_some_and(|(source, _)| source == scope) || repo.0 == Kind::Image {
+                    self.at_mut(repo).live.iter_mut().for_each(|artifact| artifact.is_restored = false);
+                }
                 self.clean_up(repo, true);
             }
         }
@@ -30,7 +33,7 @@ impl Model {
 
     pub(super) fn clean_up(&mut self, repo: Repo, has_grace: bool) {
         let Some((_, rule)) = self.rule_of(repo) else { return };
-        let (now, earlier) = (self.now, self.at(repo).deleted.len());
+        let now = self.now;
         if repo.0 == Kind::Image {
             let images = self.surplus_images(repo, rule, has_grace);
             self.at_mut(repo).delete(now, |image| images.contains(&image.build));
@@ -38,7 +41,6 @@ impl Model {
             let files = self.surplus_files(repo, self.at(repo), rule);
             self.at_mut(repo).delete_versions(now, |file| files.contains(&(file.item(), file.is_fetched)));
         }
-        self.at_mut(repo).deleted.iter_mut().skip(earlier).for_each(|deletion| deletion.is_by_rule = true);
     }
 
     /// A format also cleans up every hour, by a timer that a wait does not move. This step takes the place of that.
@@ -81,7 +83,7 @@ impl Model {
             let files = self
                 .beyond(rule, highest_first)
                 .into_iter()
-                .filter(|file| !is_latest(file) && !file.is_spared);
+                .filter(|file| !is_latest(file) && !file.is_restored);
             surplus.extend(files.map(|file| (file.item(), is_fetched)));
         }
         surplus
@@ -92,7 +94,7 @@ impl Model {
             return BTreeSet::new();
         }
         let (mut untagged, mut tagged): (Vec<_>, Vec<_>) =
-            self.at(repo).live.iter().filter(|it| !it.is_spared).partition(|it| it.names.is_empty());
+            self.at(repo).live.iter().filter(|it| !it.is_restored).partition(|it| it.names.is_empty());
         tagged.retain(|image| !self.has_immutable_tag(repo, image));
         tagged.sort_by_key(|image| Reverse(image.names.values().max()));
         untagged.retain(|image| {

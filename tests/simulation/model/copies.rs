@@ -144,9 +144,9 @@ impl Model {
         skip_if(who != Who::Admin || self.settings.quotas.contains_key(&repo.team()))?;
         skip_if(repositories[&repo].live.is_empty())?;
         for repo in repo.with_nested() {
-            // The model does not know how settings come back, and the manual says to turn a clean-up off first.
+            // The model does not know how settings come back.
             skip_if(settings.keep.contains_key(&Scope::Repo(repo)) || settings.upstreams.contains(&repo.0))?;
-            skip_if(self.rule_of(repo).is_some())?;
+            skip_if(self.rule_of(repo).is_some() && repo.0 != Kind::Image)?;
             let had_immutable = settings.immutable.iter().any(|(other, _)| *other == repo);
             skip_if(had_immutable && !self.settings.immutable.iter().any(|(other, _)| *other == repo))?;
             // Such a restore brings the content, and fails because it leaves the guard out.
@@ -182,7 +182,6 @@ impl Model {
             let then = self.backup.as_ref().unwrap().1[&repo].clone();
             let repository = self.at_mut(repo);
             for mut artifact in then.live {
-                artifact.is_spared = false;
                 let present = |item: &Item| repository.find(*item, artifact.is_fetched);
                 let is_same = |present: &Artifact| {
                     present.build == artifact.build
@@ -197,6 +196,8 @@ impl Model {
                 let is_untagged = artifact.names.is_empty();
                 let mut names = artifact.names.clone();
                 names.retain(|item, _| !same.contains(item) && (overwrites || present(item).is_none()));
+                artifact.is_restored =
+                    !names.is_empty() || (is_untagged && repository.image(artifact.build).is_none());
                 artifact.names = names;
                 if repo.0 == Kind::Image {
                     restore_image(repository, artifact, is_untagged, now);

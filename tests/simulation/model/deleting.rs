@@ -156,9 +156,7 @@ impl Model {
             let (free, taken): (BTreeMap<_, _>, _) =
                 artifact.names.clone().into_iter().partition(|(name, _)| *name == item || is_free(name));
             let mut deletion = repository.deleted.remove(position);
-            let is_live_and_spared =
-                repo.0 == Kind::Image && repository.image(artifact.build).is_some_and(|it| it.is_spared);
-            artifact.is_spared = deletion.is_by_rule || is_live_and_spared;
+            artifact.is_restored = true;
             if deletion.was_latest {
                 repository.latest.entry(item.0).or_insert(item.1);
             }

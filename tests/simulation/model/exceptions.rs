@@ -175,12 +175,6 @@ impl Model {
         self.at(repo).ever_taken.contains(&item) || self.at(repo).latest.get(&item.0) == Some(&item.1)
     }
 
-    /// `reference/storage.md`, "What is live": an undo of what a clean-up has deleted pauses that for an hour. The model
-    /// does not record who has deleted something.
-    pub(super) fn may_be_paused(&self, repo: Repo) -> bool {
-        self.at(repo).undone.is_some_and(|undone| self.hours_since(undone) == 0)
-    }
-
     /// `reference/console.md`: while no repository has the name of a part, that name stands for the part's repository.
     pub(super) fn may_mean_parent(&self, repo: Repo) -> bool {
         repo.1 == Place::Nested && repo.0 != Kind::Image && self.at(repo).live.is_empty()

@@ -26,7 +26,10 @@ impl Model {
                 self.settings.withdraw_again(&latest);
                 self.served_from.clear();
                 // A backup has only what is live.
-                self.repositories.values_mut().for_each(|repository| repository.deleted.clear());
+                for repository in self.repositories.values_mut() {
+                    repository.deleted.clear();
+                    repository.live.iter_mut().for_each(|artifact| artifact.is_restored = true);
+                }
             }
             Operation::Offer(kind, item, build) => {
                 assign(&mut self.upstream.offers, (kind, item), build);
@@ -68,5 +71,9 @@ impl Model {
     /// The kinds whose upstream is set, and answers.
     pub fn reachable_upstreams(&self) -> Vec<Kind> {
         self.settings.upstreams.iter().copied().filter(|_| !self.upstream.is_down).collect()
+    }
+
+    pub fn upstreams(&self) -> Vec<Kind> {
+        self.settings.upstreams.iter().copied().collect()
     }
 }

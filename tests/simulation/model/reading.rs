@@ -231,6 +231,14 @@ impl Model {
     fn supplier(&self, repo: Repo, item: Item) -> Supplier {
         if repo == Repo(Kind::Image, Place::Group) {
             return match self.member_with_images(repo) {
+                // `reference/formats/images.md`: if the name's source has left the group, a member that publishes it later
+                // waits for the owner. The model does not record which came first.
+                Ok(Some(member))
+                    if self.has_lost_image_member
+                        && self.served_from.get(&(repo.0, item.0)) != Some(&member.1) =>
+                {
+                    Supplier::Undecided
+                }
                 Ok(Some(member)) => Supplier::Published(member),
                 Ok(None) if self.has_lost_image_member => Supplier::GoneOrNobody,
                 Ok(None) => Supplier::Nobody,

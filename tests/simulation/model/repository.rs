@@ -48,8 +48,8 @@ pub(super) struct Artifact {
     pub pushed: Time,
     pub attached: Time,
     pub lost_tag: Time,
-    /// Somebody has brought it back after a clean-up.
-    pub is_spared: bool,
+    /// Somebody has brought it back since its rule was set.
+    pub is_restored: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -59,7 +59,6 @@ pub(super) struct Deletion {
     pub is_only_tag: bool,
     /// An upload or a copy has given the file other content.
     pub is_overwritten: bool,
-    pub is_by_rule: bool,
     pub was_latest: bool,
     pub time: Time,
     /// Whether the registry must still have it.
@@ -77,7 +76,7 @@ impl Artifact {
             pushed: now,
             attached: Time::default(),
             lost_tag: Time::default(),
-            is_spared: false,
+            is_restored: false,
         }
     }
 
@@ -195,14 +194,14 @@ impl Repository {
         let item = artifact.item();
         let is_replaced = |other: &mut Artifact| other.has(item) && other.is_fetched == artifact.is_fetched;
         let replaced: Vec<_> = self.live.extract_if(.., is_replaced).collect();
-        artifact.is_spared |= replaced.iter().any(|other| other.is_spared && other.build == artifact.build);
+        artifact.is_restored |=
+            replaced.iter().any(|other| other.is_restored && other.build == artifact.build);
         self.remains.extend(replaced.iter().flat_map(|other| other.blobs(kind)));
         for other in replaced.into_iter().filter(|other| other.build != artifact.build && !other.is_fetched) {
             self.deleted.push(Deletion {
                 artifact: other,
                 is_only_tag: false,
                 is_overwritten: true,
-                is_by_rule: false,
                 was_latest: false,
                 time: now,
                 is_kept: true,
@@ -227,7 +226,7 @@ impl Repository {
             Some(present) => {
                 present.names.extend(image.names);
                 present.attachments.extend(image.attachments);
-                present.is_spared |= image.is_spared;
+                present.is_restored |= image.is_restored;
                 present.pushed = present.pushed.max(image.pushed);
                 present.attached = present.attached.max(image.attached);
             }
@@ -248,7 +247,6 @@ impl Repository {
                 artifact,
                 is_only_tag: false,
                 is_overwritten: false,
-                is_by_rule: false,
                 was_latest,
                 time: now,
                 is_kept: true,
@@ -276,7 +274,6 @@ impl Repository {
             artifact,
             is_only_tag: true,
             is_overwritten: false,
-            is_by_rule: false,
             was_latest: false,
             time: now,
             is_kept: true,

@@ -31,6 +31,13 @@ impl Product {
         self.upstream.put_all(files);
     }
 
+    /// A restore does not bring back the network of an upstream that was removed after the backup.
+    pub fn allow_upstreams(&self, model: &Model) {
+        for kind in model.upstreams() {
+            self.administer(&format!("repo set {kind}/shop --upstream-allow 127.0.0.1/32"));
+        }
+    }
+
     /// The first answer of an upstream ends its outage, and a request for an unknown name waits for one.
     pub async fn until_upstreams_are_up(&self, model: &Model) {
         static ASKED: AtomicU64 = AtomicU64::new(0);

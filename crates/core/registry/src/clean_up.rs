@@ -34,6 +34,13 @@ pub trait RuleSource: Send + Sync {
 
     /// Users write these rules, so a rule must not delete what the operator protects from them.
     fn may_delete<'a>(&'a self, repository: &'a RepositoryName, tag: &'a Tag) -> BoxFuture<'a, bool>;
+
+    /// Whether the upstream of a cache still has the manifest. None if it does not answer.
+    fn is_at_upstream<'a>(
+        &'a self,
+        repository: &'a RepositoryName,
+        manifest: Digest,
+    ) -> BoxFuture<'a, Option<bool>>;
 }
 
 #[derive(Clone, Debug, Default)]
@@ -181,13 +188,6 @@ impl Registry {
         self.inner.rule_source.get().is_some_and(|source| source.allows_deletes())
     }
 
-    /// Whether a rule of `repo keep` can delete in the repository that has this name for users.
-    pub async fn has_clean_up(&self, name: &str) -> Result<bool, Error> {
-        let rules = self.keep_rules().await?;
-        let rule = rules.named(name).or_else(|| Some(rules.inherited(name)?.1));
-        Ok(rule.is_some_and(|rule| !rule.keeps_all()) || self.has_rule_in_format(name).await?)
-    }
-
     /// Whether a format has stored a rule of its own for the repository.
     pub async fn has_rule_in_format(&self, name: &str) -> Result<bool, Error> {
         let part = format!("{name}{}", crate::manifests::RULE_PART).parse::<RepositoryName>().ok();
@@ -227,7 +227,7 @@ impl Registry {
 
     /// `part` has the rule of a plugin's repository.
     pub async fn clean_up_status(&self, part: RepositoryName) -> Result<Status, Error> {
-        self.query(move |catalog| catalog.clean_up_status(&part, OffsetDateTime::now_utc())).await
+        self.query(move |catalog| catalog.clean_up_status(&part)).await
     }
 
     /// Whether the manifest is gone, and an undo may bring it back.

@@ -117,7 +117,22 @@ impl Registry {
         }
     }
 
-    /// The same holds for a user who saves the clean-up of a format's repository, which is kept in `part`.
+    /// A restored catalog lacks the latest uses, and may have a rule that was lifted since.
+    #[doc(hidden)]
+    pub async fn mark_all_restored(&self) -> Result<(), Error> {
+        let change = DeletedChange::MarkAllRestored { at: OffsetDateTime::now_utc() };
+        self.inner.catalog.apply(Change::Deleted(change)).await?;
+        Ok(())
+    }
+
+    /// Whoever sets a rule has seen what it deletes, also of what was brought back.
+    pub(crate) async fn forget_restored(&self, repository: &RepositoryName) -> Result<(), Error> {
+        let change = DeletedChange::ForgetRestored { repository: repository.clone() };
+        self.inner.catalog.apply(Change::Deleted(change)).await?;
+        Ok(())
+    }
+
+    /// A user has saved the clean-up of a format's repository, which is kept in `part`.
     pub(crate) async fn after_saving_rule(&self, part: &RepositoryName) {
         let freeing = async {
             let whole = owner_key(part);
@@ -127,12 +142,13 @@ impl Registry {
                 let Some(last) = rows.last() else { return Ok::<_, Error>(()) };
                 after = last.name.to_string();
                 for row in rows.iter().filter(|row| owner_key(&row.name) == whole) {
+                    self.forget_restored(&row.name).await?;
                     self.set_aside_unreferenced(&row.name).await?;
                 }
             }
         };
         if let Err(error) = Box::pin(freeing).await {
-            warn!(%part, %error, "Blobs that no manifest references count until a collection removes them");
+            warn!(%part, %error, "The rule is saved, but restored files stay exempt from it, and unreferenced blobs still count");
         }
     }
 

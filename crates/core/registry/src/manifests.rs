@@ -121,7 +121,7 @@ impl Registry {
         let stamp = Stamp::now(author);
         let keeps_replaced = self.inner.collection.keeps_untagged(&repository);
         let is_rule = repository.plugin().is_some() && repository.as_str().ends_with(RULE_PART);
-        let rule_part = is_rule.then(|| repository.clone());
+        let rule_part = (is_rule && !past.is_restored).then(|| repository.clone());
         let new = NewManifest {
             repository,
             manifest,

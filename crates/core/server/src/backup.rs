@@ -312,15 +312,19 @@ impl Settings {
         })
     }
 
-    /// Takes from a restored registry the access that was withdrawn since its backup. The core must be stopped.
-    pub async fn withdraw_again(&self) -> Result<RestoredAccess, resources::Error> {
+    /// Keeps clean-ups from the content of a restored registry, and takes from it the access that was withdrawn since its
+    /// backup. The core must be stopped.
+    pub async fn finish_restore(&self) -> Result<RestoredAccess, resources::Error> {
         let layout = Layout::open(&self.data).map_err(gossamer_registry::Error::from)?;
         let registry = self.stores(&layout).open().await?;
-        let access = match Withdrawals::in_data(&self.data).apply(&registry).await {
-            Ok(Some(concerned)) => Ok(RestoredAccess::WithdrawnAgain(concerned)),
-            Ok(None) => resources::grants(&registry).await.map(RestoredAccess::Unchecked),
-            Err(error) => Err(error),
+        let finishing = async {
+            registry.mark_all_restored().await?;
+            match Withdrawals::in_data(&self.data).apply(&registry).await? {
+                Some(concerned) => Ok(RestoredAccess::WithdrawnAgain(concerned)),
+                None => resources::grants(&registry).await.map(RestoredAccess::Unchecked),
+            }
         };
+        let access = finishing.await;
         registry.close().await;
         access
     }

@@ -35,7 +35,7 @@ const NOBODY: u32 = 65534;
 struct Resolved {
     real: PathBuf,
     passed: Vec<PathBuf>,
-    /// Those of them that are links, with their targets.
+    /// The links among the passed paths, with their targets.
     links: Vec<(PathBuf, PathBuf)>,
     /// Whether `real` is only a directory on the way, which keeps this user out.
     is_closed: bool,
@@ -87,8 +87,10 @@ pub(super) fn of(confinement: &Confinement, has_namespaces: bool) -> io::Result<
     rules.extend(disks(Path::new("/dev"), DEVICE_DEPTH_MAX).into_iter().map(|disk| (disk, Access::Hidden)));
     passed.retain(|entry| entry.parent().is_some_and(can_be_changed));
     let mut plan = Plan { links, ..Plan::new(&rules, passed) };
-    for directory in system::TEMPORARY.into_iter().filter(|_| hides_root) {
-        plan.replace_by_empty(Path::new(directory));
+    if hides_root {
+        for directory in system::TEMPORARY {
+            plan.replace_by_empty(Path::new(directory));
+        }
     }
     Ok(plan)
 }
@@ -204,8 +206,10 @@ fn resolve(path: &Path) -> io::Result<Option<Resolved>> {
             real = next;
             continue;
         }
-        let target = unless_gone(next.read_link())?.filter(|_| links.len() < LINKS_MAX);
-        let Some(target) = target else { return Ok(None) };
+        if links.len() >= LINKS_MAX {
+            return Ok(None);
+        }
+        let Some(target) = unless_gone(next.read_link())? else { return Ok(None) };
         rest.extend(reversed(&target));
         links.push((next, target));
     }

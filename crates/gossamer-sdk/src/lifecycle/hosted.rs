@@ -1,6 +1,6 @@
 //! Hides the type of a hosted format, so that promotions, snapshots and retention are compiled once for all formats.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use futures::future::BoxFuture;
 
@@ -223,17 +223,7 @@ impl<H: Hosted> AnyHosted for H {
                     ages.insert(part.clone(), registry.ages(&part).await?);
                 }
             }
-            let mut surplus = newest.surplus_at(&ages);
-            for part in surplus.iter().map(|item| item.part.clone()).collect::<BTreeSet<_>>() {
-                let ages = match ages.remove(&part) {
-                    Some(ages) => ages,
-                    None => registry.ages(&part).await?,
-                };
-                surplus.retain(|item| {
-                    item.part != part || !ages.get(&item.manifest).is_some_and(|it| it.is_spared)
-                });
-            }
-            Ok(surplus)
+            Ok(newest.surplus_at(&ages))
         })
     }
 }

@@ -238,6 +238,18 @@ impl AnyLifecycle {
         refused
     }
 
+    /// What was brought back stays until a user sets the rule again.
+    async fn without_restored(&self, mut surplus: Vec<Item>) -> Result<Vec<Item>, ApiError> {
+        let parts: BTreeSet<_> = surplus.iter().map(|item| item.part.clone()).collect();
+        for part in parts {
+            let ages = self.context.registry.ages(&part).await?;
+            surplus.retain(|item| {
+                item.part != part || !ages.get(&item.manifest).is_some_and(|it| it.is_restored)
+            });
+        }
+        Ok(surplus)
+    }
+
     /// Applies the stored rule if that is up to this instance, and returns it.
     pub(super) async fn trim(&self, repository: &AnyRepository) -> Result<KeepRule, ApiError> {
         let rule = self.rule(repository).await?;
@@ -250,12 +262,9 @@ impl AnyLifecycle {
         if !is_owner && !registry.clean_up_status(&part).await?.unwrap_or_default().is_unowned {
             return Ok(rule);
         }
-        let surplus = self.surplus(repository, &rule).await?;
-        // Both are asked last, since finding the surplus can take long.
-        if !surplus.is_empty()
-            && !registry.clean_up_status(&part).await?.unwrap_or_default().is_paused
-            && self.rule(repository).await? == rule
-        {
+        let surplus = self.without_restored(self.surplus(repository, &rule).await?).await?;
+        // The rule is read again, since finding the surplus can take long.
+        if !surplus.is_empty() && self.rule(repository).await? == rule {
             self.context.inbox.as_owner(repository.content(), self.delete(repository, &surplus)).await??;
         }
         Ok(rule)

@@ -15,6 +15,9 @@ use crate::{duration, names};
 /// How often a long collection says that it is still running.
 const PROGRESS_EVERY: Duration = Duration::from_secs(15);
 
+pub(super) const RESTORED_STAYS: &str =
+    "No clean-up deletes what was brought back, until somebody sets its rule with `gossamer repo keep`.";
+
 pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Result<()> {
     let (Gc { dry_run, force, grace_seconds, orphan_days, undo, repository }, mut body) =
         (options, Collect::default());
@@ -51,7 +54,7 @@ pub(super) async fn run(options: Gc, api: &Api, output: Output) -> anyhow::Resul
         println!("{}Restored {} tags and manifests.", list(&undone.removals), undone.restored)
     })?;
     if answer.typed.restored > 0 {
-        eprintln!("Unless the rule is corrected, a later clean-up deletes the same again.");
+        eprintln!("{RESTORED_STAYS}");
     }
     match answer.typed.not_restored {
         0 => Ok(()),

@@ -28,6 +28,24 @@ pub(super) async fn run(command: Rule, api: &Api, output: Output) -> anyhow::Res
     }
 }
 
+/// The catalog's rules for this principal.
+pub(super) async fn naming(api: &Api, principal: &str) -> anyhow::Result<Vec<Value>> {
+    let all: Value = resource::call(api, api.request(Method::GET, "/api/v1/rules")).await?.typed;
+    let is_meant = |rule: &&Value| {
+        text(rule, "source") == "catalog" && items(rule, "principals").any(|it| it == principal)
+    };
+    Ok(items(&all, "rules").filter(is_meant).cloned().collect())
+}
+
+pub(super) async fn set_again(api: &Api, rules: Vec<Value>) -> anyhow::Result<()> {
+    for rule in rules {
+        let list = |key: &str| (key.to_owned(), Value::from_iter(items(&rule, key).cloned()));
+        let fields: Fields = ["principals", "repositories", "actions"].into_iter().map(list).collect();
+        Resource::new(api, "rule", &text(&rule, "name")).replace(&fields).await?;
+    }
+    Ok(())
+}
+
 fn show<'a>(rules: impl Iterator<Item = &'a Value>) {
     let row = |rule: &Value| {
         let list = |key| items(rule, key).filter_map(Value::as_str).collect::<Vec<_>>().join(",");

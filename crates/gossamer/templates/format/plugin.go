@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log"
 	"maps"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -115,5 +116,13 @@ func answer(w http.ResponseWriter, r *http.Request) {
 }
 
 func main() {
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), http.HandlerFunc(answer)))
+	network, address := "unix", os.Getenv("SOCKET")
+	if address == "" {
+		network, address = "tcp", "127.0.0.1:"+os.Getenv("PORT")
+	}
+	listener, err := net.Listen(network, address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(http.Serve(listener, http.HandlerFunc(answer)))
 }

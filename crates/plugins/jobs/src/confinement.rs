@@ -135,7 +135,9 @@ impl StepConfinement {
         let mut confinement = common.map_err(Error::failed("learn what to hide from the step"))?;
         // buildah looks for them itself, and fails on one that it cannot open.
         confinement.add(if driver == "build-steps" { Access::Visible } else { Access::Hidden }, &self.logins);
-        if let Some(of_project) = project_home.filter(|_| driver == "exec") {
+        if driver == "exec"
+            && let Some(of_project) = project_home
+        {
             // Steps of several users could not share one.
             let home = if task.user.is_none() { of_project.to_owned() } else { task.local() };
             std::fs::create_dir_all(&home).map_err(unusable)?;
@@ -161,7 +163,7 @@ impl StepConfinement {
         if self.unconfined.contains("exec") {
             return Ok(());
         }
-        if let Some(obstacle) = self.confiner.obstacle("exec").filter(|_| is_restricted) {
+        if is_restricted && let Some(obstacle) = self.confiner.obstacle("exec") {
             return Err(io::Error::other(format!(
                 "{obstacle}; the operator can allow task plugins with {UNCONFINED}=exec"
             )));

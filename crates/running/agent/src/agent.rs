@@ -652,6 +652,7 @@ impl Owner {
         let serving = self.supervisor.homes().get(&record.seat).filter(|serving| **serving != home);
         let beside = serving.map(|serving| home_path(&self.data, &record.seat, *serving));
         let restart = self.seats.wanted.get(&record.seat).map(|wanted| wanted.restart);
+        let is_bundled = rules.bundled.contains(&record.seat.process);
         let is_proxied = rules.proxied.contains(&record.seat.process);
         let confinement = self.confining.of(&record.seat.process, rules);
         if confinement.is_some() {
@@ -665,6 +666,7 @@ impl Owner {
         run.beside = beside;
         run.secrets = secrets;
         run.confinement = confinement;
+        run.is_bundled = is_bundled;
         run.is_proxied = is_proxied;
         run.restart = restart.unwrap_or_default();
         self.tasks.spawn(run.launch(workload, log));

@@ -9,7 +9,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use gossamer_drivers::confinement::{Access, Confinement, Confiner, installations};
+use gossamer_drivers::confinement::{
+    Access, Confinement, Confiner, PathAuthor, installations, is_interpreter,
+};
 use gossamer_drivers::manifest::Argument;
 use gossamer_drivers::{Error, Task, exec};
 use gossamer_node::PrivatePaths;
@@ -30,12 +32,6 @@ pub(crate) const ALLOWED_BY: &str = "to run it anyway, set `confine = false` in 
 
 /// The options of `gossamer plugin run` and `gossamer sidecar` that name something private.
 const OPTIONS: [&str; 3] = ["--data", "--join-file", "--drivers"];
-
-/// The programs, without their versions, whose first file among the arguments is a script.
-const INTERPRETERS: [&str; 18] = [
-    "ash", "bash", "bun", "dash", "deno", "dotnet", "env", "java", "lua", "node", "nodejs", "perl", "php",
-    "python", "ruby", "sh", "uv", "zsh",
-];
 
 /// What the agent keeps in its data directory, which may also be that of the manifests.
 const PARTS: [&str; 8] =
@@ -85,6 +81,8 @@ pub(crate) struct Rules {
     unsafe_settings: BTreeMap<String, String>,
     /// The processes that get the agent's variables about proxies.
     pub(crate) proxied: BTreeSet<String>,
+    /// The processes in which Gossamer's own program runs a bundled plugin.
+    pub(crate) bundled: BTreeSet<String>,
 }
 
 /// What a process has besides its home.
@@ -102,7 +100,7 @@ struct Grant {
     /// What its command and variables name. It may read that, unless it is private.
     mentioned: BTreeSet<PathBuf>,
     /// The first word of its command, and its `PATH`.
-    program: Option<(String, String)>,
+    program: Option<(String, String, PathAuthor)>,
     /// Whether it sees all but private files, and runs also where it cannot be confined.
     is_trusted: bool,
     /// Below its home, what its program gets as `HOME`.
@@ -183,7 +181,11 @@ impl Rules {
         let mut rules = Self { data: config.data.clone(), private, sockets, ..Self::default() };
         for (process, own) in config.processes.iter().zip(&keys.process) {
             let Some(workload) = desired.workloads.get(&process.name) else { continue };
-            let mut grant = rules.grant(workload, &Author::of(process, workload, config.plugins.as_deref()));
+            let author = Author::of(process, workload, config.plugins.as_deref());
+            let mut grant = rules.grant(workload, &author);
+            if grant.is_trusted {
+                rules.bundled.insert(process.name.clone());
+            }
             if process.installed.is_none() {
                 rules.private.hidden.insert(process.manifest.clone());
             }
@@ -199,7 +201,7 @@ impl Rules {
                     .extend(grant.user_home.is_none().then(|| drivers.login_files()).into_iter().flatten());
             }
             grant.given.extend(own.expose.iter().cloned());
-            if keys.share_proxy && variables::takes_proxy(&workload.manifest) {
+            if keys.share_proxy && variables::takes_proxy(&workload.manifest, author.has_own_command) {
                 desired.revise(&process.name, "proxied");
                 rules.proxied.insert(process.name.clone());
             }
@@ -237,7 +239,7 @@ impl Rules {
             found.map(|variable| OsString::from(&variable.value))
         };
         let mut grant = Grant { driver: workload.driver.clone(), is_added, ..Grant::default() };
-        grant.is_trusted = variables::bundled_plugin(manifest).is_some();
+        grant.is_trusted = variables::bundled_plugin(manifest, author.has_own_command).is_some();
         grant.user_home = match (&workload.sidecar, manifest.driver_name()) {
             (None, _) => Some(homes::OF_TASK),
             (Some(_), "exec") => Some(homes::OF_PROGRAM),
@@ -260,7 +262,9 @@ impl Rules {
                 program_files(&words, |word| Some(whole(Path::new(word))).filter(|path| path.is_file()));
             let path = manifest.environment.iter().find(|variable| variable.name.as_str() == "PATH");
             let path = path.map_or(exec::PATH, |path| &path.value).to_owned();
-            grant.program = words.first().map(|program| ((*program).to_owned(), path));
+            let is_operators = author.is_operator || variable("PATH").is_some();
+            let by = if is_operators { PathAuthor::Operator } else { PathAuthor::Plugin };
+            grant.program = words.first().map(|program| ((*program).to_owned(), path, by));
             let values = author.variables.iter().map(|variable| variable.value.as_str());
             let texts = granting.iter().copied().chain(values);
             let parts = texts.flat_map(|text| text.split([' ', '=', ':', ',', ';']).chain([text]));
@@ -306,6 +310,7 @@ impl Rules {
         self.named_by_added.extend(other.named_by_added.iter().cloned());
         self.grants.extend(other.grants.clone());
         self.unsafe_settings.extend(other.unsafe_settings.clone());
+        self.bundled.extend(other.bundled.iter().cloned());
         self.proxied.extend(other.proxied.iter().cloned());
     }
 
@@ -339,9 +344,9 @@ impl Grant {
     /// Gives what the program needs of the files that a hidden root directory has. Blocks.
     fn add_program(&self, home: &Path, task: &mut Task, confinement: &mut Confinement) {
         confinement.add(Access::Visible, &self.mentioned);
-        if let Some((program, path)) = &self.program {
+        if let Some((program, path, author)) = &self.program {
             let directory = self.directory.as_deref().unwrap_or(home);
-            confinement.add(Access::Visible, installations(program, path, directory));
+            confinement.add(Access::Visible, installations(program, path, *author, directory));
         }
         if let Some(below) = self.user_home {
             task.environment.entry("HOME".to_owned()).or_insert(home.join(below).display().to_string());
@@ -375,11 +380,10 @@ fn is_open(path: &Path, hidden: &BTreeSet<PathBuf>) -> bool {
 /// The program of a command, and its script. Other files that it names may be data, which others write too.
 fn program_files(words: &[&str], file: impl Fn(&str) -> Option<PathBuf>) -> BTreeSet<PathBuf> {
     let Some((program, arguments)) = words.split_first() else { return BTreeSet::new() };
-    let name = program.rsplit('/').next().unwrap_or(program);
-    let name = name.trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
     // After these options comes the code itself or the name of a module, and then its arguments.
-    let candidates = arguments.iter().take_while(|word| !matches!(**word, "-c" | "-m"));
-    let script = candidates.filter(|_| INTERPRETERS.contains(&name)).find_map(|word| file(word));
+    let mut candidates = arguments.iter().take_while(|word| !matches!(**word, "-c" | "-m"));
+    let script =
+        if is_interpreter(Path::new(program)) { candidates.find_map(|word| file(word)) } else { None };
     file(program).into_iter().chain(script).collect()
 }
 

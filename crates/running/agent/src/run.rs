@@ -88,6 +88,7 @@ pub(crate) struct Run {
     pub(crate) confinement: Option<RunConfinement>,
     /// Whether it gets the agent's variables about proxies.
     pub(crate) is_proxied: bool,
+    pub(crate) is_bundled: bool,
     /// When the seat is restarted. A sidecar keeps to this when it restarts its program itself.
     pub(crate) restart: Restart,
     /// What the catalog has for its process, by the names that the manifest uses.
@@ -116,6 +117,7 @@ impl Run {
             beside: None,
             confinement: None,
             is_proxied: false,
+            is_bundled: false,
             restart: Restart::default(),
             secrets: BTreeMap::new(),
             notify,
@@ -175,7 +177,7 @@ impl Run {
             task.environment.entry("GOSSAMER_ADVERTISE".to_owned()).or_insert(host);
         }
         if workload.claim.is_some() {
-            variables::pass_on(&mut task, &workload.manifest, self.context.mesh.is_wanted());
+            variables::pass_on(&mut task, self.is_bundled, self.context.mesh.is_wanted());
         }
         if self.is_proxied {
             variables::pass_proxy(&mut task);

@@ -28,14 +28,14 @@ const OF_PROXIES: [&str; 4] = ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY", "NO_PRO
 
 /// Whether it runs a bundled plugin, and names no proxy itself. The address of a proxy may have a password, which is not
 /// for the programs of others, or for jobs.
-pub(crate) fn takes_proxy(manifest: &Manifest) -> bool {
-    bundled_plugin(manifest).is_some_and(|name| name != "jobs")
+pub(crate) fn takes_proxy(manifest: &Manifest, is_foreign: bool) -> bool {
+    bundled_plugin(manifest, is_foreign).is_some_and(|name| name != "jobs")
         && !names(manifest).any(|name| name != "NO_PROXY" && OF_PROXIES.contains(&name.as_str()))
 }
 
 /// The name of the plugin, if the manifest has Gossamer's own program run it. A foreign plugin writes its manifest itself,
 /// so a program that it could have brought does not count.
-pub(crate) fn bundled_plugin(manifest: &Manifest) -> Option<&str> {
+pub(crate) fn bundled_plugin(manifest: &Manifest, is_foreign: bool) -> Option<&str> {
     let words: Vec<_> = manifest.command.iter().flatten().filter_map(text).collect();
     let [program, "plugin", "run", name, ..] = words.as_slice() else { return None };
     let directory = manifest.config.get("working_directory").and_then(|value| value.as_str());
@@ -43,7 +43,8 @@ pub(crate) fn bundled_plugin(manifest: &Manifest) -> Option<&str> {
     let is_this_program =
         file.canonicalize().is_ok_and(|real| std::env::current_exe().is_ok_and(|own| own == real));
     let is_brought = if program.contains('/') {
-        file.is_relative()
+        is_foreign
+            || file.is_relative()
             || program.contains("..")
             || program.starts_with("/proc")
             || directory.is_some_and(|directory| file.starts_with(directory))
@@ -66,8 +67,7 @@ pub(crate) fn pass_proxy(task: &mut Task) {
 /// Adds what the manifest does not set; as secrets, because headers may have a key. The plugin keeps its own name.
 ///
 /// Only a bundled plugin gets the credentials for tracing. A sidecar would pass them on to its program.
-pub(crate) fn pass_on(task: &mut Task, manifest: &Manifest, is_member: bool) {
-    let is_own_program = bundled_plugin(manifest).is_some();
+pub(crate) fn pass_on(task: &mut Task, is_own_program: bool, is_member: bool) {
     let is_passed = |(name, value): &(String, String)| {
         let is_for_tracing = name.starts_with("OTEL_") && name != "OTEL_SERVICE_NAME";
         (is_for_tracing && (is_own_program || !is_tracing_credential(name, value)))
@@ -161,7 +161,10 @@ mod tests {
             let manifest =
                 json!({ "name": "a", "command": words, "environment": [{ "name": variable, "value": "a" }] });
             let manifest = Manifest::from_json(&manifest.to_string()).unwrap().manifest;
-            assert_eq!(takes_proxy(&manifest), expected, "{command} {variable}");
+            assert_eq!(takes_proxy(&manifest, true), expected, "{command} {variable}");
         }
+        let manifest = json!({ "name": "a", "command": ["/opt/gossamer", "plugin", "run", "npm"] });
+        let manifest = Manifest::from_json(&manifest.to_string()).unwrap().manifest;
+        assert!(takes_proxy(&manifest, false) && !takes_proxy(&manifest, true));
     }
 }

@@ -15,7 +15,7 @@ pub const NO_CONTENT_HEADER: &str = "gossamer-no-content";
 /// header is answered with the tag's time in it.
 pub const PUSHED_HEADER: &str = "gossamer-pushed";
 
-/// In the push of a manifest: somebody brings it back from a backup, so no clean-up deletes it.
+/// In the push of a manifest: somebody brings it back from a backup, so no clean-up deletes it until its rule is set again.
 pub const RESTORED_HEADER: &str = "gossamer-restored";
 
 /// Followed by a repository, it answers the [`Inherited`] rule, or null.
@@ -37,8 +37,6 @@ pub struct AgesPage {
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Status {
-    /// A clean-up was undone a short while ago, and the rule has not been set since.
-    pub is_paused: bool,
     /// No instance owns the repository, as when it has only fetched files.
     pub is_unowned: bool,
 }

@@ -15,8 +15,8 @@ pub struct Ages {
     pub stored: u64,
     /// Since it was last used or stored.
     pub unused: u64,
-    /// Somebody has brought it back after a clean-up, so no rule deletes it.
-    pub is_spared: bool,
+    /// Somebody has brought it back since the rule was set, so no clean-up deletes it by itself.
+    pub is_restored: bool,
 }
 
 /// A file or an image. All entries of one package and version are as young and as protected as any of them.
@@ -42,7 +42,7 @@ impl Ages {
         Self {
             stored: self.stored.min(other.stored),
             unused: self.unused.min(other.unused),
-            is_spared: self.is_spared || other.is_spared,
+            is_restored: self.is_restored || other.is_restored,
         }
     }
 }

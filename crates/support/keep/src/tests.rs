@@ -29,7 +29,7 @@ fn a_whole_version_goes_exactly_if_no_key_keeps_it() {
             is_protected: random.random_bool(0.1),
             is_pinned: random.random_bool(0.1),
             ages: Ages {
-                is_spared: false,
+                is_restored: false,
                 stored: random.random_range(0..9),
                 unused: random.random_range(0..9),
             },

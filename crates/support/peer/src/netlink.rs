@@ -12,7 +12,7 @@ const BY_FAMILY: u16 = 20;
 const IS_REQUEST: u16 = 1;
 const TCP: u8 = 6;
 
-/// Of `nlmsghdr` and `inet_diag_req_v2` together.
+/// The size of `nlmsghdr` and `inet_diag_req_v2` together.
 const REQUEST_BYTES: u32 = 72;
 
 // Where `nlmsghdr` and `inet_diag_msg` have their fields in an answer.

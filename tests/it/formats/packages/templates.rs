@@ -53,7 +53,11 @@ fn helm_uses_the_template_of_each_language_on_a_private_core_with_two_replicas()
         [("python", "plugin.py"), ("go", "plugin.go"), ("node", "plugin.mjs"), ("rust", "src/main.rs")]
     {
         world.sh(&format!("gossamer plugin new charts --format --language {language} --path {language}"));
-        assert!(world.read(format!("{language}/{file}")).lines().count() < 120, "{language}");
+        let program = world.read(format!("{language}/{file}"));
+        // Go needs nine lines more to listen at either a socket or a port.
+        let lines_max = if language == "go" { 129 } else { 120 };
+        assert!(program.lines().count() < lines_max, "{language}");
+        assert!(language == "rust" || program.contains("SOCKET"), "{language}");
     }
     // Go keeps what it has compiled in the home directory, which is new.
     let cache = std::env::temp_dir().join("gossamer-test-go-cache");

@@ -1,7 +1,8 @@
 //! Reads and writes the tables `pushes` and `downloads`.
 //!
-//! In `downloads`, `content` is the digest of a file, or empty for the manifest. Two words stand there in rows without a
-//! total: `used` has the time of the last request that was no download, and `spared` keeps every clean-up from the manifest.
+//! In `downloads`, `content` is the digest of a file, or empty for the manifest. Three words stand there in rows without
+//! a total: `used` has the time of the last request that was no download, `restored` keeps clean-ups from the manifest, and
+//! `spared` keeps a later scan from replacing it.
 
 use gossamer_events::Origin;
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -149,11 +150,25 @@ pub(super) fn count_as_used(writes: &mut Batch<'_>, repository: i64, manifest: &
     writes.execute(sql, params![repository, manifest, at]);
 }
 
-/// For a manifest that somebody has brought back after a clean-up. Only a user deletes it again.
-pub(super) fn spare(writes: &mut Batch<'_>, repository: i64, manifest: &str, at: i64) {
-    let sql = "INSERT INTO downloads (repository, manifest, content, total, latest) VALUES (?1, ?2, 'spared', 0, ?3)
-        ON CONFLICT (repository, manifest, content) DO NOTHING";
+/// No clean-up deletes a manifest that somebody has brought back, until [`forget_restored`].
+pub(super) fn mark_restored(writes: &mut Batch<'_>, repository: i64, manifest: &str, at: i64) {
+    let sql = "INSERT INTO downloads (repository, manifest, content, total, latest) VALUES (?1, ?2, 'restored', 0, ?3)
+        ON CONFLICT (repository, manifest, content) DO UPDATE SET latest = excluded.latest";
     writes.execute(sql, params![repository, manifest, at]);
+}
+
+pub(super) fn mark_all_restored(connection: &Connection, at: OffsetDateTime) -> sql::Result<()> {
+    let sql = "INSERT INTO downloads (repository, manifest, content, total, latest)
+        SELECT repository, digest, 'restored', 0, CAST(?1 AS BIGINT) FROM manifests WHERE true
+        ON CONFLICT (repository, manifest, content) DO UPDATE SET latest = excluded.latest";
+    connection.prepare_cached(sql)?.execute(params![microseconds(at)])?;
+    Ok(())
+}
+
+pub(super) fn forget_restored(connection: &Connection, repository: &RepositoryName) -> sql::Result<()> {
+    let sql = "DELETE FROM downloads WHERE content = 'restored' AND repository = (SELECT id FROM repositories WHERE name = ?1)";
+    connection.prepare_cached(sql)?.execute([repository.as_str()])?;
+    Ok(())
 }
 
 /// A file gets another manifest when only its facts change, as by a yank. So if the manifest `after` has the same

@@ -43,7 +43,7 @@ pub(crate) trait CollectionCatalog {
 
     fn ages(&self, part: &RepositoryName, after: &str, now: OffsetDateTime) -> Result<AgesPage, Error>;
 
-    fn clean_up_status(&self, part: &RepositoryName, now: OffsetDateTime) -> Result<Status, Error>;
+    fn clean_up_status(&self, part: &RepositoryName) -> Result<Status, Error>;
 
     /// Where a blob was stored, if it is damaged or missing.
     fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error>;

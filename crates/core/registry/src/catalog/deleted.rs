@@ -69,6 +69,10 @@ pub(crate) enum DeletedChange {
     Expire { by: DeletedBy, before: OffsetDateTime },
     /// Stops counting those of these blobs that no manifest references. A push in progress can still use them.
     SetAside { repository: RepositoryName, blobs: Vec<Digest>, at: OffsetDateTime },
+    /// Counts all content as brought back.
+    MarkAllRestored { at: OffsetDateTime },
+    /// Leaves what was brought back to the repository's clean-up again.
+    ForgetRestored { repository: RepositoryName },
 }
 
 /// Brings back deleted tags and manifests of one repository.

@@ -99,7 +99,7 @@ impl OwnRule {
             let entry = Entry {
                 version: digest.to_string(),
                 is_pre_release: pre_releases.get(digest) == Some(&true),
-                is_protected: is_protected(tag) || inventory.spared.contains(digest),
+                is_protected: is_protected(tag) || inventory.restored.contains(digest),
                 is_pinned: is_pinned(tag) || held.contains(digest),
                 ages: ages(*moved, last_download(inventory, digest), now),
                 ..Entry::default()
@@ -159,5 +159,9 @@ fn pre_releases(inventory: &Inventory) -> BTreeMap<Digest, bool> {
 
 pub(crate) fn ages(stored: OffsetDateTime, downloaded: Option<OffsetDateTime>, now: OffsetDateTime) -> Ages {
     let since = |time: OffsetDateTime| u64::try_from((now - time).whole_seconds()).unwrap_or(0);
-    Ages { stored: since(stored), unused: since(downloaded.unwrap_or(stored).max(stored)), is_spared: false }
+    Ages {
+        stored: since(stored),
+        unused: since(downloaded.unwrap_or(stored).max(stored)),
+        is_restored: false,
+    }
 }

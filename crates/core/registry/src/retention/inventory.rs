@@ -20,8 +20,8 @@ pub(crate) struct Inventory {
     pub(crate) tags: Vec<(Tag, Digest, OffsetDateTime)>,
     /// Each with the time of its last push.
     pub(crate) manifests: BTreeMap<Digest, OffsetDateTime>,
-    /// The manifests that somebody has brought back, which no rule removes.
-    pub(crate) spared: BTreeSet<Digest>,
+    /// The manifests that somebody has brought back since the rule was set, which it does not remove.
+    pub(crate) restored: BTreeSet<Digest>,
     /// The manifests that were ever used, with the last time.
     pub(crate) downloaded: BTreeMap<Digest, OffsetDateTime>,
     /// The images that have ever lost a tag, with the last time.

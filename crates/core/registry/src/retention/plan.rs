@@ -214,7 +214,7 @@ impl CollectionPolicy {
         };
         goes.retain(|tag| !immutable.has(tag));
         for (tag, digest, _) in &inventory.tags {
-            if inventory.spared.contains(digest) && !attachments.contains_key(tag) {
+            if inventory.restored.contains(digest) && !attachments.contains_key(tag) {
                 goes.remove(tag);
             }
         }
@@ -226,7 +226,7 @@ impl CollectionPolicy {
                 (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
                 (None, None) => BTreeSet::new(),
             };
-        let abandoned = &abandoned - &inventory.spared;
+        let abandoned = &abandoned - &inventory.restored;
         let kept = inventory.kept(&goes, &attachments, &abandoned, &recent);
         goes.retain(|tag| {
             !attachments.get(tag).copied().flatten().is_some_and(|image| kept.contains(&image))

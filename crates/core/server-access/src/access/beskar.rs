@@ -92,23 +92,27 @@ pub fn is_management(path: &str) -> bool {
     Call::of(path).is_some()
 }
 
+const ABOUT_UPSTREAM: [&str; 13] = [
+    "repository",
+    "repository/fetched",
+    "repository/import-fetched",
+    "repository/last-sync",
+    "repository/logs",
+    "repository/remote",
+    "repository/settings",
+    "repository/sync",
+    "repository/sync:config",
+    "repository/sync:plan",
+    "repository/sync:status",
+    "repository/sync:url",
+    "repository/try-upstream",
+];
+
 /// Whether the answer to this call may have the URL of an upstream.
 pub fn is_about_upstream(path: &str) -> bool {
-    let ends = [
-        "repository",
-        "fetched",
-        "last-sync",
-        "logs",
-        "remote",
-        "settings",
-        "sync",
-        "sync:plan",
-        "sync:status",
-        "upstream",
-    ];
     // Most requests are downloads, for which nothing is decoded.
     (path.contains("/api/") || path.contains('%'))
-        && Call::of(path).is_some_and(|call| ends.iter().any(|end| call.name.ends_with(end)))
+        && Call::of(path).is_some_and(|call| ABOUT_UPSTREAM.contains(&call.name.as_str()))
 }
 
 /// A call of the API, whatever its version.

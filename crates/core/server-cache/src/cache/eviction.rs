@@ -85,6 +85,18 @@ impl Cache {
         Ok(evicted)
     }
 
+    /// None if the upstream does not answer, or is not asked.
+    pub async fn is_at_upstream(
+        self: &Arc<Self>,
+        repository: &RepositoryName,
+        manifest: &Digest,
+    ) -> Option<bool> {
+        if self.config.offline {
+            return None;
+        }
+        self.proxied(repository)?.can_fetch(manifest).await.ok()
+    }
+
     /// Age alone evicts only what the upstream can supply again.
     async fn keep_what_upstreams_lack(
         self: &Arc<Self>,
@@ -101,10 +113,11 @@ impl Cache {
             let is_image = !children.contains(&at)
                 && one.subject.is_none()
                 && (one.is_whole || !one.children.is_empty());
-            let Some(proxied) = self.proxied(&note.repository).filter(|_| is_old && is_image) else {
+            if !is_old || !is_image || self.proxied(&note.repository).is_none() {
                 continue;
-            };
-            let answer = if is_down { None } else { proxied.can_fetch(&note.digest).await.ok() };
+            }
+            let answer =
+                if is_down { None } else { self.is_at_upstream(&note.repository, &note.digest).await };
             is_down = answer.is_none();
             one.is_last_copy = answer != Some(true);
         }

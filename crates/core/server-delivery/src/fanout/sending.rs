@@ -7,9 +7,11 @@ use futures::{StreamExt as _, stream};
 use gossamer_events::backlog::{Attempted, Range};
 use gossamer_events::delivery::{Failure, Input};
 use gossamer_events::{
-    Action, DeadLetter, Event, EventLog, Found, Holding, Lane, LetterCause, Occasion, Sequence,
+    Action, ContentKind, DeadLetter, Event, EventLog, Found, Holding, Lane, LetterCause, Occasion, Sequence,
+    Summary,
 };
 use gossamer_oci::PluginName;
+use gossamer_server_base::origins::shortened;
 use gossamer_server_base::{debug, warn};
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::EventProtocol;
@@ -93,6 +95,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         let is_taken = |Outgoing { prepared: Prepared { event, summary, .. }, .. }: &Outgoing| {
             destinations.takes(&plugin, event, summary)
                 && (may_read || destinations.is_claimed_by(&plugin, &event.head()))
+                && !tells_upstream(event, summary, &plugin)
         };
         // A failure counts against the first event, so that must not be one which is left out.
         let left_out = run.iter().take_while(|one| !is_taken(one)).count();
@@ -327,4 +330,15 @@ fn warn_delivery(lane: &Lane, sequence: Sequence, attempt: u32, failure: &Failur
     } else {
         debug!(%subscriber, %repository, %sequence, attempt, reason, "Event was still not delivered");
     }
+}
+
+/// What a plugin keeps for itself may have the URL of an upstream, with a token in its path. Other plugins cannot pull that.
+fn tells_upstream(event: &Event, summary: &Summary, receiver: &PluginName) -> bool {
+    if summary.kind != ContentKind::Derived
+        || event.repository.plugin().is_none_or(|owner| owner == *receiver)
+    {
+        return false;
+    }
+    let text = String::from_utf8_lossy(&event.payload);
+    shortened(&text) != text
 }

@@ -8,7 +8,7 @@ use http::{Response, StatusCode, header};
 
 use crate::responses::problem::Problem;
 
-/// Of an answer with a log.
+/// The size of the largest answer, which has a log.
 const BYTES_MAX: usize = 32 << 20;
 
 pub(super) async fn show(

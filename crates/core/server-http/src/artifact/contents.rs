@@ -42,6 +42,10 @@ pub(super) async fn describe(
             None => reader.omit("Its facts are not shown: they exceed 1 MiB, or are damaged."),
         }
     }
+    if let Some(start) = reader.hidden_upstream().await? {
+        annotations.values_mut().for_each(|text| facts::shorten_text(text, &start));
+        facts.values_mut().for_each(|value| facts::shorten(value, &start));
+    }
     let manifests = platforms(reader, stored).await?;
     let mut steps = steps.into_iter();
     let layers = reader.first(manifest.layers(), LAYERS_MAX, "layers");

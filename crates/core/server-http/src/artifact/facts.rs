@@ -6,6 +6,7 @@ use std::io::Read as _;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use flate2::bufread::GzDecoder;
+use gossamer_server_base::origins::shortened;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -63,6 +64,22 @@ pub(super) fn of_file(json: &str) -> Option<Facts> {
     all.extend([("published".to_owned(), published), ("checksums".to_owned(), checksums)]);
     all.retain(|_, value| !value.is_null());
     Some(all)
+}
+
+/// Leaves only the origins of the URLs in each text that has `start`.
+pub(super) fn shorten(value: &mut Value, start: &str) {
+    match value {
+        Value::String(text) => shorten_text(text, start),
+        Value::Array(items) => items.iter_mut().for_each(|item| shorten(item, start)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| shorten(field, start)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+pub(super) fn shorten_text(text: &mut String, start: &str) {
+    if text.contains(start) {
+        *text = shortened(text).into_owned();
+    }
 }
 
 fn unpack(packed: &str) -> Option<Value> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gossamer_events::owner_key;
 use gossamer_oci::{Digest, Reference, RepositoryName, Tag};
 use gossamer_registry::activity::Activity;
 use gossamer_registry::{Error, Registry, StoredManifest};
@@ -11,6 +12,7 @@ use gossamer_server_api::{Fields, api};
 use gossamer_server_gateway::admission::{Admission, BlobQuestion, Question};
 use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::responses::problem::Problem;
+use gossamer_server_gateway::settings;
 use gossamer_server_gateway::withholding::Withholding;
 use http::request::Parts;
 use http::{Method, StatusCode};
@@ -79,6 +81,31 @@ impl<'a> Reader<'a> {
         &self.place.stored
     }
 
+    /// How the URLs of the repository's upstream begin, if the user may not see their paths. Without a plugin nothing
+    /// tells which URLs those are, so it is what all URLs have.
+    pub(super) async fn hidden_upstream(&self) -> Result<Option<String>, Error> {
+        let stored = self.name();
+        let Some(whole) = stored.plugin().and(owner_key(stored).parse::<RepositoryName>().ok()) else {
+            return Ok(None);
+        };
+        let part = self.access.part(stored);
+        let whole = part.as_ref().map_or(&whole, |part| &part.repository);
+        if self.access.require_configure(&self.principal.holder(), Action::Update, whole).await.is_ok() {
+            return Ok(None);
+        }
+        match part {
+            Some(part) => settings::upstream_start(self.registry, &part).await,
+            None if self.place.presentation.is_none() => Ok(Some("://".to_owned())),
+            None => Ok(None),
+        }
+    }
+
+    /// Whether the part may have an upstream's indexes, which link to its files, and the user may not see those.
+    async fn hides_indexes(&self) -> Result<bool, Error> {
+        let is_undeclared = self.place.presentation.is_none() && self.name().as_str().ends_with(".index");
+        Ok(is_undeclared && self.hidden_upstream().await?.is_some())
+    }
+
     pub(super) fn admission(&self) -> Option<&'a Admission> {
         Admission::for_pulls(self.head, self.principal)
     }
@@ -135,6 +162,12 @@ impl<'a> Reader<'a> {
     /// Fails unless the user may have the content of the blob.
     pub(super) async fn require_blob(&self, digest: &Digest, purpose: Purpose) -> Result<(), Problem> {
         self.require_old_enough(digest).await?;
+        if self.hides_indexes().await.map_err(|error| super::unread(&error))? {
+            return Err(Problem::new(
+                StatusCode::FORBIDDEN,
+                "this may have the URL of the repository's upstream, so reading it takes the right `configure`",
+            ));
+        }
         let Some(admission) = self.admission() else { return Ok(()) };
         let head = self.as_pull("blobs", &digest.to_string());
         let question =

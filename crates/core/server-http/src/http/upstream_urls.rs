@@ -10,10 +10,12 @@ use gossamer_server_gateway::gateway::Gateway;
 use gossamer_server_gateway::gateway::upstream_urls;
 
 pub(super) async fn shorten(State(gateway): State<Arc<Gateway>>, request: Request, next: Next) -> Response {
-    let principal =
-        request.extensions().get::<Principal>().filter(|_| quotes_settings(request.uri().path())).cloned();
-    let Some(principal) = principal else { return next.run(request).await };
+    if !quotes_settings(request.uri().path()) {
+        return next.run(request).await;
+    }
+    let principal = request.extensions().get::<Principal>().cloned();
     let answer = next.run(request).await;
+    let Some(principal) = principal else { return answer };
     if gateway.access.may_everywhere(&principal, Action::Administer).await {
         return answer;
     }

@@ -257,6 +257,7 @@ impl<'a> Draft<'a> {
         if kind == Kind::Team {
             self.note_disowned(name);
         } else if kind == Kind::Plugin {
+            self.remove_from_rules(&format!("plugin/{name}"));
             self.notes.push(format!(
                 "the agents stop {name}; `gossamer plugin remove {name}` also drops its routes and its waiting events"
             ));

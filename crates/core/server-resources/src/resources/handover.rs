@@ -1,4 +1,4 @@
-//! Keeps a change of teams from putting stored content under a clean-up of which nobody has seen the list.
+//! Keeps a change of teams, or the end of a rule or a cache, from putting stored content under a clean-up of which nobody has seen the list.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,10 +25,15 @@ impl Resources {
             )
         };
         let before = InForce(Arc::clone(present)).keep_rules();
-        if before.wide.is_empty() || owned(present) == owned(next) {
+        if before.wide.is_empty() {
             return Ok(());
         }
         let after = InForce(Arc::new(next.clone())).keep_rules();
+        let ends_rule = before.wide.keys().any(|name| !after.wide.contains_key(name));
+        let ends_cache = before.caches.iter().any(|prefix| !after.caches.contains(prefix));
+        if !ends_rule && !ends_cache && owned(present) == owned(next) {
+            return Ok(());
+        }
         let mut gained = BTreeSet::new();
         let mut last = String::new();
         loop {
@@ -42,7 +47,10 @@ impl Resources {
         }
         let mut unseen = Vec::new();
         for name in gained {
-            if unseen.len() < NAMED_MAX && !self.registry.has_rule_in_format(&name).await? {
+            if unseen.len() < NAMED_MAX
+                && !self.registry.has_rule_in_format(&name).await?
+                && !self.is_snapshot(&name).await?
+            {
                 unseen.push(name.trim_start_matches("artifacts/").to_owned());
             }
         }
@@ -51,7 +59,8 @@ impl Resources {
         }
         Err(Error::Conflict(format!(
             "another clean-up would then delete in {}: first give each a rule with `gossamer repo keep NAME --protect '*'`. \
-             After this change, `gossamer repo keep NAME 0` lists what the other rule deletes, and asks",
+             After this change, `gossamer repo keep NAME 0` lists what the other rule deletes, and asks. To lift \
+             the rule of a pattern or a team, you can also set it to the other rule's values first",
             unseen.join(", ")
         )))
     }

@@ -77,7 +77,7 @@ impl Resources {
         Ok(notes)
     }
 
-    pub(super) async fn is_snapshot(&self, name: &str) -> Result<bool, Error> {
+    pub async fn is_snapshot(&self, name: &str) -> Result<bool, Error> {
         let marks = name.parse::<RepositoryName>().ok().and_then(|name| snapshot_marks_of_any(&name));
         let Some(marks) = marks else { return Ok(false) };
         match self.registry.tag_digests(&marks, &Page { after: None, limit: Some(1) }).await {

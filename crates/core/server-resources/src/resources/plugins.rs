@@ -44,6 +44,21 @@ pub(super) struct Settings {
     pub(super) sealed: BTreeMap<String, Sealed>,
 }
 
+impl Plugin {
+    /// Leaves only the variables and secrets that `latest` still has, with its values. A variable can give a file.
+    pub(super) fn narrow_to(&mut self, latest: &Self) {
+        let Settings { shown: newer, sealed } = &latest.current;
+        for settings in [&mut self.current].into_iter().chain(&mut self.next) {
+            let shown = &mut settings.shown;
+            let variables = newer.variables.clone().into_iter();
+            shown.variables = variables.filter(|(name, _)| shown.variables.contains_key(name)).collect();
+            shown.secrets.retain(|name| newer.secrets.contains(name));
+            settings.sealed = sealed.clone();
+            settings.sealed.retain(|name, _| shown.secrets.contains(name));
+        }
+    }
+}
+
 pub(super) fn purpose(plugin: &str, variable: &str) -> String {
     format!("plugin {plugin} {variable}")
 }

@@ -90,8 +90,11 @@ impl Repository {
         (self != Self::default()).then(|| Record::Repository(Box::new(self)))
     }
 
-    /// Leaves only the readers that `latest` still has.
+    /// Leaves only the readers that `latest` still has. The upstream gets the latest login and networks, if any.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
+        if let Some(upstream) = &mut self.upstream {
+            upstream.narrow_to(latest.and_then(|latest| latest.upstream.as_ref()));
+        }
         self.readers.retain(|reader| latest.is_some_and(|latest| latest.readers.contains(reader)));
     }
 

@@ -23,6 +23,10 @@ impl Stamp {
         Self { release: env!("CARGO_PKG_VERSION").to_owned(), time, position }
     }
 
+    pub(super) fn time(&self) -> OffsetDateTime {
+        self.time
+    }
+
     pub(super) fn position(&self) -> u64 {
         self.position
     }

@@ -15,6 +15,9 @@ use super::stamp::Stamp;
 /// The item of the history's entries about files. They have no action, so no list of activity shows them.
 const APPLIED: &str = "applied";
 
+/// The item of the entries about [`Lost`] history, which no list shows either.
+const LOST: &str = "lost";
+
 /// How the item ends under which a format's clean-up is recorded.
 const CLEAN_UP: &str = "/gossamer.retention:retention";
 
@@ -38,6 +41,22 @@ struct Applied {
     items: BTreeSet<String>,
 }
 
+/// The record that the catalog has gone back in time, so that its history lacks changes. It is a stored format.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Lost {
+    /// When the last of them was made.
+    #[serde(with = "time::serde::rfc3339")]
+    pub(super) until: OffsetDateTime,
+    /// The resources that they were about, as `KIND/NAME`. It lacks those that were both created and deleted.
+    pub(super) items: BTreeSet<String>,
+}
+
+impl Lost {
+    pub(super) fn entry(&self) -> HistoryEntry {
+        HistoryEntry { team: None, repository: None, item: LOST.to_owned(), record: json!(self).to_string() }
+    }
+}
+
 #[derive(Debug)]
 struct Change {
     paths: Vec<Path>,
@@ -52,6 +71,7 @@ pub(super) struct ChangesSince<'a> {
     items: &'a BTreeSet<String>,
     /// With their positions.
     applied: Vec<(u64, Applied)>,
+    lost: Vec<(u64, Lost)>,
     changes: BTreeMap<String, Vec<Change>>,
     newest: u64,
     /// Whether it has seen all that is newer than the stamp.
@@ -64,7 +84,15 @@ pub(super) fn item(kind: &str, name: &str) -> String {
 
 impl<'a> ChangesSince<'a> {
     pub(super) fn new(stamp: Option<&'a Stamp>, items: &'a BTreeSet<String>) -> Self {
-        Self { stamp, items, applied: Vec::new(), changes: BTreeMap::new(), newest: 0, is_complete: false }
+        Self {
+            stamp,
+            items,
+            applied: Vec::new(),
+            lost: Vec::new(),
+            changes: BTreeMap::new(),
+            newest: 0,
+            is_complete: false,
+        }
     }
 
     /// Returns whether the entry is newer than the stamp.
@@ -75,6 +103,12 @@ impl<'a> ChangesSince<'a> {
             let applied = serde_json::from_str::<Applied>(&row.record).ok();
             let own = applied.filter(|applied| applied.stamp == stamp);
             self.applied.extend(own.map(|applied| (row.id, applied)));
+            return true;
+        }
+        if row.item == LOST {
+            let lost = serde_json::from_str::<Lost>(&row.record).ok();
+            let unknown = lost.filter(|lost| self.stamp.is_none_or(|stamp| stamp.time() < lost.until));
+            self.lost.extend(unknown.map(|lost| (row.id, lost)));
             return true;
         }
         let Ok(entry) = serde_json::from_str::<api::ActivityEntry>(&row.record) else { return true };
@@ -128,9 +162,20 @@ impl<'a> ChangesSince<'a> {
             let time = time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_default();
             return Some(format!("changed by {user} at {time}"));
         }
+        if self.may_have_lost_change(item) {
+            return Some("the registry was restored since, and cannot tell who has changed it".to_owned());
+        }
         let was_applied = self.applied.iter().any(|(_, applied)| applied.items.contains(item));
         let is_in_doubt = !self.is_complete && !was_applied;
         is_in_doubt.then(|| "too much has happened since to tell who has changed it".to_owned())
+    }
+
+    fn may_have_lost_change(&self, item: &str) -> bool {
+        self.lost.iter().any(|(position, lost)| {
+            let mut later = self.applied.iter().filter(|(at, _)| at > position);
+            let is_named = lost.items.contains(item);
+            !later.any(|(_, applied)| !is_named || applied.items.contains(item))
+        })
     }
 
     /// The entry which says that the file knows these changes, and has made those of `plan`. None if there are neither.
@@ -142,6 +187,7 @@ impl<'a> ChangesSince<'a> {
     ) -> Option<HistoryEntry> {
         let mut items: BTreeSet<_> =
             if self.is_complete { self.changes.keys().cloned().collect() } else { self.items.clone() };
+        items.extend(self.items.iter().filter(|item| self.may_have_lost_change(item)).cloned());
         items.extend(plan.iter().map(|change| item(&change.kind, &change.name)));
         if items.is_empty() {
             return None;

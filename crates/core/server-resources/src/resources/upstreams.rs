@@ -95,6 +95,14 @@ impl Upstream {
         })
     }
 
+    /// Without a later one at this origin, it keeps only what says where the upstream is, and how it is recognised.
+    pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
+        *self = match latest.filter(|latest| latest.origin == self.origin) {
+            Some(latest) => latest.clone(),
+            None => Self { origin: self.origin.clone(), authority: self.authority.take(), ..Self::default() },
+        };
+    }
+
     /// Whether it says more than where the upstream is.
     pub(super) fn is_needed(&self) -> bool {
         *self != Self { origin: self.origin.clone(), ..Self::default() }

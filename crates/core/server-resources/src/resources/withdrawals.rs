@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::state::{Kind, Record, State};
+use super::undone::{self, Lost};
 use super::{ATTEMPTS_MAX, Error, history_entry};
 
 const KINDS: [Kind; 7] =
@@ -95,6 +96,8 @@ impl Withdrawals {
             record,
         });
         let latest = State::read(rows.collect());
+        let saved = fs::metadata(self.file(registry)).and_then(|file| file.modified());
+        let until = saved.map_err(gossamer_registry::Error::from)?.into();
         for _ in 0..ATTEMPTS_MAX {
             let rows = registry.resources().await?;
             let version = ResourcesVersion::of(&rows);
@@ -102,9 +105,12 @@ impl Withdrawals {
             let narrowed = narrowed(&present, &latest, newest);
             let mut concerned: Vec<_> =
                 narrowed.iter().map(|(kind, name, _)| format!("{} {name}", kind.word())).collect();
-            if narrowed.is_empty()
-                || registry.change_resources(as_change(&present, version, narrowed, newest)).await?
-            {
+            let is_current = narrowed.is_empty() && version.newest() >= newest;
+            let items =
+                gone_back(&present, &latest, newest).map(|(kind, name)| undone::item(kind.word(), name));
+            let mut change = as_change(&present, version, narrowed, newest);
+            change.history.push(Lost { until, items: items.collect() }.entry());
+            if is_current || registry.change_resources(change).await? {
                 concerned.extend(
                     BTreeSet::from_iter(owners).iter().map(|owner| format!("tokens and sessions of {owner}")),
                 );
@@ -155,8 +161,14 @@ fn as_change(
     narrowed: Vec<(Kind, String, Option<Record>)>,
     newest: u64,
 ) -> ResourceChange {
-    let marker = ResourceWrite { kind: NARROWED, name: String::new(), record: Some(newest.to_string()) };
-    let mut change = ResourceChange { expected, writes: vec![marker], history: Vec::new() };
+    let mut change = ResourceChange { expected, writes: Vec::new(), history: Vec::new() };
+    if !narrowed.is_empty() {
+        change.writes.push(ResourceWrite {
+            kind: NARROWED,
+            name: String::new(),
+            record: Some(newest.to_string()),
+        });
+    }
     let shares = present.shares();
     for (kind, name, record) in narrowed {
         let mut described = api::ResourceChange::default();
@@ -174,20 +186,29 @@ fn as_change(
     change
 }
 
-/// The resources of `present` that `latest` has changed or deleted, without the access that went with that. Pure.
-pub(super) fn narrowed(present: &State, latest: &State, newest: u64) -> Vec<(Kind, String, Option<Record>)> {
+/// The resources that `latest` has created, changed or deleted since the state `present`.
+fn gone_back<'a>(
+    present: &'a State,
+    latest: &'a State,
+    newest: u64,
+) -> impl Iterator<Item = &'a (Kind, String)> {
     let keys: BTreeSet<_> = present.entries.keys().chain(latest.entries.keys()).collect();
-    let mut changes = Vec::new();
-    for (kind, name) in keys.into_iter().filter(|(kind, _)| KINDS.contains(kind)) {
-        let [old, new] = [present, latest].map(|state| state.entry(*kind, name));
-        let has_gone_back = match (old, new) {
+    keys.into_iter().filter(|(kind, _)| KINDS.contains(kind)).filter(move |(kind, name)| {
+        match (present.entry(*kind, name), latest.entry(*kind, name)) {
             (Some(old), Some(new)) => old.revision < new.revision,
             (Some(old), None) => old.revision <= newest,
             (None, Some(new)) => present.version.newest() < new.revision,
             (None, None) => false,
-        };
-        let [old, new] = [old, new].map(|entry| entry.map(|entry| &*entry.record));
-        let record = if has_gone_back { narrowed_record(old, new) } else { old.cloned() };
+        }
+    })
+}
+
+/// The resources of `present` that `latest` has changed or deleted, without the access that went with that. Pure.
+pub(super) fn narrowed(present: &State, latest: &State, newest: u64) -> Vec<(Kind, String, Option<Record>)> {
+    let mut changes = Vec::new();
+    for (kind, name) in gone_back(present, latest, newest) {
+        let [old, new] = [present, latest].map(|state| state.entry(*kind, name).map(|entry| &*entry.record));
+        let record = narrowed_record(old, new);
         if record.as_ref() != old && record != Some(Record::Unreadable) {
             changes.push((*kind, name.clone(), record));
         }
@@ -222,7 +243,10 @@ fn narrowed_record(old: Option<&Record>, new: Option<&Record>) -> Option<Record>
         (Record::Rule(rule), Some(Record::Rule(latest))) => {
             return rule.narrowed_to(latest).map(Record::Rule);
         }
-        (Record::Webhook(webhook), Some(Record::Webhook(latest))) if webhook.has_receiver_of(latest) => {}
+        (Record::Webhook(webhook), Some(Record::Webhook(latest))) if webhook.has_receiver_of(latest) => {
+            webhook.clone_from(latest);
+        }
+        (Record::Plugin(plugin), Some(Record::Plugin(latest))) => plugin.narrow_to(latest),
         (Record::Rule(_) | Record::Webhook(_), _) | (Record::Plugin(_), None) => return None,
         (Record::Guard(guard), Some(Record::Guard(latest))) => {
             **guard = tightened(Guard::clone(guard), latest)

@@ -96,7 +96,8 @@ impl LocalState {
         let directory = Arc::default();
         let resources =
             Arc::new(open_resources(&settings, &registry, &access, &directory, issuer.clone()).await?);
-        super::keep_rules::connect(&registry, &resources, &access, settings.registry.deletes);
+        let caches = Arc::default();
+        super::keep_rules::connect(&registry, &resources, &access, &caches, settings.registry.deletes);
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
             StartError::Data { path: settings.decisions.log.file.clone().unwrap_or_default(), source }
         })?);
@@ -119,7 +120,7 @@ impl LocalState {
             fanout: Arc::default(),
             admin: Arc::default(),
             health: Arc::default(),
-            caches: Arc::default(),
+            caches,
             examiner_slot: ExaminerSlot::default(),
         })
     }

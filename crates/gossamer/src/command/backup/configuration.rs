@@ -23,7 +23,8 @@ const BYTES_MAX: u64 = 64 << 20;
 const DEPTH_MAX: usize = 16;
 
 /// The variables that name files with keys, logins or authorities.
-const VARIABLE_ENDS: [&str; 4] = ["_SIGNING_KEY", "_NETRC", "_EGRESS_CERTS", AUTHORITIES];
+const VARIABLE_ENDS: [&str; 5] = ["_SIGNING_KEY", "_NETRC", "_EGRESS_CERTS", AUTHORITIES, DRIVERS];
+const DRIVERS: &str = "GOSSAMER_DRIVERS";
 const AUTHORITIES: &str = "SSL_CERT_FILE";
 
 #[derive(Default, Serialize, Deserialize)]
@@ -53,7 +54,7 @@ impl Configuration {
         let mut paths = BTreeSet::from([core]);
         paths.extend(settings.files_outside_data());
         let own = std::env::vars_os().filter_map(as_text).filter(|(name, _)| name != AUTHORITIES);
-        paths.extend(named_by(own, Path::new("")));
+        paths.extend(all.named_by(own, Path::new("")));
         for file in all.children(&directory) {
             if has_extension(&file, "env") && file.is_file() {
                 paths.extend(all.of_environment(file, &directory));
@@ -80,7 +81,7 @@ impl Configuration {
         // The directory may be somebody's home.
         let Some(text) = text.filter(|text| text.contains("GOSSAMER_")) else { return Vec::new() };
         let variables = self.note(&file, environment::parse(&text)).unwrap_or_default();
-        [named_by(variables, directory), vec![file]].concat()
+        [self.named_by(variables, directory), vec![file]].concat()
     }
 
     fn of_manifest(&mut self, file: &Path) -> Vec<PathBuf> {
@@ -91,7 +92,29 @@ impl Configuration {
         let read = Manifest::from_json(&text).or_else(|_| Manifest::from_yaml(&text));
         let Some(read) = self.note(file, read) else { return Vec::new() };
         let variables = read.manifest.environment.into_iter().map(|it| (it.name.to_string(), it.value));
-        named_by(variables, file.parent().unwrap_or(file))
+        self.named_by(variables, file.parent().unwrap_or(file))
+    }
+
+    fn named_by(
+        &mut self,
+        variables: impl IntoIterator<Item = (String, String)>,
+        directory: &Path,
+    ) -> Vec<PathBuf> {
+        let names_file = |name: &str| {
+            name == AUTHORITIES
+                || (name.starts_with("GOSSAMER_") && VARIABLE_ENDS.iter().any(|end| name.ends_with(end)))
+        };
+        let mut paths = Vec::new();
+        for (name, value) in
+            variables.into_iter().filter(|(name, value)| names_file(name) && !value.is_empty())
+        {
+            let path = directory.join(value);
+            if name == DRIVERS {
+                paths.extend(self.of_drivers(&path));
+            }
+            paths.push(path);
+        }
+        paths
     }
 
     fn of_drivers(&mut self, file: &Path) -> Vec<PathBuf> {
@@ -181,15 +204,6 @@ impl Configuration {
     }
 }
 
-fn named_by(variables: impl IntoIterator<Item = (String, String)>, directory: &Path) -> Vec<PathBuf> {
-    let names_file = |name: &str| {
-        name == AUTHORITIES
-            || (name.starts_with("GOSSAMER_") && VARIABLE_ENDS.iter().any(|end| name.ends_with(end)))
-    };
-    let named = variables.into_iter().filter(|(name, value)| names_file(name) && !value.is_empty());
-    named.map(|(_, value)| directory.join(value)).collect()
-}
-
 fn as_text((name, value): (std::ffi::OsString, std::ffi::OsString)) -> Option<(String, String)> {
     name.into_string().ok().zip(value.into_string().ok())
 }
@@ -200,4 +214,20 @@ fn has_extension(file: &Path, extension: &str) -> bool {
 
 fn mode(found: &fs::Metadata) -> u32 {
     found.permissions().mode() & 0o777
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_drivers_of_a_manifest_come_with_their_secrets() {
+        let directory = tempfile::tempdir().unwrap();
+        let [manifest, drivers, secret] = ["jobs.json", "drivers.toml", "secret"].map(|name| directory.path().join(name));
+        let variable = serde_json::json!({ "name": DRIVERS, "value": "drivers.toml" });
+        let jobs = serde_json::json!({ "name": "jobs", "command": ["gossamer"], "environment": [variable] });
+        fs::write(&manifest, jobs.to_string()).unwrap();
+        fs::write(&drivers, format!("[secrets]\nKEY = {{ file = {secret:?} }}\n")).unwrap();
+        assert_eq!(Configuration::default().of_manifest(&manifest), [secret, drivers]);
+    }
 }

@@ -104,6 +104,12 @@ pub(super) async fn plan(
             let readers = std::mem::take(&mut old.readers).join(",");
             notes.push(format!("without --with-readers, {short} lacks its readers: `gossamer repo set {short} --readers {readers}` adds them"));
         }
+        if !old.readers.is_empty() {
+            notes.push(format!(
+                "{short} gets these readers, whoever has their names now: {}",
+                old.readers.join(", ")
+            ));
+        }
         if let Some(rule) = &old.keep
             && has_tags(api, &name).await?
         {

@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::configuration::PutBack;
 use super::{NO_ROOT_KEY, PUSH_AGAIN, describe, encrypted, repository, unless_damaged, with_progress};
 use crate::cli::{Output, Restore};
+use crate::command::gc::RESTORED_STAYS;
 use crate::command::init::plugins::{admit_agent_to_new_mesh, has_expired, readmit_agent};
 use crate::exit::{Class, Failure};
 use crate::print;
@@ -80,10 +81,10 @@ pub(in crate::command) async fn restore(
     });
     let mut report = report.await.context("the restore did not finish")?;
     if report.restore.registry.is_some() {
-        let access = Settings::read(&path)?.withdraw_again().await;
+        let access = Settings::read(&path)?.finish_restore().await;
         report.access = Some(
             access
-                .context("the registry is restored, but its access is not checked until the core starts")?,
+                .context("the registry is restored, but clean-ups may delete from it, and its access is not checked until the core starts")?,
         );
     }
     if report.restore.founds_mesh {
@@ -226,6 +227,7 @@ fn print_access(access: Option<&RestoredAccess>) {
 fn print_text(Report { restore, configuration, identity, access }: &Report, config: &Path) {
     if let Some(registry) = &restore.registry {
         println!("Restored {} to {}.", describe(&restore.snapshot), registry.place);
+        println!("{RESTORED_STAYS}");
         print_access(access.as_ref());
         registry.damaged.iter().for_each(|digest| println!("damaged: {digest}"));
     }

@@ -21,7 +21,7 @@ const LEAVING_MAX: Duration = Duration::from_secs(20);
 
 pub(in crate::command) async fn run(name: &str, api: &Api, output: Output) -> anyhow::Result<()> {
     let removed = format!(
-        "Removed {name}, with its routes and its undelivered events. Its artifacts stay: see `gossamer ls`."
+        "Removed {name}, with its routes, its undelivered events and what rules have granted it. Its artifacts stay: see `gossamer ls`."
     );
     if stop(api, name).await? {
         let json = json!({ "removed": name, "unheard": [] });

@@ -23,6 +23,7 @@ use super::{logs, remove};
 use crate::api::Api;
 use crate::bundled;
 use crate::cli::Output;
+use crate::command::rule;
 use crate::exit::{Class, Failure};
 
 /// How long cores may take to agree on a pin, or to see that an instance has left.
@@ -148,8 +149,13 @@ impl Rollout<'_> {
         let Err(setback) = served else { return Ok(()) };
         let failure = self.explain(&created.settings, setback, false, position).await;
         let undone = async {
+            // They end with the plugin, but were set for the next attempt too.
+            let rules = rule::naming(api, &format!("plugin/{name}")).await?;
             remove::stop(api, name).await?;
-            if was_known { Ok(()) } else { remove::forget_once_gone(api, name).await }
+            if !was_known {
+                remove::forget_once_gone(api, name).await?;
+            }
+            rule::set_again(api, rules).await
         };
         Err(after(failure, undone.await, "Nothing was added."))
     }

@@ -38,7 +38,7 @@ pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output
     let UndoneDeletions { restored, failures, warnings, .. } = &answer.typed;
     warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
     if restored.iter().any(|deletion| deletion.is_by_rule) {
-        eprintln!("What a clean-up had deleted now stays until you delete it by name.");
+        eprintln!("{}", crate::command::gc::RESTORED_STAYS);
     }
     failures.iter().for_each(|failure| eprintln!("Not restored: {}", print::visible(failure)));
     ensure!(failures.is_empty(), "{} of {} stay deleted", failures.len(), failures.len() + restored.len());

@@ -203,7 +203,9 @@ impl Worker {
         let mut deployment = self.open(manifest, bundle, true).await?;
         let accepted = with_deployed(Saved::default(), manifest, bundle);
         let deployer = Deployer::of(&self.host.context.registry, name, &accepted);
-        if let Some(deployer) = deployer.as_ref().filter(|_| self.host.provider.is_some()) {
+        if self.host.provider.is_some()
+            && let Some(deployer) = &deployer
+        {
             deployment.is_by_administrator = deployer.is_administrator().await?;
         }
         let problems = secrets::problems(&self.host, name, &deployment).await?;

@@ -14,6 +14,8 @@ pub(super) struct Author {
     /// Whether the operator has written all of it.
     pub(super) is_operator: bool,
     pub(super) is_added: bool,
+    /// Whether the plugin has brought its command.
+    pub(super) has_own_command: bool,
     /// Those that the plugin has not brought.
     pub(super) variables: Vec<Variable>,
     /// The directory of the plugin's own files.
@@ -26,13 +28,21 @@ impl Author {
         let is_added = catalog::is_its_manifest(&process.manifest);
         let mut variables = workload.manifest.environment.clone();
         let mut files = process.manifest.with_file_name("");
+        let mut has_own_command = process.installed.is_some();
         if let Some((plugins, name)) = plugins.zip(process.installed.as_ref()) {
             variables.clear();
             files = plugins.join(name.as_str());
         } else if is_added && let Ok(brought) = Program::read(&files.join("plugin.json")) {
             variables.retain(|variable| !brought.manifest.environment.contains(variable));
+            has_own_command = true;
         }
-        Self { is_operator: !is_added && process.installed.is_none(), is_added, variables, files }
+        Self {
+            is_operator: !is_added && process.installed.is_none(),
+            is_added,
+            has_own_command,
+            variables,
+            files,
+        }
     }
 
     /// Whether this may be its working directory. Blocks.

@@ -54,8 +54,10 @@ impl Address {
     /// descriptor of the directory, and that descriptor.
     pub(super) fn shortened(self) -> std::io::Result<(Self, Option<File>)> {
         let Self::Socket(path) = &self else { return Ok((self, None)) };
-        let is_long = path.as_os_str().len() > SOCKET_BYTES_MAX;
-        let Some((directory, name)) = path.parent().zip(path.file_name()).filter(|_| is_long) else {
+        if path.as_os_str().len() <= SOCKET_BYTES_MAX {
+            return Ok((self, None));
+        }
+        let Some((directory, name)) = path.parent().zip(path.file_name()) else {
             return Ok((self, None));
         };
         std::fs::create_dir_all(directory)?;

@@ -192,9 +192,11 @@ impl Launch<'_> {
         let output = Output::open()?;
         let mut task = Task::new(manifest, id, directory, &BTreeMap::new(), credentials)?;
         let rule = PortRule::from_environment();
-        for name in PASSED_ON.into_iter().filter(|_| rule == PortRule::Private) {
-            if let Ok(value) = std::env::var(name) {
-                task.environment.entry(name.to_owned()).or_insert(value);
+        if rule == PortRule::Private {
+            for name in PASSED_ON {
+                if let Ok(value) = std::env::var(name) {
+                    task.environment.entry(name.to_owned()).or_insert(value);
+                }
             }
         }
         (task.stdout, task.stderr) = output.paths();

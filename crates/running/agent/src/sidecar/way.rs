@@ -87,7 +87,7 @@ impl Way {
             return self.start_here(driver, task).await;
         }
         let reason = format!("{error}. Have it listen at a Unix socket, or, {ALLOWED_BY}");
-        let Some(socket) = socket.filter(|_| driver.name() == "exec") else {
+        let (Some(socket), "exec") = (socket, driver.name()) else {
             return Err(Error::refused("mesh.address", reason));
         };
         let unusable = Error::failed("create the directory of its socket");

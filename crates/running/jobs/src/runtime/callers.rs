@@ -42,7 +42,7 @@ pub(super) struct Ends {
 }
 
 impl Caller {
-    /// Of a task that has started.
+    /// The caller for a task that has started.
     pub(crate) fn of(driver: &str, status: Option<Status>) -> Self {
         let Some(Status { pid, attributes, .. }) = status else { return Self::Nobody };
         if !matches!(driver, "exec" | "build-steps") {

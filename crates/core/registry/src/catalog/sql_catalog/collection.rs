@@ -64,7 +64,7 @@ impl CollectionCatalog for SqlCatalog {
 
     fn is_spared(&self, repository: &RepositoryName, manifest: &Digest) -> Result<bool, Error> {
         let sql = "SELECT 1 FROM repositories r JOIN downloads d ON d.repository = r.id
-            WHERE r.name = ?1 AND d.manifest = ?2 AND d.content = 'spared'";
+            WHERE r.name = ?1 AND d.manifest = ?2 AND d.content IN ('spared', 'restored')";
         Ok(!self.select(sql, params![repository.as_str(), manifest.to_string()], |_| Ok(()))?.is_empty())
     }
 
@@ -80,8 +80,8 @@ impl CollectionCatalog for SqlCatalog {
         self.readers.with(|connection| read::clean_up::ages(connection, part, after, now))
     }
 
-    fn clean_up_status(&self, part: &RepositoryName, now: OffsetDateTime) -> Result<Status, Error> {
-        self.readers.with(|connection| read::clean_up::status(connection, part, now))
+    fn clean_up_status(&self, part: &RepositoryName) -> Result<Status, Error> {
+        self.readers.with(|connection| read::clean_up::status(connection, part))
     }
 
     fn damaged(&self, digest: &Digest) -> Result<Option<StoredBlob>, Error> {

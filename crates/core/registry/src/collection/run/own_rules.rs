@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_events::owner_key;
-use gossamer_oci::{RepositoryName, Tag};
+use gossamer_oci::attachments::named_after;
+use gossamer_oci::{Digest, RepositoryName, Tag};
 
 use super::{BATCH, LISTED_MAX, Run};
 use crate::clean_up::{Cleaned, KeepRule, KeepRules, is_wide, note_tag};
@@ -34,7 +35,7 @@ impl Registry {
             self.inner.collection.keeping_tags()
         };
         policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
-        let run = Run::new(self, Arc::new(policy), keep_rules);
+        let run = Run { is_setting_rule: true, ..Run::new(self, Arc::new(policy), keep_rules) };
         let mut cleaned = Cleaned { is_left_to_file, ..Cleaned::default() };
         // A name and all below it lie between these two, since `0` follows `/`.
         let mut after = name.to_owned();
@@ -51,7 +52,7 @@ impl Registry {
                     if is_meant(run.keep_rules.inherited(whole)) {
                         cleaned.of_formats.insert(whole.to_owned());
                         if !is_dry_run {
-                            self.set_aside_unreferenced(&repository).await?;
+                            self.after_setting_wide_rule(&repository).await?;
                         }
                     }
                 } else if repository.as_str() == name || is_meant(run.keep_rules.of(&repository)) {
@@ -60,6 +61,13 @@ impl Registry {
             }
         }
         Ok(cleaned)
+    }
+
+    async fn after_setting_wide_rule(&self, part: &RepositoryName) -> Result<(), Error> {
+        if !self.has_rule_in_format(owner_key(part)).await? {
+            self.forget_restored(part).await?;
+        }
+        self.set_aside_unreferenced(part).await
     }
 
     /// A full disk takes no counts of downloads, and must still be collected.
@@ -102,35 +110,47 @@ impl Run<'_> {
         {
             let mut deletable = BTreeSet::new();
             for tag in tags(self.plan(repository, &rules.without_grace()).await?.0) {
-                if source.may_delete(repository, &tag).await
-                    && !self.is_kept_by_cache(repository, &tag, &own.keep).await?
-                {
-                    deletable.insert(tag);
+                if !source.may_delete(repository, &tag).await {
+                    continue;
                 }
+                if is_cache {
+                    let Some(manifest) = self.unused_in_cache(repository, &tag, &own.keep).await? else {
+                        continue;
+                    };
+                    match source.is_at_upstream(repository, manifest).await {
+                        Some(true) => {}
+                        // This is the last copy, unless it is only attached to an image that goes.
+                        Some(false) if named_after(&tag).is_none() => continue,
+                        Some(false) => {}
+                        None => break,
+                    }
+                }
+                deletable.insert(tag);
             }
             rules.own = Some(OwnRule { deletable: Some(Arc::new(deletable)), ..own });
         }
         Ok(rules)
     }
 
-    /// No upstream has what users have pushed below a cache. And a cache knows of pulls that have only sent `HEAD`.
-    async fn is_kept_by_cache(
+    /// The tag's manifest, unless a user has pushed it, or the cache knows of a pull within the rule's time.
+    async fn unused_in_cache(
         &self,
         repository: &RepositoryName,
         tag: &Tag,
         rule: &KeepRule,
-    ) -> Result<bool, Error> {
-        let Some(prefix) = self.keep_rules.cache_of(repository.as_str()) else { return Ok(false) };
-        let Ok(notes) = format!("{prefix}/gossamer.cache").parse() else { return Ok(true) };
+    ) -> Result<Option<Digest>, Error> {
+        let Some(prefix) = self.keep_rules.cache_of(repository.as_str()) else { return Ok(None) };
+        let Ok(notes) = format!("{prefix}/gossamer.cache").parse() else { return Ok(None) };
         let digest = match self.registry.manifest(repository, &tag.clone().into()).await {
-            Err(Error::ManifestUnknown(_) | Error::NameUnknown(_)) => return Ok(true),
+            Err(Error::ManifestUnknown(_) | Error::NameUnknown(_)) => return Ok(None),
             found => found?.digest,
         };
         let Some(pulled) = self.registry.tag_time(&notes, &note_tag(repository, &digest)?).await? else {
-            return Ok(true);
+            return Ok(None);
         };
         let unused = ages(pulled, None, self.now).unused;
-        Ok(rule.unused_for.as_ref().is_some_and(|period| unused < period.seconds()))
+        let is_unused = rule.unused_for.as_ref().is_none_or(|period| unused >= period.seconds());
+        Ok(is_unused.then_some(digest))
     }
 
     /// A collection can take long. Where the rule has changed since it began, it removes no tags.
@@ -156,6 +176,7 @@ impl Run<'_> {
         let (mut removals, at_last) = self.plan(repository, &rules).await?;
         if !is_dry_run {
             removals.clear();
+            self.registry.forget_restored(repository).await?;
             self.expire(repository, &rules, &mut |removal| removals.push(removal)).await?;
         }
         let deleted = images(removals);

@@ -24,6 +24,10 @@ impl RuleSource for Source {
     fn may_delete<'a>(&'a self, _: &'a RepositoryName, tag: &'a Tag) -> BoxFuture<'a, bool> {
         async move { tag.as_str() != "fixed" }.boxed()
     }
+
+    fn is_at_upstream<'a>(&'a self, _: &'a RepositoryName, _: Digest) -> BoxFuture<'a, Option<bool>> {
+        async { Some(true) }.boxed()
+    }
 }
 
 #[tokio::test]
@@ -68,16 +72,18 @@ async fn an_undo_brings_back_a_file_with_its_signature_and_removes_what_kept_its
     pass().await;
     registry.collect(false).await.unwrap();
 
-    let status = async || registry.clean_up_status(name("artifacts/npm/a/gossamer.retention")).await.unwrap();
-    assert!(!status().await.is_paused);
+    let restored = async || {
+        let page = registry.ages(name(PART), String::new()).await.unwrap();
+        page.manifests.iter().any(|(digest, ages)| *digest == old.to_string() && ages.is_restored)
+    };
     assert_eq!(registry.undo_collection().await.unwrap().not_restored, 1);
     for (file, exists) in [("old", true), ("old.gone", false), ("taken.gone", true)] {
         assert_eq!(registry.manifest(&name(PART), &tag(file).into()).await.is_ok(), exists, "{file}");
     }
-    assert!(is_signed().await && status().await.is_paused);
+    assert!(is_signed().await && restored().await);
     pass().await;
     fixture.image("artifacts/npm/a/gossamer.retention", "retention", b"rule").await;
-    assert!(!status().await.is_paused);
+    assert!(!restored().await);
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ fn inventory(tags: &[impl AsRef<str>]) -> Inventory {
         .map(|(tag, second)| (tag.parse().unwrap(), digest(tag), THEN + Duration::seconds(second)))
         .collect();
     Inventory {
-        spared: Default::default(),
+        restored: Default::default(),
         repository: name("ci/app"),
         active: THEN,
         has_uploads: false,

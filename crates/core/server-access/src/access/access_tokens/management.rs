@@ -278,7 +278,10 @@ impl Access {
 
     /// When a provider or a directory drops the keeper of a robot's token, nobody can be asked, and builds must go on.
     async fn warning_of(&self, token: &AccessToken) -> Result<Option<String>, StoreError> {
-        let Some((keeper, _)) = token.keeper().filter(|_| !token.is_exchanged) else { return Ok(None) };
+        if token.is_exchanged {
+            return Ok(None);
+        }
+        let Some((keeper, _)) = token.keeper() else { return Ok(None) };
         let is_dropped = self.is_dropped(keeper).await?;
         Ok(is_dropped.then(|| format!("{keeper} can no longer sign in, and may have a copy: replace it")))
     }

@@ -50,7 +50,9 @@ pub(super) async fn run(
         cleaned = registry.clean_up(&name, rules.clone(), false).await.map_err(|error| failed(&error))?;
     }
     let warnings = warnings(&name, &rules, &cleaned);
-    let inherited = rules.inherited(&name).filter(|_| !is_wide(&name) && rules.named(&name).is_none());
+    let is_snapshot = resources.is_snapshot(&name).await.map_err(|error| problem(&by, error))?;
+    let inherits = !is_wide(&name) && rules.named(&name).is_none() && !is_snapshot;
+    let inherited = if inherits { rules.inherited(&name) } else { None };
     let Cleaned { deleted, waiting, untagged, untagged_bytes, of_formats, .. } = cleaned;
     let answer = Fields::<api::CleanedUp> {
         keep,

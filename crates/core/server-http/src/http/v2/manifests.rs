@@ -86,21 +86,16 @@ fn replaced(call: &Call<'_>, put: &PutManifest) -> Replaced {
     }
 }
 
-/// That keeps clean-ups from the manifest, so it counts only for those who could change their rule. A rule that is set
-/// later shows what it deletes, and needs no such exception.
-async fn is_restored(call: &Call<'_>, stored: &RepositoryName) -> Result<bool, Failure> {
-    if !call.headers().contains_key(RESTORED_HEADER) || Box::pin(call.check_configure(stored)).await.is_err()
-    {
-        return Ok(false);
-    }
-    Ok(Box::pin(call.registry().has_clean_up(gossamer_events::owner_key(stored))).await?)
+/// That keeps clean-ups from the manifest, so it counts only for those who could change their rule.
+async fn is_restored(call: &Call<'_>, stored: &RepositoryName) -> bool {
+    call.headers().contains_key(RESTORED_HEADER) && Box::pin(call.check_configure(stored)).await.is_ok()
 }
 
 async fn put(call: &Call<'_>, put: PutManifest) -> Result<Response, Failure> {
     let repository = put.repository.clone();
     let tags = put.tags.clone();
     let dated = stated_time(call.headers())?.filter(|_| repository.plugin().is_none());
-    let past = gossamer_registry::Past { dated, is_restored: is_restored(call, &repository).await? };
+    let past = gossamer_registry::Past { dated, is_restored: is_restored(call, &repository).await };
     let scan = Box::pin(scans::Push::of(call, &put)).await?;
     // The plugin must find a record when it learns of the push. But a push that fails must replace none.
     let mut redeployed = None;

@@ -289,8 +289,13 @@ impl<'a> Edit<'a> {
     }
 
     /// Keeps every clean-up from the manifest.
-    pub(super) fn spare(&mut self, manifest: Digest) {
-        activity::spare(&mut self.writes, self.known.id, &manifest.to_string(), microseconds(self.stamp.at));
+    pub(super) fn mark_restored(&mut self, manifest: Digest) {
+        activity::mark_restored(
+            &mut self.writes,
+            self.known.id,
+            &manifest.to_string(),
+            microseconds(self.stamp.at),
+        );
     }
 
     fn append(&mut self, event: &NewEvent<'_>, file: Option<String>) {

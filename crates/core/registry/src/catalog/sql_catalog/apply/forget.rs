@@ -52,6 +52,14 @@ pub(super) fn apply(
         DeletedChange::SetAside { repository, blobs, at } => {
             set_aside(connection, effects, repository, blobs, *at)
         }
+        DeletedChange::MarkAllRestored { at } => {
+            crate::catalog::activity::mark_all_restored(connection, *at)?;
+            Ok(Applied::default())
+        }
+        DeletedChange::ForgetRestored { repository } => {
+            crate::catalog::activity::forget_restored(connection, repository)?;
+            Ok(Applied::default())
+        }
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn put(
         edit.date(manifest.digest, dated);
     }
     if past.is_restored {
-        edit.spare(manifest.digest);
+        edit.mark_restored(manifest.digest);
     }
     edit.identify(identities);
     replaced.iter().for_each(|digest| edit.mark_replaced(*digest));

@@ -37,9 +37,6 @@ pub(super) fn restore(connection: &Connection, effects: &mut Effects, undo: &Und
     for (digest, wanted) in selection::read(connection, repository, selection)? {
         open.extend(target.without_taken_tags(digest, wanted)?.map(|wanted| (digest, wanted)));
     }
-    if open.iter().flat_map(|(_, wanted)| wanted.tags.values()).any(|tag| tag.by == DeletedBy::Rule) {
-        target.pause_clean_up()?;
-    }
     open.sort_by_key(|(_, wanted)| wanted.record.as_ref().map(|record| record.pushed));
     // An index needs its children, which may come after it.
     loop {
@@ -105,17 +102,6 @@ impl<'a> Target<'a> {
         let is_image =
             self.repository.plugin().is_none() && wanted.record.as_ref().is_some_and(|it| !it.is_attachment);
         Ok((is_image || !had_tags || !wanted.tags.is_empty()).then_some(wanted))
-    }
-
-    /// Gives the time to correct a plugin's rule.
-    fn pause_clean_up(&self) -> sql::Result<()> {
-        if self.repository.plugin().is_some() {
-            let sql = "INSERT INTO leases (name, holder, until) VALUES (?1, '', ?2)
-                ON CONFLICT (name) DO UPDATE SET until = excluded.until";
-            let mark = read::clean_up::undo_mark(self.repository);
-            self.connection.prepare_cached(sql)?.execute(params![mark, microseconds(self.undo.stamp.at)])?;
-        }
-        Ok(())
     }
 
     /// As a report counts them. A file is its tag.
@@ -203,10 +189,7 @@ impl<'a> Target<'a> {
             stand_ins.extend(record.stand_in.as_ref().map(|tag| self.tagged(tag)).transpose()?.flatten());
         }
         writes.execute("DELETE FROM deleted_manifests WHERE repository = ?1 AND digest = ?2", [name, &text]);
-        let is_named = matches!(self.undo.selection, Selection::Named { .. });
-        if is_named && wanted.was_cleaned_up() {
-            activity::spare(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
-        }
+        activity::mark_restored(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
         activity::count_as_used(&mut writes, self.id, &text, microseconds(self.undo.stamp.at));
         writes.run(self.connection)?;
         let upkeep = Stamp::of_collector(self.undo.stamp.at);

@@ -3,23 +3,15 @@
 use gossamer_events::owner_key;
 use gossamer_keep::calls::{AgesPage, Status};
 use gossamer_oci::{Digest, RepositoryName};
-use time::{Duration, OffsetDateTime};
+use time::OffsetDateTime;
 
 use super::repository_id;
-use crate::catalog::column::{limit, microseconds, time};
+use crate::catalog::column::{limit, time};
 use crate::catalog::sql::{self, Connection, params};
 use crate::retention;
 
 /// About a megabyte.
 const AGES_PAGE: usize = 10_000;
-
-/// The time to correct a rule after an undo. Without it, the restored files' own events would have them deleted again.
-const PAUSE_AFTER_UNDO: Duration = Duration::HOUR;
-
-/// The row of `leases` that ends at the last undo in the part's repository.
-pub(in crate::catalog::sql_catalog) fn undo_mark(part: &RepositoryName) -> String {
-    format!("undone {}", owner_key(part))
-}
 
 /// A download by digest is counted for any one of the files with that content, so here it holds for all of them. That
 /// leaves out empty content, which is the config of every file.
@@ -33,7 +25,7 @@ pub(in crate::catalog::sql_catalog) fn ages(
     let Some(id) = repository_id(connection, part)? else { return Ok(page) };
     let sql = "SELECT t.name, t.digest, t.moved, coalesce(max(s.latest), t.moved) AS shared,
             coalesce((SELECT max(d.latest) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest), t.moved) AS own,
-            (SELECT count(*) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest AND d.content = 'spared') AS spared
+            (SELECT count(*) FROM downloads d WHERE d.repository = ?1 AND d.manifest = t.digest AND d.content = 'restored') AS restored
         FROM (SELECT name, digest, moved FROM tags WHERE repository = ?1 AND name > ?2 ORDER BY name LIMIT ?3) t
         LEFT JOIN manifest_references r ON r.repository = ?1 AND r.manifest = t.digest
         LEFT JOIN (SELECT content, max(latest) AS latest FROM downloads
@@ -43,7 +35,7 @@ pub(in crate::catalog::sql_catalog) fn ages(
     connection.prepare_cached(sql)?.each(params![id, after, limit(AGES_PAGE), empty], |row| {
         let downloaded = time(row, "own")?.max(time(row, "shared")?);
         let mut ages = retention::ages(time(row, "moved")?, Some(downloaded), now);
-        ages.is_spared = row.get::<i64>("spared")? > 0;
+        ages.is_restored = row.get::<i64>("restored")? > 0;
         page.manifests.push((row.get("digest")?, ages));
         if page.manifests.len() == AGES_PAGE {
             page.next = Some(row.get("name")?);
@@ -56,14 +48,9 @@ pub(in crate::catalog::sql_catalog) fn ages(
 pub(in crate::catalog::sql_catalog) fn status(
     connection: &Connection,
     part: &RepositoryName,
-    now: OffsetDateTime,
 ) -> sql::Result<Status> {
-    let sql = "SELECT 1 FROM leases l WHERE l.name = ?1 AND l.until > ?2 AND NOT EXISTS
-        (SELECT 1 FROM repositories r JOIN tags t ON t.repository = r.id WHERE r.name = ?3 AND t.moved > l.until)";
-    let since = microseconds(now - PAUSE_AFTER_UNDO);
-    let is_paused = connection.prepare_cached(sql)?.exists(params![undo_mark(part), since, part.as_str()])?;
     let plugin = part.plugin().map(|plugin| plugin.to_string()).unwrap_or_default();
     let sql = "SELECT 1 FROM owners WHERE subscriber = ?1 AND key = ?2";
     let is_owned = connection.prepare_cached(sql)?.exists(params![plugin, owner_key(part)])?;
-    Ok(Status { is_paused, is_unowned: !is_owned })
+    Ok(Status { is_unowned: !is_owned })
 }

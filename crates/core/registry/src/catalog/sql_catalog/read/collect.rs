@@ -115,7 +115,7 @@ fn empty_inventory(
         .prepare_cached("SELECT 1 FROM uploads WHERE repository = ?1 LIMIT 1")?
         .exists([repository.as_str()])?;
     let inventory = Inventory {
-        spared: Default::default(),
+        restored: Default::default(),
         repository: repository.clone(),
         active,
         has_uploads,
@@ -188,8 +188,8 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
         )?
         .query_map([id], |row| Ok((parsed(row, "manifest")?, time(row, "latest")?)))?
         .collect::<sql::Result<_>>()?;
-    inventory.spared = connection
-        .prepare_cached("SELECT manifest FROM downloads WHERE repository = ?1 AND content = 'spared'")?
+    inventory.restored = connection
+        .prepare_cached("SELECT manifest FROM downloads WHERE repository = ?1 AND content = 'restored'")?
         .query_map([id], |row| parsed(row, "manifest"))?
         .collect::<sql::Result<_>>()?;
     inventory.untagged = connection

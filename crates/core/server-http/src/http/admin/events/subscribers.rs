@@ -63,8 +63,8 @@ pub(super) async fn remove(
         return Err(Problem::of_registry(&error, "the removal is not in the catalog yet; repeat it"));
     }
     let resources = head.extensions.get::<Arc<gossamer_server_resources::resources::Resources>>();
-    if let Some((resources, by)) =
-        resources.zip(head.extensions.get()).filter(|_| !other_cores::is_relayed(&head))
+    if !other_cores::is_relayed(&head)
+        && let Some((resources, by)) = resources.zip(head.extensions.get())
     {
         resources.release_plugin(by, &name).await.map_err(|error| {
             Problem::new(

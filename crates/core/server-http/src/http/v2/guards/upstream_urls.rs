@@ -47,13 +47,16 @@ pub(super) async fn require_manifest(
 
 /// An upstream's indexes link to its files.
 pub(super) async fn require_blob(call: &Call<'_>, stored: &RepositoryName) -> Result<(), Failure> {
-    if stored.as_str().ends_with(".index") && is_direct(call, stored) && is_undeclared(call, stored) {
+    if !is_direct(call, stored) {
+        return Ok(());
+    }
+    if stored.as_str().ends_with(".index") && is_undeclared(call, stored) {
         return require_configure(call, stored).await;
     }
     let part = part(call, stored).filter(|part| {
         part.is_index() || stored.as_str().ends_with(OF_INDEXES) || has_settings(part, stored)
     });
-    match part.filter(|_| is_direct(call, stored)) {
+    match part {
         Some(part) if settings::upstream_start(call.registry(), &part).await?.is_some() => {
             require_configure(call, stored).await
         }

@@ -25,7 +25,6 @@ pub(super) struct Wanted {
 pub(super) struct Record {
     pub(super) pushed: i64,
     pub(super) is_attachment: bool,
-    is_by_rule: bool,
     at: i64,
 }
 
@@ -132,8 +131,7 @@ impl Reader<'_> {
         self.connection.prepare_cached(&sql)?.each(parameters, |row| {
             let digest = parsed(row, "digest")?;
             let is_attachment = row.get::<Option<String>>("subject")?.is_some();
-            let is_by_rule = row.get::<String>("deleted_by")? == "rule";
-            let record = Record { pushed: row.get("pushed")?, is_attachment, is_by_rule, at: row.get("at")? };
+            let record = Record { pushed: row.get("pushed")?, is_attachment, at: row.get("at")? };
             let wanted = self.wanted.entry(digest).or_insert(Wanted::of(parsed(row, "media_type")?));
             added.extend(wanted.record.is_none().then_some((digest, record.at)));
             wanted.record = Some(record);
@@ -166,11 +164,6 @@ impl Reader<'_> {
 }
 
 impl Wanted {
-    pub(super) fn was_cleaned_up(&self) -> bool {
-        self.record.as_ref().is_some_and(|record| record.is_by_rule)
-            || self.tags.values().any(|tag| tag.by == DeletedBy::Rule)
-    }
-
     fn of(media_type: MediaType) -> Self {
         Self { media_type, record: None, tags: BTreeMap::new() }
     }
