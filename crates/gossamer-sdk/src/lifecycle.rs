@@ -480,8 +480,11 @@ async fn set_retention(
     let repository = this.repository(&fields)?;
     let warnings = this.warnings(&repository, &rule).await?;
     let deleted = this.keep(&repository, &rule, fields.dry_run).await?;
-    let names: Vec<_> = deleted.into_iter().map(|item| item.name).collect();
+    let names: Vec<_> = deleted.iter().map(|item| item.name.clone()).collect();
     let mut answer = rule_fields(&rule);
+    if fields.dry_run && this.without_restored(deleted).await?.len() < names.len() {
+        answer.extend([("deletes_restored", json!(true))]);
+    }
     answer.extend([("keep", json!(rule)), ("deleted", json!(names))]);
     answer.extend((!warnings.is_empty()).then(|| ("warning", json!(warnings.join(" ")))));
     answer.extend(this.coverage(&repository, &rule).await?);

@@ -115,7 +115,9 @@ fn a_plugin_reads_what_it_subscribes_to_or_was_granted_and_what_is_public() {
             format!("get(os.environ['GOSSAMER_REGISTRY'] + '/v2/artifacts/static/{name}/files/tags/list')");
         assert_eq!(evaluate(&site, "reader", &read), expected, "{name}");
     }
-    site.sh("gossamer export | grep -v ^stamp | sed '/^\\[\\[plugins/,$d' >old.toml; gossamer apply -f old.toml --prune --yes");
+    site.sh(
+        "gossamer export | sed '/^\\[\\[plugins/,$d' >old.toml; gossamer apply -f old.toml --prune --yes",
+    );
     assert!(!site.sh("gossamer rule list").contains("plugin/reader"));
 }
 

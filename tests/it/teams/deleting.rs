@@ -236,10 +236,11 @@ async fn a_rule_counts_platforms_with_their_index_and_removes_untagged_images_on
     olga.run("repo keep shop/web 0");
     olga.run("repo undo shop/web 1.0");
     assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
+    olga.is_refused("repo keep shop/web 1", "shop/web:1.0-amd64");
     olga.run("repo keep shop/web 1 --yes");
-    assert_eq!(olga.tags("shop/web").await, json!(["1.0", "1.0-amd64", "3.0", "3.0-amd64"]));
+    assert_eq!(olga.tags("shop/web").await, json!(["3.0", "3.0-amd64"]));
     olga.run("repo keep shop/web 0");
-    olga.run("repo undo shop/web 2.0*");
+    olga.run("repo undo shop/web 1.0* 2.0*");
     assert_eq!(olga.tags("shop/web").await.as_array().unwrap().len(), 6);
 
     let replaced = mesh.push("shop/app", "latest", &image(b'a')).await;
@@ -376,7 +377,7 @@ async fn a_clean_up_spares_what_clients_use_and_what_was_brought_back() {
     for (repository, name) in [("shop/app", "1.0.0"), ("npm/shop", "ui@1.0.0")] {
         admin.run(&format!("repo keep {repository} 2 --yes"));
         admin.run(&format!("repo undo {repository} {name}"));
-        admin.is_refused(&format!("repo keep {repository} 1 --protect none"), "1.0.0");
+        admin.is_refused(&format!("repo keep {repository} 2"), "1.0.0");
         admin.run(&format!("repo keep {repository} 1 --yes"));
         admin.run(&format!("gc --undo {repository}"));
     }

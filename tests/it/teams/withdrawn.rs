@@ -151,6 +151,10 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
         admin.run(command);
     }
 
+    let rule = "[[rules]]\nname = 'brief'\nprincipals = ['user/reader']\nrepositories = ['**']\nactions = ['pull']\n";
+    std::fs::write(mesh.path("brief.toml"), rule).unwrap();
+    admin.run("apply -f brief.toml");
+    admin.run("rule delete brief");
     std::fs::write(mesh.path("after.toml"), admin.output("export").stdout).unwrap();
 
     assert!(mesh.core().stop().success());
@@ -169,6 +173,7 @@ async fn a_restore_brings_back_no_access_that_was_withdrawn_after_the_backup() {
     assert!(!admin.run("export").contains("username"));
     admin.is_refused("apply -f before.toml", "restored since");
     admin.run("apply -f after.toml");
+    admin.is_refused("apply -f brief.toml", "restored since");
     tokio::time::sleep(std::time::Duration::from_secs(2)).await;
     admin.run("gc --grace-seconds 0 --force");
     assert_eq!(pull(&admin, "ci/app").await, 200);

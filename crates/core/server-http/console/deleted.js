@@ -163,7 +163,7 @@ function asking(repository, chosen, isWhole) {
       h("p", {}, "Bring this back in ", code(shownName(repository)), "?"),
       list(names.slice(0, ROWS_MAX)),
       names.length > ROWS_MAX && omitted(`And ${(names.length - ROWS_MAX).toLocaleString()} more.`),
-      chosen.some((one) => one.is_by_rule) && h("p", {}, "No clean-up deletes it again."),
+      chosen.some((one) => one.is_by_rule) && h("p", {}, "No clean-up deletes it until its rule is set again."),
     ],
     button: "Restore now",
     next: undo,

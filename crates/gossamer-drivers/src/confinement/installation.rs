@@ -28,7 +28,7 @@ const INTERPRETERS: [&str; 18] = [
     "python", "ruby", "sh", "uv", "zsh",
 ];
 
-/// Who has written a task's `PATH`.
+/// Who has written a task's command and `PATH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathAuthor {
     Operator,
@@ -112,7 +112,9 @@ fn interpreter(script: &Path) -> Option<String> {
     let mut line = String::new();
     BufReader::new(File::open(script).ok()?.take(FIRST_LINE_BYTES_MAX)).read_line(&mut line).ok()?;
     let mut words = line.strip_prefix("#!")?.split_whitespace();
-    words.find(|word| !word.ends_with("/env") && !word.starts_with('-')).map(str::to_owned)
+    words
+        .find(|word| !["/usr/bin/env", "/bin/env"].contains(word) && !word.starts_with('-'))
+        .map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -164,5 +166,8 @@ mod tests {
         assert!(!takes("./main", "../shop/bin", "shop/lib/code"));
         assert!(!takes("../shop/bin/serve", "/bin", "shop/.env"));
         assert!(!takes("bin/python3", "/bin", "shop/lib/code"));
+        write("plugin/env", "");
+        write("plugin/main", "#!./env ../shop/bin/serve\n");
+        assert!(!takes("./main", "/bin", "shop/lib/code"));
     }
 }

@@ -239,7 +239,7 @@ impl AnyLifecycle {
     }
 
     /// What was brought back stays until a user sets the rule again.
-    async fn without_restored(&self, mut surplus: Vec<Item>) -> Result<Vec<Item>, ApiError> {
+    pub(super) async fn without_restored(&self, mut surplus: Vec<Item>) -> Result<Vec<Item>, ApiError> {
         let parts: BTreeSet<_> = surplus.iter().map(|item| item.part.clone()).collect();
         for part in parts {
             let ages = self.context.registry.ages(&part).await?;

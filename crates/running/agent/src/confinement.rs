@@ -101,6 +101,8 @@ struct Grant {
     mentioned: BTreeSet<PathBuf>,
     /// The first word of its command, and its `PATH`.
     program: Option<(String, String, PathAuthor)>,
+    /// The `PATH` that the operator has given to an added plugin.
+    mentioned_path: Option<String>,
     /// Whether it sees all but private files, and runs also where it cannot be confined.
     is_trusted: bool,
     /// Below its home, what its program gets as `HOME`.
@@ -262,8 +264,10 @@ impl Rules {
                 program_files(&words, |word| Some(whole(Path::new(word))).filter(|path| path.is_file()));
             let path = manifest.environment.iter().find(|variable| variable.name.as_str() == "PATH");
             let path = path.map_or(exec::PATH, |path| &path.value).to_owned();
-            let is_operators = author.is_operator || variable("PATH").is_some();
-            let by = if is_operators { PathAuthor::Operator } else { PathAuthor::Plugin };
+            if !author.is_operator && variable("PATH").is_some() {
+                grant.mentioned_path = Some(path.clone());
+            }
+            let by = if author.is_operator { PathAuthor::Operator } else { PathAuthor::Plugin };
             grant.program = words.first().map(|program| ((*program).to_owned(), path, by));
             let values = author.variables.iter().map(|variable| variable.value.as_str());
             let texts = granting.iter().copied().chain(values);
@@ -347,6 +351,9 @@ impl Grant {
         if let Some((program, path, author)) = &self.program {
             let directory = self.directory.as_deref().unwrap_or(home);
             confinement.add(Access::Visible, installations(program, path, *author, directory));
+            if let Some(path) = &self.mentioned_path {
+                confinement.add(Access::Visible, installations("", path, PathAuthor::Operator, directory));
+            }
         }
         if let Some(below) = self.user_home {
             task.environment.entry("HOME".to_owned()).or_insert(home.join(below).display().to_string());

@@ -31,8 +31,8 @@ struct Run<'r> {
     before: OffsetDateTime,
     /// The blobs of what users and rules have deleted since then stay.
     deleted_before: OffsetDateTime,
-    /// A user tries or sets a rule, which then covers what was brought back too.
-    is_setting_rule: bool,
+    /// A user tries a rule, which would cover what was brought back too.
+    is_preview: bool,
 }
 
 // === impl Registry ===
@@ -170,7 +170,7 @@ impl<'r> Run<'r> {
     fn new(registry: &'r Registry, policy: Arc<CollectionPolicy>, keep_rules: KeepRules) -> Self {
         let now = OffsetDateTime::now_utc();
         let before = now.saturating_sub(policy.grace());
-        Self { registry, policy, keep_rules, now, before, deleted_before: before, is_setting_rule: false }
+        Self { registry, policy, keep_rules, now, before, deleted_before: before, is_preview: false }
     }
 
     /// What was deleted before this time is given up. A rule's `untagged_days` keeps deleted files for that long.
@@ -228,7 +228,7 @@ impl<'r> Run<'r> {
         let name = name.clone();
         let rules = rules.clone();
         let now = self.now;
-        let is_setting_rule = self.is_setting_rule;
+        let is_preview = self.is_preview;
         let planning = self.registry.query(move |catalog| {
             let plan = |rules: &Rules| -> Result<Vec<_>, Error> {
                 let before = rules.policy.replaced_before(&name, now);
@@ -237,7 +237,7 @@ impl<'r> Run<'r> {
                     return Ok(replaced);
                 };
                 inventory.leave_out(&replaced);
-                if is_setting_rule {
+                if is_preview {
                     inventory.restored.clear();
                 }
                 Ok([replaced, rules.plan(&inventory, now)].concat())

@@ -47,7 +47,7 @@ pub(super) struct Lost {
     /// When the last of them was made.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,
-    /// The resources that they were about, as `KIND/NAME`. It lacks those that were both created and deleted.
+    /// The resources that they were about, as `KIND/NAME`.
     pub(super) items: BTreeSet<String>,
 }
 
@@ -173,8 +173,7 @@ impl<'a> ChangesSince<'a> {
     fn may_have_lost_change(&self, item: &str) -> bool {
         self.lost.iter().any(|(position, lost)| {
             let mut later = self.applied.iter().filter(|(at, _)| at > position);
-            let is_named = lost.items.contains(item);
-            !later.any(|(_, applied)| !is_named || applied.items.contains(item))
+            lost.items.contains(item) && !later.any(|(_, applied)| applied.items.contains(item))
         })
     }
 

@@ -95,12 +95,14 @@ impl Upstream {
         })
     }
 
-    /// Without a later one at this origin, it keeps only what says where the upstream is, and how it is recognised.
+    /// Leaves only the networks that `latest` has for this origin, and a login only if that has one too: the latest.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
-        *self = match latest.filter(|latest| latest.origin == self.origin) {
-            Some(latest) => latest.clone(),
-            None => Self { origin: self.origin.clone(), authority: self.authority.take(), ..Self::default() },
-        };
+        let latest = latest.filter(|latest| latest.origin == self.origin).cloned().unwrap_or_default();
+        let mut allow = std::mem::take(&mut self.allow);
+        allow.retain(|network| latest.allow.contains(network));
+        // A catalog without secrets may lack the key of a later one.
+        let login = if self.secrets().is_empty() { Self::default() } else { latest };
+        *self = Self { origin: self.origin.clone(), authority: self.authority.take(), allow, ..login };
     }
 
     /// Whether it says more than where the upstream is.

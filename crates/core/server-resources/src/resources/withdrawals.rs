@@ -28,6 +28,9 @@ const KINDS: [Kind; 7] =
 /// The kind of a row that is written with each narrowing. It has the newest revision of the copy that was applied.
 const NARROWED: &str = "narrowed";
 
+/// How many deleted resources the record has.
+const DELETED_MAX: usize = 10_000;
+
 /// The record in a core's data directory.
 #[derive(Clone, Debug)]
 pub struct Withdrawals {
@@ -41,6 +44,21 @@ struct Latest {
     newest: u64,
     /// Each with its kind, name, revision and record.
     rows: Vec<(String, String, u64, String)>,
+    /// The deleted resources as `KIND/NAME`, the latest last, each with the last revision that it had.
+    #[serde(default)]
+    deleted: Vec<(String, u64)>,
+}
+
+impl Latest {
+    /// The deleted resources, once these `rows` have taken the place of its own.
+    fn deleted_by(self, rows: &[(String, String, u64, String)]) -> Vec<(String, u64)> {
+        let present: BTreeSet<_> = rows.iter().map(|(kind, name, ..)| undone::item(kind, name)).collect();
+        let earlier =
+            self.rows.into_iter().map(|(kind, name, revision, _)| (undone::item(&kind, &name), revision));
+        let mut deleted: Vec<_> =
+            self.deleted.into_iter().chain(earlier).filter(|(item, _)| !present.contains(item)).collect();
+        deleted.split_off(deleted.len().saturating_sub(DELETED_MAX))
+    }
 }
 
 impl Withdrawals {
@@ -71,12 +89,14 @@ impl Withdrawals {
     pub(super) fn save(&self, registry: &Registry, rows: &[ResourceRow]) -> io::Result<()> {
         let newest = ResourcesVersion::of(rows).newest();
         let rows = rows.iter().filter(|row| KINDS.iter().any(|kind| kind.word() == row.kind)).cloned();
-        let rows =
+        let rows: Vec<_> =
             rows.map(|ResourceRow { kind, name, revision, record }| (kind, name, revision, record)).collect();
+        let deleted =
+            self.read(registry).ok().flatten().map(|earlier| earlier.deleted_by(&rows)).unwrap_or_default();
         fs::create_dir_all(&self.directory)?;
         gossamer_disk::replace(
             &self.file(registry),
-            &serde_json::to_vec(&Latest { newest, rows })?,
+            &serde_json::to_vec(&Latest { newest, rows, deleted })?,
             Readers::Owner,
         )
     }
@@ -85,7 +105,8 @@ impl Withdrawals {
     /// registry. It blocks while it reads one file.
     pub async fn apply(&self, registry: &Registry) -> Result<Option<Vec<String>>, Error> {
         let owners = self.revocations().apply(registry).await?;
-        let Some(Latest { newest, rows }) = self.read(registry).map_err(gossamer_registry::Error::from)?
+        let Some(Latest { newest, rows, deleted }) =
+            self.read(registry).map_err(gossamer_registry::Error::from)?
         else {
             return Ok(None);
         };
@@ -108,6 +129,11 @@ impl Withdrawals {
             let is_current = narrowed.is_empty() && version.newest() >= newest;
             let items =
                 gone_back(&present, &latest, newest).map(|(kind, name)| undone::item(kind.word(), name));
+            let came_and_went = deleted.iter().filter(|(_, revision)| *revision > version.newest());
+            let items = items.chain(came_and_went.map(|(item, _)| item.clone()));
+            if !is_current {
+                registry.mark_all_restored().await?;
+            }
             let mut change = as_change(&present, version, narrowed, newest);
             change.history.push(Lost { until, items: items.collect() }.entry());
             if is_current || registry.change_resources(change).await? {

@@ -223,7 +223,8 @@ mod tests {
     #[test]
     fn the_drivers_of_a_manifest_come_with_their_secrets() {
         let directory = tempfile::tempdir().unwrap();
-        let [manifest, drivers, secret] = ["jobs.json", "drivers.toml", "secret"].map(|name| directory.path().join(name));
+        let [manifest, drivers, secret] =
+            ["jobs.json", "drivers.toml", "secret"].map(|name| directory.path().join(name));
         let variable = serde_json::json!({ "name": DRIVERS, "value": "drivers.toml" });
         let jobs = serde_json::json!({ "name": "jobs", "command": ["gossamer"], "environment": [variable] });
         fs::write(&manifest, jobs.to_string()).unwrap();

@@ -183,16 +183,21 @@ impl Keeper<'_> {
         }
     }
 
-    /// Released scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule, or
-    /// leave the repository to an inherited one.
+    /// Scripts give a plugin a number without being asked. That holds unless it would drop the rest of a rule, leave the
+    /// repository to an inherited one, or delete what the present number has spared because it was brought back.
     async fn needs_consent(&self, rule: &KeepRule) -> bool {
         if !matches!(self, Self::Plugin(_)) || rule.as_count().is_none_or(|count| count == 0) {
             return true;
         }
-        match self.read().await {
-            Ok(answer) => !rule_in(&answer).is_ok_and(|present| present.as_count().is_some()),
-            Err(error) => !Failure::status_of(&error).is_some_and(|status| status.is_client_error()),
+        let present = match self.read().await {
+            Ok(answer) => answer,
+            Err(error) => return !Failure::status_of(&error).is_some_and(|status| status.is_client_error()),
+        };
+        if !rule_in(&present).is_ok_and(|own| own.as_count().is_some()) {
+            return true;
         }
+        let has_rule = in_force(&present).is_ok_and(|rule| !rule.keeps_all());
+        has_rule && self.preview(rule).await.is_ok_and(|tried| tried.get("deletes_restored").is_some())
     }
 
     async fn read(&self) -> anyhow::Result<Value> {

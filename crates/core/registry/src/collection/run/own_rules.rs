@@ -26,16 +26,14 @@ impl Registry {
         if keep_rules.all_mut().any(|rule| rule.goes_by_use()) {
             self.flush_downloads().await?;
         }
-        let is_left_to_file = name
-            .parse()
-            .is_ok_and(|name| keep_rules.of(&name).is_none() && self.inner.collection.removes_tags(&name));
+        let is_left_to_file = name.parse().is_ok_and(|name| self.is_left_to_file(&name, &keep_rules));
         let mut policy = if is_left_to_file && is_dry_run {
             CollectionPolicy::clone(&self.inner.collection)
         } else {
             self.inner.collection.keeping_tags()
         };
         policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
-        let run = Run { is_setting_rule: true, ..Run::new(self, Arc::new(policy), keep_rules) };
+        let run = Run { is_preview: is_dry_run, ..Run::new(self, Arc::new(policy), keep_rules) };
         let mut cleaned = Cleaned { is_left_to_file, ..Cleaned::default() };
         // A name and all below it lie between these two, since `0` follows `/`.
         let mut after = name.to_owned();
@@ -61,6 +59,13 @@ impl Registry {
             }
         }
         Ok(cleaned)
+    }
+
+    /// Whether a repository of images has no rule among these, so that one of the configuration removes its tags.
+    pub fn is_left_to_file(&self, repository: &RepositoryName, rules: &KeepRules) -> bool {
+        repository.plugin().is_none()
+            && rules.of(repository).is_none()
+            && self.inner.collection.removes_tags(repository)
     }
 
     async fn after_setting_wide_rule(&self, part: &RepositoryName) -> Result<(), Error> {
@@ -109,6 +114,7 @@ impl Run<'_> {
             && let Some(source) = self.registry.inner.rule_source.get()
         {
             let mut deletable = BTreeSet::new();
+            let mut is_down = false;
             for tag in tags(self.plan(repository, &rules.without_grace()).await?.0) {
                 if !source.may_delete(repository, &tag).await {
                     continue;
@@ -117,12 +123,14 @@ impl Run<'_> {
                     let Some(manifest) = self.unused_in_cache(repository, &tag, &own.keep).await? else {
                         continue;
                     };
-                    match source.is_at_upstream(repository, manifest).await {
-                        Some(true) => {}
-                        // This is the last copy, unless it is only attached to an image that goes.
-                        Some(false) if named_after(&tag).is_none() => continue,
-                        Some(false) => {}
-                        None => break,
+                    let answer =
+                        if is_down { None } else { source.is_at_upstream(repository, manifest).await };
+                    is_down = answer.is_none();
+                    // The last copy stays, unless it is only attached to an image that goes. A preview lists what may go
+                    // once the upstream answers.
+                    let may_go = answer.map_or(self.is_preview, |has| has || named_after(&tag).is_some());
+                    if !may_go {
+                        continue;
                     }
                 }
                 deletable.insert(tag);
@@ -172,11 +180,13 @@ impl Run<'_> {
         is_dry_run: bool,
         cleaned: &mut Cleaned,
     ) -> Result<(), Error> {
+        if !is_dry_run {
+            self.registry.forget_restored(repository).await?;
+        }
         let rules = self.rules_for(repository).await?;
         let (mut removals, at_last) = self.plan(repository, &rules).await?;
         if !is_dry_run {
             removals.clear();
-            self.registry.forget_restored(repository).await?;
             self.expire(repository, &rules, &mut |removal| removals.push(removal)).await?;
         }
         let deleted = images(removals);
