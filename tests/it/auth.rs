@@ -76,7 +76,7 @@ async fn skopeo_logs_in_with_a_password_only_while_it_is_valid() {
     stage.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
     wait::blocking("the new password counts", || copy("alice:battery staple").status.success());
     assert!(!copy("alice:correct horse").status.success());
-    stage.user(&["remove", "alice"], "");
+    stage.user(&["delete", "alice"], "");
     wait::blocking("the user is gone", || !copy("alice:battery staple").status.success());
     core.said_nothing_of(&["correct horse", "battery staple", "reader secret"]);
 }
@@ -395,7 +395,7 @@ async fn refusals_by_the_policy_name_the_rule() {
 fn the_command_line_manages_the_accounts() {
     let stage = Stage::new();
     stage.add_user("alice", "correct horse", &["dev", "ops"]);
-    stage.user(&["add", "bob", "--scheme", "bcrypt"], "bob secret");
+    stage.user(&["create", "bob", "--scheme", "bcrypt"], "bob secret");
     let listed: Value = serde_json::from_str(&stage.user(&["list", "--output", "json"], "")).unwrap();
     assert_eq!(
         listed["users"][0],
@@ -405,15 +405,15 @@ fn the_command_line_manages_the_accounts() {
     stage.user(&["groups", "bob", "ops"], "");
     assert!(stage.user(&["list"], "").contains("bob    ops"), "{}", stage.user(&["list"], ""));
     for (arguments, code) in [
-        (&["add", "alice"][..], 1),
-        (&["add", "a:b"][..], 1),
+        (&["create", "alice"][..], 1),
+        (&["create", "a:b"][..], 1),
         (&["passwd", "carol"][..], 3),
-        (&["remove", "carol"][..], 3),
+        (&["delete", "carol"][..], 3),
     ] {
         assert_eq!(stage.user_output(arguments, "x").status.code(), Some(code), "{arguments:?}");
     }
-    assert_eq!(stage.user_output(&["add", "dave"], "").status.code(), Some(1), "an empty password");
-    stage.user(&["remove", "bob"], "");
+    assert_eq!(stage.user_output(&["create", "dave"], "").status.code(), Some(1), "an empty password");
+    stage.user(&["delete", "bob"], "");
     let text = std::fs::read_to_string(stage.accounts()).unwrap();
     assert!(text.starts_with("alice:$argon2id$") && text.ends_with(":dev,ops\n"), "{text}");
     let mode =

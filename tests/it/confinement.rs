@@ -208,7 +208,7 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     let core = "mesh = 'test'\ndata = 'store'\naccess.accounts = 'accounts'\nmesh_listen = '127.0.0.1:5001'\n\
         cluster.listen = '127.0.0.1:5002'";
     site.write("core.toml", core);
-    site.sh("gossamer user add ada --accounts accounts --password-file password; mkdir alias more; touch more/file");
+    site.sh("gossamer user create ada --accounts accounts --password-file password; mkdir alias more; touch more/file");
     let _core =
         site.start(HOST, "core.log", "echo $$ >pids; HOME=/absent exec gossamer core --config core.toml");
     site.eventually("gossamer login --token-file store/admin.token");

@@ -286,7 +286,7 @@ async fn a_dead_letter_can_be_listed_and_redriven_or_dropped() {
     assert_eq!(lane(&mesh, "sink:ci").await["dead"], 2);
     assert_eq!(receiver.taken().len(), 1, "the other events were not delayed");
 
-    let dropped = json(&mesh, &["dead", "drop", "--plugin", "sink:ci", "--sequence", "1"]);
+    let dropped = json(&mesh, &["dead", "delete", "--plugin", "sink:ci", "--sequence", "1"]);
     assert_eq!(dropped["dropped"], 1);
     receiver.answer(|_| (StatusCode::OK, None));
     let redriven = json(&mesh, &["dead", "redrive", "--plugin", "sink:ci"]);
@@ -295,7 +295,7 @@ async fn a_dead_letter_can_be_listed_and_redriven_or_dropped() {
     mesh.until("the other one is delivered", async || receiver.taken().len() == 2).await;
     assert_eq!(receiver.taken()[1].place(), ("bad".to_owned(), 3));
     mesh.until("no dead letters are left", async || letters().is_empty()).await;
-    let nobody = events(&mesh, &["dead", "drop"]);
+    let nobody = events(&mesh, &["dead", "delete"]);
     assert_eq!(nobody.status.code(), Some(2), "the subscriber is required: {nobody:?}");
 }
 

@@ -162,7 +162,7 @@ impl World {
             "core.toml",
             format!("mesh = 'test'\ndata = {:?}\n{listeners}\n{access}\n{settings}", self.path("core")),
         );
-        self.sh("echo a-long-password >password; for user in ada bob; do gossamer user add $user --accounts accounts --password-file password; done");
+        self.sh("echo a-long-password >password; for user in ada bob; do gossamer user create $user --accounts accounts --password-file password; done");
         self.processes.push(self.listen("core", 5000, "gossamer core --config core.toml"));
         self.eventually("gossamer login --token-file admin.token");
         for plugin in plugins {

@@ -17,7 +17,7 @@ pub(crate) async fn start(rules: &str, admission: Option<&str>) -> TestMesh {
     std::fs::write(&password, PASSWORD).unwrap();
     for (name, group) in [("ann", "dev"), ("sam", "signers")] {
         let mut command = mesh.command();
-        command.args(["user", "add", name, "--group", group, "--accounts"]).arg(&accounts);
+        command.args(["user", "create", name, "--group", group, "--accounts"]).arg(&accounts);
         tool::run(command.arg("--password-file").arg(&password));
     }
     if let Some(module) = admission {

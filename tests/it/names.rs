@@ -125,7 +125,7 @@ async fn a_short_name_selects_the_events_of_all_parts() {
         assert!(warning.contains("write artifacts/charts/both"), "{warning}");
     }
 
-    assert_eq!(answer(&mesh, "events dead drop --all --repository charts/shop"), json!({ "dropped": 2 }));
+    assert_eq!(answer(&mesh, "events dead delete --all --repository charts/shop"), json!({ "dropped": 2 }));
     assert_eq!(fields(&answer(&mesh, "events dead list")["letters"], "sequence"), json!([3, 4, 5]));
     assert_eq!(
         answer(&mesh, "events replay --plugin sink:ci --from 1 --repository charts/shop")["replayed"],

@@ -46,7 +46,7 @@ impl<'a> Person<'a> {
     /// Adds a user, whose password is in the file of their name.
     pub(crate) fn add_user(&self, name: &str) -> Self {
         std::fs::write(self.mesh.path(name), format!("{name}-password\n")).unwrap();
-        self.run(&format!("user add {name} --password-file {name}"));
+        self.run(&format!("user create {name} --password-file {name}"));
         Self::with(self.mesh, &format!("{name}:{name}-password"))
     }
 
@@ -176,7 +176,7 @@ async fn an_owner_runs_a_team_without_an_administrator() {
     assert!(
         activity(&olga, "shop").contains(&"user/olga create access-token/robot/shop/spare/spare".to_owned())
     );
-    admin.run("user remove bob");
+    admin.run("user delete bob");
     assert_eq!(admin.add_user("bob").push("shop/web", "v2", "").await, 403, "a namesake gets no role");
     admin.is_refused("team delete shop", "--yes");
     admin.run("team delete shop --yes");

@@ -29,8 +29,6 @@ pub use lane::Lane;
 pub use letter::{DeadLetter, InvalidLetterText, LetterCause, LetterState};
 #[doc(hidden)]
 pub use log::Details;
-/// The released name of [`LeaseRequest`].
-pub use log::LeaseRequest as Wish;
 pub use log::{Backfill, Cursors, EventLog, Found, LeaseRequest};
 pub use ownership::{Holding, Owner, Ownership, owner_key, snapshot_marks};
 #[doc(hidden)]

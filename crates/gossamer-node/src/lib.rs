@@ -2,7 +2,6 @@
 
 mod address;
 mod boxed;
-mod compat;
 pub mod connect;
 mod cores;
 mod farewell;
@@ -35,7 +34,6 @@ pub mod trusting;
 
 pub use address::{Address, InvalidAddress};
 pub use boxed::SyncBoxFuture;
-pub use compat::{Deployment, Options};
 pub use cores::Descriptions;
 pub use farewell::{FarewellError, farewell};
 pub use following::{FOLLOW_PARENT, follow_parent};
@@ -50,4 +48,4 @@ pub use node::{Node, Start};
 pub use notify::{Notifier, tell_ready, tell_status};
 pub use presence::Presence;
 pub use private_paths::PrivatePaths;
-pub use settings::{InvalidOptions, Workload};
+pub use settings::{InvalidOptions, Options, Workload};

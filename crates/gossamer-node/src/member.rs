@@ -18,11 +18,8 @@ use tokio_util::task::TaskTracker;
 use tracing::warn;
 
 use crate::joining::{self, JoinError, Notes};
-use crate::settings::Settings;
 use crate::trusting::Trusting;
-use crate::{
-    Deployment, Health, Home, HomeError, Network, Node, Options, PrivatePaths, Start, SyncBoxFuture, renewing,
-};
+use crate::{Health, Home, HomeError, Network, Node, Options, PrivatePaths, Start, SyncBoxFuture, renewing};
 
 /// A plugin or an agent, until it [leaves](Member::leave) or is dropped. It renews its certificate by itself.
 #[derive(Debug)]
@@ -30,7 +27,8 @@ pub struct Member {
     pub identity: Identity,
     pub node: Node,
     pub health: Health,
-    pub deployment: Deployment,
+    /// Whether the data directory may end with the process.
+    pub is_ephemeral: bool,
     /// Empty if nothing is announced.
     announced: watch::Sender<Bytes>,
     stop: DropGuard,
@@ -110,23 +108,17 @@ impl Member {
         version: Option<Version>,
         answers: Box<dyn AnyAnswers>,
     ) -> Result<Self, MemberError> {
-        // Neither `MemberError` nor `HomeError` has a variant for an invalid variable, and programs match both
-        // exhaustively, so the environment is reported like a file that cannot be read.
-        let settings = options.settings().map_err(|error| HomeError::File {
-            path: "the environment".into(),
-            source: io::Error::other(error),
-        })?;
         let home = Home::at(data)?;
-        record_paths(data, &settings).await;
-        let unbound = |error| MemberError::Listen(settings.health.unwrap_or(([0; 4], 0).into()), error);
-        let health = Health::open(settings.health).await.map_err(unbound)?;
+        record_paths(data, options).await;
+        let unbound = |error| MemberError::Listen(options.health.unwrap_or(([0; 4], 0).into()), error);
+        let health = Health::open(options.health).await.map_err(unbound)?;
         health.not_serving("waits for a core to issue its certificate");
-        let identity = identify(&home, &settings, &role).await?;
+        let identity = identify(&home, options, &role).await?;
         health.identify(identity.clone());
         health.not_serving("waits for a route to a core");
-        let seeds = [settings.cores.clone(), Notes::new(&home.identity()).cores()?].concat();
+        let seeds = [options.cores.clone(), Notes::new(&home.identity()).cores()?].concat();
         let network =
-            Network { bind: settings.bind, advertise: settings.advertise.clone(), seeds, is_core: false };
+            Network { bind: options.bind, advertise: options.advertise.clone(), seeds, is_core: false };
         let place = network.locate(Duration::MAX).await.map_err(unbound)?;
         health.not_serving("not yet");
         let examiner_slot = ExaminerSlot::default();
@@ -148,8 +140,15 @@ impl Member {
         let node = start.join(calls, &tasks, stop.clone()).await?;
         let cluster = node.presence.cluster().clone();
         tasks.spawn(renewing::keep(home.identity(), identity.clone(), cluster, stop.clone()));
-        let deployment = Deployment::from(settings);
-        Ok(Self { identity, node, health, deployment, announced, stop: stop.drop_guard(), home })
+        Ok(Self {
+            identity,
+            node,
+            health,
+            is_ephemeral: options.is_ephemeral,
+            announced,
+            stop: stop.drop_guard(),
+            home,
+        })
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -183,19 +182,19 @@ impl Member {
     }
 }
 
-async fn record_paths(data: &Path, settings: &Settings) {
+async fn record_paths(data: &Path, options: &Options) {
     let mut paths = PrivatePaths::of_process();
     paths.hidden.insert(data.to_owned());
-    paths.hidden.extend(settings.join_file.clone());
+    paths.hidden.extend(options.join_file.clone());
     let data = data.to_owned();
     drop(tokio::task::spawn_blocking(move || paths.record(&data)).await); // it reports its own failure
 }
 
-async fn identify(home: &Home, settings: &Settings, role: &Role) -> Result<Identity, MemberError> {
+async fn identify(home: &Home, options: &Options, role: &Role) -> Result<Identity, MemberError> {
     let directory = home.identity();
-    let cores = settings.cores.as_slice();
-    let token = joining::token(settings.join.as_deref(), settings.join_file.as_deref())?;
-    Ok(match (token, &settings.workload) {
+    let cores = options.cores.as_slice();
+    let token = joining::token(options.join.as_deref(), options.join_file.as_deref())?;
+    Ok(match (token, &options.workload) {
         (None, Some(workload)) => joining::workload::join(&directory, workload, (role, cores)).await?,
         (token, workload) => {
             if workload.is_some() {

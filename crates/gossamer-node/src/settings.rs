@@ -1,10 +1,11 @@
 //! The settings of a plugin, a sidecar or an agent as a member of the mesh, and how they are read from the environment.
 //!
-//! To add one: add a field to [`Settings`], read it in [`Settings::of_platform`], and describe its variable
+//! To add one: add a field to [`Options`], read it in `Options::read`, and describe its variable
 //! in the field's comment, from which `docs/reference/settings.md` is generated.
 
 use std::env;
 use std::ffi::OsString;
+use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -24,35 +25,36 @@ const CA_FILE: &str = "GOSSAMER_MESH_CA_FILE";
 const CA_PIN: &str = "GOSSAMER_MESH_CA_PIN";
 const EPHEMERAL: &str = "GOSSAMER_EPHEMERAL";
 
-/// The settings of a member. It has no `Debug`, because the join token is a secret.
+/// The settings of a member.
 #[derive(Clone, Default)]
-pub(crate) struct Settings {
+#[non_exhaustive]
+pub struct Options {
     /// Variable `GOSSAMER_JOIN`: The token with which the node joins the mesh. It is needed once.
-    pub(crate) join: Option<String>,
+    pub join: Option<String>,
     /// Variable `GOSSAMER_JOIN_FILE`: A file that holds the join token. An agent has the key `join_file` for this.
-    pub(crate) join_file: Option<PathBuf>,
+    pub join_file: Option<PathBuf>,
     /// Variable `GOSSAMER_DATA`: The data directory. By default it is `gossamer-PLUGIN` in the working directory. An
     /// agent has the key `data` for this.
-    pub(crate) data: Option<PathBuf>,
+    pub data: Option<PathBuf>,
     /// Variable `GOSSAMER_LISTEN`: The TCP address on which the plugin listens for cores. By default it takes a free
     /// port.
-    pub(crate) listen: Option<SocketAddr>,
+    pub listen: Option<SocketAddr>,
     /// Variable `GOSSAMER_BIND`: The UDP address on which the node listens for gossip. By default it takes a free port.
-    pub(crate) bind: Option<SocketAddr>,
+    pub bind: Option<SocketAddr>,
     /// Variable `GOSSAMER_HEALTH`: The address on which the node serves `/livez`, `/readyz` and `/metrics`, without
     /// authentication. By default it does not serve them.
-    pub(crate) health: Option<SocketAddr>,
+    pub health: Option<SocketAddr>,
     /// Variable `GOSSAMER_LOG`: The log filter, such as `gossamer_sdk=debug,warn`. The default is `info`.
-    pub(crate) log: Option<String>,
+    pub log: Option<String>,
     /// Variable `GOSSAMER_CORES`: The cores to contact besides those that the join token names, each as `HOST[:PORT]`,
     /// separated by commas.
-    pub(crate) cores: Vec<Address>,
+    pub cores: Vec<Address>,
     /// Variable `GOSSAMER_ADVERTISE`: The host at which other nodes reach this one. By default it is the node's address
     /// on the route to the cores. With `HOST:PORT`, that port must lead to both `GOSSAMER_LISTEN` and `GOSSAMER_BIND`.
     /// An agent passes the host on to its plugins.
     ///
     /// Port 0 stands for the bound ones.
-    pub(crate) advertise: Option<Address>,
+    pub advertise: Option<Address>,
     /// Variable `GOSSAMER_WORKLOAD_TOKEN_FILE`: A file with the JWT that a platform such as Kubernetes or Nomad gives
     /// the node, which joins with it in place of a token. It needs `GOSSAMER_CORES`, and `GOSSAMER_MESH_CA_FILE` or
     /// `GOSSAMER_MESH_CA_PIN`.
@@ -62,10 +64,10 @@ pub(crate) struct Settings {
     ///
     /// Variable `GOSSAMER_MESH_CA_PIN`: The pin of that root certificate, as `gossamer ca show` prints it, in place of
     /// the file.
-    pub(crate) workload: Option<Workload>,
+    pub workload: Option<Workload>,
     /// Variable `GOSSAMER_EPHEMERAL`: Set it to `true` if the data directory may be lost when the process ends. That is
     /// the default for a node that joins as a workload.
-    pub(crate) is_ephemeral: bool,
+    pub is_ephemeral: bool,
 }
 
 /// The identity that a platform gives the node, and the mesh to which it may be shown.
@@ -89,27 +91,20 @@ pub struct InvalidOptions {
 #[derive(Clone, Copy)]
 pub(crate) struct Environment<'a>(&'a dyn Fn(&'static str) -> Option<OsString>);
 
-// === impl Settings ===
+// === impl Options ===
 
-impl Settings {
+impl Options {
     /// Reads every variable.
-    pub(crate) fn read(environment: Environment<'_>) -> Result<Self, InvalidOptions> {
-        let of_platform = Self::of_platform(environment)?;
-        Ok(Self {
-            join: environment.text("GOSSAMER_JOIN")?,
-            join_file: environment.path("GOSSAMER_JOIN_FILE"),
-            data: environment.path("GOSSAMER_DATA"),
-            listen: environment.local_address(LISTEN)?,
-            bind: environment.local_address(BIND)?,
-            health: environment.local_address("GOSSAMER_HEALTH")?,
-            log: environment.text("GOSSAMER_LOG")?,
-            ..of_platform
-        })
+    pub fn from_environment() -> Result<Self, InvalidOptions> {
+        Self::read(Environment::of_process())
     }
 
-    /// Reads the variables that always come from the environment. The others stay unset, because a program may choose
-    /// them itself, and must then not fail for a variable that it does not use.
-    pub(crate) fn of_platform(environment: Environment<'_>) -> Result<Self, InvalidOptions> {
+    /// Replaces the options that are given here.
+    pub fn with(self, join_file: Option<PathBuf>, data: Option<PathBuf>) -> Self {
+        Self { join_file: join_file.or(self.join_file), data: data.or(self.data), ..self }
+    }
+
+    fn read(environment: Environment<'_>) -> Result<Self, InvalidOptions> {
         let cores = list(environment.text(CORES)?, |core| Address::with_default_port(core, CORE_PORT).ok());
         let cores = cores.ok_or(invalid(CORES, "a list of HOST[:PORT], separated by commas"))?;
         let advertise = advertise(environment)?;
@@ -120,13 +115,35 @@ impl Settings {
             Some("false" | "0") => false,
             Some(_) => return Err(invalid(EPHEMERAL, "true or false")),
         };
-        Ok(Self { cores, advertise, workload, is_ephemeral, ..Self::default() })
+        Ok(Self {
+            join: environment.text("GOSSAMER_JOIN")?,
+            join_file: environment.path("GOSSAMER_JOIN_FILE"),
+            data: environment.path("GOSSAMER_DATA"),
+            listen: environment.local_address(LISTEN)?,
+            bind: environment.local_address(BIND)?,
+            health: environment.local_address("GOSSAMER_HEALTH")?,
+            log: environment.text("GOSSAMER_LOG")?,
+            cores,
+            advertise,
+            workload,
+            is_ephemeral,
+        })
     }
 }
 
 /// Whether an agent has started this process, and tells the cores of its death.
 pub(crate) fn is_supervised() -> bool {
     Environment::of_process().get("GOSSAMER_SUPERVISED").is_some_and(|value| value == "1" || value == "true")
+}
+
+/// Leaves out the join token, which is a secret.
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Options")
+            .field("data", &self.data)
+            .field("cores", &self.cores)
+            .finish_non_exhaustive()
+    }
 }
 
 fn advertise(environment: Environment<'_>) -> Result<Option<Address>, InvalidOptions> {

@@ -66,12 +66,11 @@ const LAYERS_MAX: u32 = 100;
 /// The first layers of a manifest, among which its tag can name one. It bounds the hashing that a manifest causes.
 const NAMED_LAYERS_MAX: usize = 16;
 
-/// Where plugins send the calls to cores. The name of a repository follows. It is below `/v2`, where an older core
-/// refuses what it does not know; elsewhere it might forward that to a plugin.
+/// Where plugins send the calls to cores. The name of a repository follows.
 #[doc(hidden)]
 pub const PATH: &str = "/v2/_gossamer/files/";
 
-/// In every answer to the calls, by which a plugin tells a core that knows them.
+/// In every answer to the calls, so that a plugin can tell whether a failed call has reached its handler.
 #[doc(hidden)]
 pub const CALLS_HEADER: &str = "gossamer-files";
 

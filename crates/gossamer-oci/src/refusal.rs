@@ -64,8 +64,6 @@ codes! {
     AwaitingVerdict = "awaiting_verdict",
     /// The repository is moving to another instance of its plugin.
     NotOwner = "not_owner",
-    /// A plugin needs a call that the cores lack.
-    CoreTooOld = "core_too_old",
 }
 
 impl Code {

@@ -15,8 +15,6 @@ use time::macros::format_description;
 
 pub use error::ApiError;
 pub use list::list;
-/// The former name of [`Parameters`].
-pub use parameters::Parameters as Said;
 pub use parameters::{Page, Parameters, required};
 
 const JSON_TYPE: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");

@@ -8,11 +8,9 @@ use gossamer_cluster::{Refusal, RefusalKind};
 use gossamer_identity::Peer;
 use gossamer_node::member::Answers;
 use gossamer_wire::{Finding, Findings, Role, method};
-use tokio::sync::watch;
 
 use crate::Inbox;
 use crate::plugin::AnyHandlers;
-use crate::standing::{self, Statuses};
 
 /// A core waits no longer for the findings.
 const TURN_MAX: Duration = Duration::from_secs(3);
@@ -26,8 +24,6 @@ pub(crate) struct Calls {
     examine: Arc<OnceLock<Examine>>,
     /// Cores ask regularly, and a file that hangs must not take a thread each time.
     examining: Arc<tokio::sync::Mutex<()>>,
-    /// The answers of the cores, if the plugin subscribes.
-    statuses: Arc<OnceLock<watch::Receiver<Statuses>>>,
 }
 
 impl Calls {
@@ -37,11 +33,6 @@ impl Calls {
         let plugin = Arc::downgrade(plugin);
         let examine = move || plugin.upgrade().map(|plugin| plugin.findings()).unwrap_or_default();
         self.examine.get_or_init(|| Arc::new(examine));
-    }
-
-    /// From now on, cores learn which of them do not deliver the plugin's subscription.
-    pub(crate) fn report_older_cores(&self, statuses: watch::Receiver<Statuses>) {
-        self.statuses.get_or_init(|| statuses);
     }
 
     async fn give_up(&self, request: &[u8]) -> Result<Bytes, Refusal> {
@@ -56,7 +47,6 @@ impl Calls {
 
     async fn findings(&self) -> Result<Findings, Refusal> {
         let mut findings = gossamer_node::log::findings();
-        findings.extend(self.statuses.get().and_then(|statuses| standing::finding(&statuses.borrow())));
         if let Some(examine) = self.examine.get().cloned() {
             let turn = tokio::time::timeout(TURN_MAX, Arc::clone(&self.examining).lock_owned()).await;
             let turn =

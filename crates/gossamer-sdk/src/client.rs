@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use gossamer_cluster::Cluster;
 use gossamer_events::{LogId, Position, Sequence};
 use gossamer_identity::Identity;
-use gossamer_oci::files::REPEATED_HEADER;
+use gossamer_oci::files::{CALLS_HEADER, REPEATED_HEADER};
 use gossamer_oci::push::Step;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, InvalidManifest, Manifest, MediaType, Reference, RepositoryName, Tag};
@@ -164,9 +164,6 @@ impl ClientError {
     /// The registry's code if that is a specific one, and otherwise that of [`status`](Self::status).
     #[doc(hidden)]
     pub fn code(&self) -> Code {
-        if self.is_of_older_cores() {
-            return Code::CoreTooOld;
-        }
         let Self::Refused { status, message } = self else { return Code::of_status(self.status()) };
         let body: serde_json::Value = serde_json::from_str(message).unwrap_or_default();
         let code = Code::received(*status, body.get("code").and_then(|code| code.as_str()), &self.reason());
@@ -202,9 +199,7 @@ impl ClientError {
             Self::Fenced { .. } | Self::Conflict { .. } | Self::Unreachable(_) | Self::Lost(_) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
-            Self::Refused {
-                status: StatusCode::SERVICE_UNAVAILABLE | StatusCode::NOT_IMPLEMENTED, ..
-            } => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Refused { status: StatusCode::SERVICE_UNAVAILABLE, .. } => StatusCode::SERVICE_UNAVAILABLE,
             // The last of these means that the registry does not delete anything.
             Self::Refused {
                 status: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::METHOD_NOT_ALLOWED,
@@ -473,20 +468,9 @@ impl RegistryClient {
         &'a self,
         request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
     ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
-        self.ask_newer(request, |_| false)
-    }
-
-    /// Like [`ask`](Self::ask), for a request that older cores do not know. Their answer counts only if no other core
-    /// has one.
-    fn ask_newer<'a>(
-        &'a self,
-        request: &'a (dyn Fn() -> http::Result<Request<Body>> + Sync),
-        is_of_older_core: fn(&Response<Body>) -> bool,
-    ) -> BoxFuture<'a, Result<Response<Body>, ClientError>> {
         Box::pin(async move {
             let mut last = None;
             let mut outage = None;
-            let mut older = None;
             let mut may_have_arrived = false;
             for pause in ROUNDS {
                 if !pause.is_zero() {
@@ -499,11 +483,10 @@ impl RegistryClient {
                     }
                     match self.send_in_time(core, request).await {
                         Ok(answer) if is_elsewhere(answer.status()) => {
-                            may_have_arrived |= !is_of_older_core(&answer);
+                            may_have_arrived |= answer.headers().contains_key(CALLS_HEADER);
                             last = Some(TransportError::Unavailable(answer.status()));
                             outage = outage_of(answer).await.or(outage);
                         }
-                        Ok(answer) if is_of_older_core(&answer) => older = Some(answer),
                         Ok(answer) => return Ok(answer),
                         Err(error) => {
                             may_have_arrived |=
@@ -517,12 +500,8 @@ impl RegistryClient {
                 if let Some(outage) = outage {
                     return Err(outage);
                 }
-                // A core that has failed may be a newer one, and may have carried out the request.
-                if older.is_some() && !may_have_arrived {
-                    break;
-                }
             }
-            older.ok_or(ClientError::Unreachable(last))
+            Err(ClientError::Unreachable(last))
         })
     }
 

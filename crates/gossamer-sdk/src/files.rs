@@ -66,7 +66,7 @@ pub trait FileFormat: Layout {
     /// The name of the [`Schema`](crate::Schema) of the table `files`.
     const SCHEMA: &'static str = "sdk.files";
     /// Whether [`Files`] answers from the plugin's own table, which a new owner has to rebuild and an upload waits for.
-    /// Only that has [`DETAILS`]. Otherwise it asks the cores, unless they are too old, and [`Files::read`] may lag
+    /// Only that has [`DETAILS`]. Otherwise it asks the cores, and [`Files::read`] may lag
     /// behind a change.
     const NEEDS_TABLE: bool = true;
 
@@ -226,7 +226,7 @@ impl<F: FileFormat> Files<F> {
 
     /// Makes the list show all that the registry has now.
     pub async fn recheck(&self, repository: &Repository<F>) -> Result<(), ApiError> {
-        if self.is_in_catalog(repository).await? {
+        if !F::NEEDS_TABLE {
             return Ok(());
         }
         self.reconciler.recheck(repository.content()).await
@@ -239,7 +239,7 @@ impl<F: FileFormat> Files<F> {
         tag: Tag,
         precondition: Precondition,
     ) -> Result<bool, ApiError> {
-        if self.is_in_catalog(repository).await? {
+        if !F::NEEDS_TABLE {
             let deleted = delete_at(&self.context.registry, repository.content(), &tag, precondition).await?;
             return Ok(deleted.is_some());
         }
@@ -316,10 +316,6 @@ impl<F: FileFormat> Files<F> {
         }
     }
 
-    async fn is_in_catalog(&self, repository: &Repository<F>) -> Result<bool, ClientError> {
-        Ok(Self::ask(self.catalog(repository).probe()).await?.is_some())
-    }
-
     /// The catalog's answer. None if the table has to answer.
     fn ask<'a, T: 'a>(
         call: impl Future<Output = Result<T, ClientError>> + Send + 'a,
@@ -328,10 +324,7 @@ impl<F: FileFormat> Files<F> {
             if F::NEEDS_TABLE {
                 return Ok(None);
             }
-            match call.await {
-                Err(error) if error.is_of_older_cores() => Ok(None),
-                answer => answer.map(Some),
-            }
+            call.await.map(Some)
         })
     }
 

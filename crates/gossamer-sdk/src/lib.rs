@@ -43,15 +43,8 @@ pub mod escape {
     pub use gossamer_oci::escape::{component, path};
 }
 
-/// The former names of [`reconcile`].
-pub mod in_step {
-    pub use crate::reconcile::{Difference, Knowledge, Reconciler as InStep, TAGS_MAX};
-}
-
 pub use body_reader::BodyReader;
 pub use checksum::{Checksum, InvalidChecksum, Verifier};
-/// The former name of [`Precondition`].
-pub use client::Precondition as Present;
 #[doc(hidden)]
 pub use client::clean_up::without_quota;
 pub use client::{
@@ -104,3 +97,8 @@ pub use {axum, rusqlite};
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/extending/plugins-in-rust.md")]
 struct Manual;
+
+/// A plugin that follows the manual of a release compiles unchanged.
+#[cfg(doctest)]
+#[doc = include_str!("../../../tests/compat/0.4.0/plugins-in-rust.txt")]
+struct ReleasedManual;

@@ -101,12 +101,6 @@ struct Program {
 
 type Run = dyn FnOnce(Options) -> LocalBoxFuture<'static, Result<(), RunError>>;
 
-/// Who learns what the cores say of the plugin: its supervisor, and the cores that ask for findings.
-struct Watchers {
-    notifier: Notifier,
-    calls: Calls,
-}
-
 /// A plugin that is a member, serves and handles events.
 struct Running {
     member: Arc<Member>,
@@ -249,7 +243,7 @@ async fn serve(
     let listener = listen(&member, options.listen).await?;
     let database = Database::open(&member.home.database())?;
     let (inbox, arrivals) = Inbox::open(database.clone()).await?;
-    let inbox = calls.inbox.get_or_init(|| inbox.ephemeral(member.deployment.is_ephemeral)).clone();
+    let inbox = calls.inbox.get_or_init(|| inbox.ephemeral(member.is_ephemeral)).clone();
     let notifier = Notifier::from_environment();
     if inbox.watch_crashes(&member.home.database().with_file_name("handling")).await {
         // The event has been counted, so an agent need not count the process.
@@ -291,7 +285,7 @@ async fn serve(
         declaration.clone(),
         bound,
         checks(inbox.clone(), &plugin),
-        Watchers { notifier: notifier.clone(), calls },
+        notifier.clone(),
     )?;
     announcing.spawn(handling.clone().run_until_cancelled_owned(announced));
     Ok(Running {
@@ -345,15 +339,11 @@ fn announce(
     declaration: Declaration,
     bound: SocketAddr,
     checks: impl Fn() -> [Check; 2] + Send + Sync + 'static,
-    Watchers { notifier, calls }: Watchers,
+    notifier: Notifier,
 ) -> Result<impl Future<Output = ()>, RunError> {
     let cluster = member.cluster().clone();
     let announced = member.announced();
     let (statuses, known) = watch::channel(standing::Statuses::new());
-    let subscribes = declaration.subscribes();
-    if subscribes {
-        calls.report_older_cores(known.clone());
-    }
     let views = cluster.watch();
     let mut moves = cluster.watch_address();
     let health = member.health.clone();
@@ -367,16 +357,14 @@ fn announce(
     publish(*moves.borrow_and_update())?;
     health.report(move || {
         let [serving, inbox] = checks();
-        let mut all = vec![serving, standing::check(&known.borrow(), &views.borrow()), inbox];
-        all.extend(subscribes.then(|| standing::check_subscription(&known.borrow())));
-        all
+        vec![serving, standing::check(&known.borrow(), &views.borrow()), inbox]
     });
     Ok(async move {
         let moved =
             async { while moves.changed().await.is_ok() && publish(*moves.borrow_and_update()).is_ok() {} };
         tokio::join!(
             moved,
-            standing::follow(cluster, announced, statuses, notifier.clone(), subscribes),
+            standing::follow(cluster, announced, statuses, notifier.clone()),
             notifier.feed_watchdog()
         );
     })

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind, View};
+use gossamer_cluster::{Cluster, View};
 use gossamer_node::Notifier;
 use gossamer_node::readiness::Check;
 use gossamer_oci::Digest;
-use gossamer_wire::{AdmissionStatus, Finding, NodeId, PullRequest, Role, method};
+use gossamer_wire::{AdmissionStatus, NodeId, PullRequest, Role, method};
 use semver::Version;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -25,19 +25,12 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 const ALONE_MAX: Duration = Duration::from_secs(10);
 
 /// The last answer of each core.
-pub(crate) type Statuses = BTreeMap<NodeId, Answer>;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
-    status: AdmissionStatus,
-    /// Whether the core delivers what plugins subscribe to.
-    has_subscriptions: bool,
-}
+pub(crate) type Statuses = BTreeMap<NodeId, AdmissionStatus>;
 
 /// Ready if a core in the view routes here and none refuses: one that is starting must not make every plugin unready.
 pub(crate) fn check(statuses: &Statuses, view: &View) -> Check {
     let cores = cores(view);
-    let answers = || cores.iter().filter_map(|core| statuses.get(core)).map(|answer| &answer.status);
+    let answers = || cores.iter().filter_map(|core| statuses.get(core));
     let admitted = answers().filter(|status| **status == AdmissionStatus::Admitted).count();
     match answers().find_map(refusal) {
         Some(reason) => Check::failed("cores", format!("refused: {reason}")),
@@ -49,39 +42,12 @@ pub(crate) fn check(statuses: &Statuses, view: &View) -> Check {
     }
 }
 
-/// For a plugin that subscribes. It stays ready while some cores are upgraded, or an upgrade would stop its requests.
-pub(crate) fn check_subscription(statuses: &Statuses) -> Check {
-    match older_cores(statuses).len() {
-        0 => Check::ok("subscription", "no core is too old to deliver it"),
-        older if older < statuses.len() => Check::ok(
-            "subscription",
-            format!("gets no events from {older} of {} cores, which are older than 0.3.0", statuses.len()),
-        ),
-        _ => Check::failed("subscription", "gets no events: the cores are older than 0.3.0; upgrade them"),
-    }
-}
-
-/// For a plugin that subscribes.
-pub(crate) fn finding(statuses: &Statuses) -> Option<Finding> {
-    let older = older_cores(statuses).into_iter();
-    let evidence: Vec<_> =
-        older.map(|core| format!("it gets no subscribed events from the core {core}")).collect();
-    let advice = "Upgrade that core to 0.3.0 or later.";
-    // Warning `subscription-unsupported`: A plugin subscribes to events, and a core is too old to deliver them.
-    (!evidence.is_empty()).then(|| Finding::new("subscription-unsupported", evidence, advice))
-}
-
-fn older_cores(statuses: &Statuses) -> Vec<NodeId> {
-    statuses.iter().filter(|(_, answer)| !answer.has_subscriptions).map(|(core, _)| *core).collect()
-}
-
 /// Keeps `statuses` up to date, and tells the supervisor once every core routes here.
 pub(crate) async fn follow(
     cluster: Cluster,
     announced: watch::Receiver<Bytes>,
     statuses: watch::Sender<Statuses>,
     notifier: Notifier,
-    subscribes: bool,
 ) {
     let (mut answers, began) = (statuses.subscribe(), Instant::now());
     let notify = async {
@@ -96,7 +62,7 @@ pub(crate) async fn follow(
             drop(answers.changed().await); // the sender is ours
         }
     };
-    tokio::join!(notify, ask_all(&cluster, announced, &statuses, &notifier, subscribes));
+    tokio::join!(notify, ask_all(&cluster, announced, &statuses, &notifier));
 }
 
 async fn ask_all(
@@ -104,7 +70,6 @@ async fn ask_all(
     mut announced: watch::Receiver<Bytes>,
     statuses: &watch::Sender<Statuses>,
     notifier: &Notifier,
-    subscribes: bool,
 ) {
     let (mut views, mut pause) = (cluster.watch(), PAUSE_MIN);
     loop {
@@ -118,10 +83,7 @@ async fn ask_all(
             for (core, answer) in
                 asked.iter().zip(answers).filter_map(|(core, answer)| Some((*core, answer?)))
             {
-                if subscribes && !answer.has_subscriptions && !known.contains_key(&core) {
-                    warn!(%core, "A core is older than 0.3.0, so this plugin gets no subscribed events from it");
-                }
-                if let Some(reason) = refusal(&answer.status).filter(|_| known.get(&core) != Some(&answer)) {
+                if let Some(reason) = refusal(&answer).filter(|_| known.get(&core) != Some(&answer)) {
                     warn!(%core, reason, "A core does not route to this plugin");
                     notifier.try_notify(&format!("STATUS=refused: {reason}"));
                 }
@@ -139,9 +101,7 @@ async fn ask_all(
 }
 
 fn is_routed(statuses: &Statuses, cores: &[NodeId]) -> bool {
-    cores
-        .iter()
-        .all(|core| statuses.get(core).is_some_and(|answer| answer.status == AdmissionStatus::Admitted))
+    cores.iter().all(|core| statuses.get(core) == Some(&AdmissionStatus::Admitted))
 }
 
 fn refusal(status: &AdmissionStatus) -> Option<&str> {
@@ -152,16 +112,9 @@ fn cores(view: &View) -> Vec<NodeId> {
     view.having(&Role::Core).filter(|core| !core.is_leaving()).map(|core| core.node).collect()
 }
 
-/// An older core that does not know the question is taken to route here.
-async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<Answer> {
+async fn ask(cluster: &Cluster, core: NodeId, question: Bytes) -> Option<AdmissionStatus> {
     match timeout(ANSWER_MAX, cluster.call(core, method::STANDING, question)).await.ok()? {
-        Ok(answer) => {
-            let status = advised(AdmissionStatus::decode(&answer).ok()?, &cluster.view(), core);
-            Some(Answer { status, has_subscriptions: AdmissionStatus::has_subscriptions(&answer) })
-        }
-        Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. })) => {
-            Some(Answer { status: AdmissionStatus::Admitted, has_subscriptions: false })
-        }
+        Ok(answer) => Some(advised(AdmissionStatus::decode(&answer).ok()?, &cluster.view(), core)),
         Err(error) => {
             debug!(%core, %error, "A core did not report whether it routes to this plugin");
             None
@@ -181,41 +134,5 @@ fn advised(status: AdmissionStatus, view: &View, core: NodeId) -> AdmissionStatu
             ),
         },
         _ => status,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn cores(has_subscriptions: &[bool]) -> Statuses {
-        let answer = |has_subscriptions| Answer { status: AdmissionStatus::Admitted, has_subscriptions };
-        (0..)
-            .zip(has_subscriptions)
-            .map(|(number, has)| (NodeId::from_bytes([number; 16]), answer(*has)))
-            .collect()
-    }
-
-    #[test]
-    fn a_subscriber_names_each_older_core_and_is_unready_if_all_are() {
-        assert!(finding(&cores(&[true, true])).is_none());
-        let found = finding(&cores(&[true, false])).unwrap();
-        assert_eq!((found.cause(), found.evidence().len()), ("subscription-unsupported", 1));
-        assert_eq!(
-            check_subscription(&cores(&[true, false])),
-            Check::ok("subscription", "gets no events from 1 of 2 cores, which are older than 0.3.0")
-        );
-        assert_eq!(
-            check_subscription(&cores(&[false])),
-            Check::failed("subscription", "gets no events: the cores are older than 0.3.0; upgrade them")
-        );
-    }
-
-    #[test]
-    fn only_a_current_core_says_that_it_has_subscriptions() {
-        let status = AdmissionStatus::Refused { reason: "why".to_owned() };
-        assert!(!AdmissionStatus::has_subscriptions(&status.encode()));
-        assert!(AdmissionStatus::has_subscriptions(&status.encode_with_subscriptions()));
-        assert_eq!(AdmissionStatus::decode(&status.encode_with_subscriptions()).unwrap(), status);
     }
 }

@@ -32,18 +32,6 @@ impl AdmissionStatus {
         codec::encode(&proto::Standing { state, reason })
     }
 
-    /// Like [`Self::encode`], from a core that delivers what plugins subscribe to.
-    #[doc(hidden)]
-    pub fn encode_with_subscriptions(&self) -> Bytes {
-        [self.encode(), codec::encode(&proto::CoreAbilities { subscriptions: true })].concat().into()
-    }
-
-    /// Whether an encoded status is from a core that delivers what plugins subscribe to.
-    #[doc(hidden)]
-    pub fn has_subscriptions(bytes: &[u8]) -> bool {
-        codec::decode::<proto::CoreAbilities>(bytes, BYTES_MAX).is_ok_and(|core| core.subscriptions)
-    }
-
     /// Decodes a state that a later version introduced as undecided.
     pub fn decode(bytes: &[u8]) -> Result<Self, InvalidMessage> {
         let proto::Standing { state, reason } = codec::decode(bytes, BYTES_MAX)?;

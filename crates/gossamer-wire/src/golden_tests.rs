@@ -95,9 +95,9 @@ fn what_nodes_announce_keeps_its_bytes() {
     check!(PullRequest { digest: digest(1) });
     check!(PullResponse { announcement: Some("announcement".into()) });
     check!("PullResponse.none", PullResponse, PullResponse { announcement: None });
-    check!("Standing.undecided", Standing, Standing::Undecided);
-    check!("Standing.admitted", Standing, Standing::Admitted);
-    check!("Standing.refused", Standing, Standing::Refused { reason: "reason".into() });
+    check!("Standing.undecided", AdmissionStatus, AdmissionStatus::Undecided);
+    check!("Standing.admitted", AdmissionStatus, AdmissionStatus::Admitted);
+    check!("Standing.refused", AdmissionStatus, AdmissionStatus::Refused { reason: "reason".into() });
 }
 
 #[test]
@@ -357,7 +357,6 @@ fn what_secrets_need_keeps_its_bytes() {
 fn what_subscriptions_need_keeps_its_bytes() {
     use gossamer_events::{ContentKind, Summary};
     GOLDEN.bytes("methods.unreachable", method::UNREACHABLE);
-    GOLDEN.bytes("CoreAbilities", AdmissionStatus::Admitted.encode_with_subscriptions());
     let mut fetched = Summary::default();
     fetched.repository = "npm/shop".into();
     fetched.kind = ContentKind::Fetched;

@@ -43,8 +43,6 @@ mod trust;
 mod workload;
 
 pub use admission_status::AdmissionStatus;
-/// The released name of [`AdmissionStatus`], which is also that of its message.
-pub use admission_status::AdmissionStatus as Standing;
 pub use agent_announcement::{AgentAnnouncement, DriverReport};
 pub use announcement::Announcement;
 pub use cores::{AdminRequest, AdminResponse, CoreDescription};

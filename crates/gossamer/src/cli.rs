@@ -388,9 +388,6 @@ pub(crate) struct TokenCreate {
     /// How many nodes may join with it: 1 to 1000, or `unlimited` [default: 1].
     #[arg(long)]
     pub uses: Option<String>,
-    /// Leave out the DNS names of the cores, for a plugin whose SDK cannot read them.
-    #[arg(long)]
-    pub no_names: bool,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]

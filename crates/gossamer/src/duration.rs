@@ -20,13 +20,6 @@ pub(crate) fn text(seconds: u64) -> String {
     format!("{}{unit}", seconds / length)
 }
 
-/// A time or an age, as every release of the core reads it. Older cores take one number of 32 bits with one unit, so an
-/// age is sent in seconds. Anything else is left for the core to read or refuse.
-pub(crate) fn moment(text: String) -> String {
-    let seconds = duration::parse(&text).and_then(|age| u32::try_from(age.as_secs()).ok());
-    seconds.map_or(text, |seconds| format!("{seconds}s"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -39,14 +32,6 @@ mod tests {
         assert_eq!(seconds("1d").unwrap(), 86_400);
         for text in ["", "m", "15", "1w", "-1s", "é", "99999999999999999999d"] {
             assert!(seconds(text).is_err(), "{text:?} was accepted");
-        }
-    }
-
-    #[test]
-    fn an_age_is_sent_with_one_unit() {
-        assert_eq!(moment("1h30m".to_owned()), "5400s");
-        for text in ["2026-01-01T00:00:00Z", "99999d", "yesterday"] {
-            assert_eq!(moment(text.to_owned()), text);
         }
     }
 }

@@ -27,7 +27,9 @@ optimised_program() {
 make_credentials() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.pem -subj /CN=bench \
         -addext "subjectAltName=IP:$host" -addext basicConstraints=CA:FALSE 2>/dev/null
-    "${programs[released]:-${programs[current]}}" user add "${credentials%:*}" --accounts accounts --password-file - <<<"${credentials#*:}" >/dev/null
+    local create=create
+    [ -z "${programs[released]:-}" ] || create=add # its name in the first releases
+    "${programs[released]:-${programs[current]}}" user "$create" "${credentials%:*}" --accounts accounts --password-file - <<<"${credentials#*:}" >/dev/null
     AUTHORIZATION="Basic $(printf %s "$credentials" | base64 -w0)"
     export AUTHORIZATION
 }

@@ -166,7 +166,7 @@ fn docker_pulls_anonymously_and_pushes_with_a_password() {
 async fn the_scope_that_a_challenge_names_suffices() {
     let stage = Stage::quiet();
     // Only this user has a bcrypt hash, which takes three times as long to check.
-    stage.user(&["add", "pat", "--scheme", "bcrypt"], PASSWORD);
+    stage.user(&["create", "pat", "--scheme", "bcrypt"], PASSWORD);
     let core = stage.start_with_tokens(&format!("rules = [{}]", WRITER.replace("\"push\"", "\"*\"")), "");
     let pat = ("pat", PASSWORD);
     let manifest = core.push("team/app", "1", pat).await;

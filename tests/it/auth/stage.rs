@@ -71,7 +71,7 @@ impl Stage {
 
     pub(super) fn add_user(&self, name: &str, password: &str, groups: &[&str]) {
         let groups = groups.iter().flat_map(|group| ["--group", group]);
-        self.user(&["add", name].into_iter().chain(groups).collect::<Vec<_>>(), password);
+        self.user(&["create", name].into_iter().chain(groups).collect::<Vec<_>>(), password);
     }
 
     /// A private core with these lines in `[access]`.

@@ -42,7 +42,7 @@ retry = { attempts_max = 1 }";
 fn populate(site: &Site) -> Vec<Process> {
     site.run(
         HOST,
-        "for user in ops bob; do echo a-long-password | gossamer user add $user --accounts accounts; done",
+        "for user in ops bob; do echo a-long-password | gossamer user create $user --accounts accounts; done",
     );
     let mut all = vec![
         site.start(HOST, "hook.log", "exec python3 -m http.server -b 127.0.0.1 8000"),
@@ -337,7 +337,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     // A session is as strong as its password, and ends with it.
     let session = "curl -fsS -H \"Authorization: Bearer $(cat session)\" 127.0.0.1:5000/api/v1";
     site.run(HOST, &format!("curl -f -u ops:a-long-password -X POST 127.0.0.1:5000/api/v1/session | jq -r .token >session; {session}/members"));
-    site.run(HOST, "gossamer user remove ops --accounts accounts");
+    site.run(HOST, "gossamer user delete ops --accounts accounts");
     site.until(HOST, &format!("! {session}/members"));
     for refused in [
         "-X POST 127.0.0.1:5000/api/v1/session",

@@ -44,7 +44,7 @@ fn an_empty_directory_is_set_up_once_and_no_other() {
         "another `gossamer serve`",
     );
     site.sh("cmp tls.pem depot/tls.pem");
-    site.sh("export GOSSAMER_TOKEN_FILE=depot/data/core/admin.token; gossamer user remove admin; gossamer rule delete admins");
+    site.sh("export GOSSAMER_TOKEN_FILE=depot/data/core/admin.token; gossamer user delete admin; gossamer rule delete admins");
     assert!(serving.stop().success());
 
     site.name(&[("depot.test", site.net.address(HOST).to_string())]);
@@ -112,7 +112,7 @@ fn a_lost_key_loses_only_the_secrets() {
     site.sh(&format!("echo a-long-password >password; {init}"));
     let mut serving = serve(&site, "gossamer serve depot");
     site.sh(&format!(
-        "{login}; gossamer user add bob --password-file password; gossamer team create shop; gossamer team add shop user/bob --role developer
+        "{login}; gossamer user create bob --password-file password; gossamer team create shop; gossamer team add shop user/bob --role developer
         gossamer push static --repo shop password; gossamer repo create npm/shop
         gossamer repo set npm/vendor --upstream http://127.0.0.1:9 --upstream-allow 127.0.0.1 --upstream-user us --upstream-password-file password
         gossamer export | grep -v ^stamp >before; gossamer backup saved --config depot/core.toml"

@@ -33,7 +33,7 @@ const BOB: &str = "GOSSAMER_TOKEN=bob:a-long-password";
 /// A site and its core, at which `ada` is logged in.
 fn mesh(programs: &[&str], settings: &str) -> Option<(Site, Process)> {
     let site = site(&[HOST], programs)?;
-    site.sh("echo a-long-password >password; for user in ada bob; do gossamer user add $user --accounts accounts --password-file password; done");
+    site.sh("echo a-long-password >password; for user in ada bob; do gossamer user create $user --accounts accounts --password-file password; done");
     let core = core(&site, HOST, &format!("{LOOPBACK}{RULES}\n{settings}"));
     site.sh("gossamer login --user ada --password-file password");
     Some((site, core))

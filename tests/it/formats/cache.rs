@@ -59,7 +59,7 @@ fn the_page_sets_up_a_cache_that_holds_a_moved_tag_back() {
 #[test]
 fn podman_pulls_through_the_cache_and_is_served_while_the_upstream_is_down() {
     let Some(world) = world() else { return };
-    world.sh("echo bob:a-long-password >hub; echo a-long-password | gossamer user add bob --accounts accounts-there --scheme bcrypt --password-file /dev/stdin; cut -d: -f1,2 accounts-there | grep ^bob >htpasswd");
+    world.sh("echo bob:a-long-password >hub; echo a-long-password | gossamer user create bob --accounts accounts-there --scheme bcrypt --password-file /dev/stdin; cut -d: -f1,2 accounts-there | grep ^bob >htpasswd");
     let mut registry = world.registry("auth: { htpasswd: { realm: there, path: htpasswd } }");
     let settings = blocks_in(&section("reference/older-ways", "Image caches in the core's file"), "toml")
         .concat()

@@ -57,7 +57,7 @@ fn world(settings: &str) -> Option<World> {
     world.sh("cat shell >>env; . ./shell; mkdir -m 700 gpg keys users
         for who in os depot; do gpg --batch --passphrase '' --quick-generate-key $who@example.org ed25519 sign never; done
         gpg --export >trusted.gpg; gpg -a --export os@ >upstream.asc; gpg -a --export-secret-keys depot@ >keys/keyed.asc
-        echo a-long-password | gossamer user add sam --accounts accounts --password-file -");
+        echo a-long-password | gossamer user create sam --accounts accounts --password-file -");
     Some(world.with_web().with_core(&format!("access.anonymous_pull = true\n{settings}"), &["ostree"]))
 }
 

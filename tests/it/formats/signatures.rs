@@ -33,7 +33,7 @@ fn world(policy: &str, settings: &str) -> Option<World> {
     let world = World::new(&["cosign", "helm", "podman", "skopeo", "oras", "docker-registry"])?;
     world.write("env", world.read("env") + COMMANDS);
     world.sh("echo $ADA >login; for key in release scanner stranger; do cosign generate-key-pair --output-key-prefix $key; done
-        echo a-long-password | gossamer user add sam --group signers --group scanners --accounts accounts --password-file -");
+        echo a-long-password | gossamer user create sam --group signers --group scanners --accounts accounts --password-file -");
     let keys = "admission.keys = { release = 'release.pub', scanner = 'scanner.pub' }";
     Some(world.with_core(&format!("admission.policy = '{POLICIES}/{policy}.rego'\n{keys}\n{settings}"), &[]))
 }

@@ -168,7 +168,7 @@ fn a_yum_mirror_follows_a_change_during_its_sync_and_asks_before_it_loses_packag
     );
     assert_eq!(status("b-1.0-1.noarch.rpm"), "200");
     doctor_says(&world, "sync-failed");
-    world.sh(&format!("gossamer yum settings os --max-delete-percent 100; {sync}"));
+    world.sh(&format!("gossamer yum set os --max-delete-percent 100; {sync}"));
     assert_eq!(status("b-1.0-1.noarch.rpm"), "404");
 }
 

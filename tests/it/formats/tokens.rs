@@ -153,6 +153,6 @@ fn a_token_stays_within_its_scope_and_its_owner_and_survives_a_restore() {
     );
     world.processes.push(world.listen("core", 5000, "gossamer core --config core.toml"));
     world.eventually(&format!("{WITH_TOKEN} whoami | grep user/ada"));
-    world.sh("gossamer user remove ada --accounts core/accounts; gossamer user add ada --accounts core/accounts --password-file password");
+    world.sh("gossamer user delete ada --accounts core/accounts; gossamer user create ada --accounts core/accounts --password-file password");
     world.eventually(&format!("{WITH_TOKEN} whoami 2>&1 | grep 'password of the account has changed'"));
 }

@@ -74,7 +74,7 @@ async fn a_key_that_turns_a_protection_off_holds_and_doctor_names_it() {
 
     std::fs::write(mesh.path("short"), "x\n").unwrap();
     admin.run("rule set earlier --principals user/eve --repositories shop/** --rights pull");
-    let added = admin.output("user add eve --password-file short");
+    let added = admin.output("user create eve --password-file short");
     assert!(String::from_utf8_lossy(&added.stderr).contains("the rule earlier already names"), "{added:?}");
     assert!(
         added.status.success() && String::from_utf8_lossy(&added.stderr).contains("easy to guess"),

@@ -54,7 +54,7 @@ async fn export_and_apply_include_what_formats_keep() {
     assert_eq!(without_stamp(&admin.run("export")), without_stamp(&exported));
 
     assert!(admin.run("apply -f registry.toml --prune --yes").contains("reset repository npm/shop"));
-    assert_eq!(admin.json("repo settings npm/shop")["settings"]["reserved"], json!([]));
+    assert_eq!(admin.json("repo show npm/shop")["settings"]["reserved"], json!([]));
     write(&exported);
     admin.run("apply -f registry.toml --prune --yes");
     assert_eq!(without_stamp(&admin.run("export")), without_stamp(&exported));

@@ -25,8 +25,8 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
     for name in ["first", "second-one", "third-one"] {
         std::fs::write(mesh.path(name), name).unwrap();
     }
-    ada.run("user add bob --password-file first --temporary");
-    ada.is_refused("user add bob --password-file first", "exists already");
+    ada.run("user create bob --password-file first --temporary");
+    ada.is_refused("user create bob --password-file first", "exists already");
     Person::with(&mesh, "bob:first").is_refused("whoami", "temporary");
 
     let laptop = Person::with(&mesh, "");
@@ -43,7 +43,7 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
     ada.run("user passwd bob --password-file first");
     assert!(Person::with(&mesh, "bob:first").may_log_in().await);
 
-    for command in ["user groups ada", "user disable ada", "user remove ada"] {
+    for command in ["user groups ada", "user disable ada", "user delete ada"] {
         ada.is_refused(command, "another administrator must");
     }
     ada.run("rule set ops --principals user/bob --rights administer");
@@ -71,8 +71,8 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
                 .arg(&accounts),
         );
     };
-    edit(&["add", "ada"], "first");
-    edit(&["add", "bob"], "first");
+    edit(&["create", "ada"], "first");
+    edit(&["create", "bob"], "first");
     let mut mesh =
         TestMesh::start_private(PROGRAMS, "", &format!("accounts = {accounts:?}\nfirst_user = 'ada'")).await;
     let admin = Person::admin(&mesh);

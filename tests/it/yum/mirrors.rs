@@ -329,7 +329,7 @@ async fn the_command_line_changes_every_setting() {
     let key = key.to_str().unwrap();
     let run = |arguments: &[&str]| tool::run(mesh.command().arg("yum").args(arguments));
     let settings = |arguments: &[&str]| -> Value {
-        let all = [&["--output", "json", "settings", "mirror/epel"], arguments].concat();
+        let all = [&["--output", "json", "set", "mirror/epel"], arguments].concat();
         serde_json::from_str(&run(&all)).unwrap()
     };
 
@@ -337,7 +337,7 @@ async fn the_command_line_changes_every_setting() {
     let mirror = settings(&[]);
     assert_eq!((&mirror["mirror"], &mirror["signed_metadata"]), (&json!(true), &json!(true)), "{mirror}");
     assert_eq!(mirror["gpg_key"], BASE64.encode(packager.public_key()));
-    assert!(run(&["settings", "mirror/epel"]).contains("http://127.0.0.1:1"));
+    assert!(run(&["set", "mirror/epel"]).contains("http://127.0.0.1:1"));
 
     assert_eq!(settings(&["--signed-metadata", "false"])["signed_metadata"], false);
     assert_eq!(settings(&["--signed-metadata", "auto"]).get("signed_metadata"), None);

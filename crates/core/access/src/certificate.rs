@@ -63,7 +63,6 @@ pub fn holder(leaf: &[u8], from: NameFrom) -> Result<CertificateHolder, Nameless
 }
 
 /// When a DER-encoded certificate expires, in seconds since 1970.
-#[doc(hidden)]
 pub fn expiry(der: &[u8]) -> Option<u64> {
     X509Certificate::from_der(der).ok()?.1.validity().not_after.timestamp().try_into().ok()
 }

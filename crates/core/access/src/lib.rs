@@ -3,7 +3,6 @@
 pub mod accounts;
 pub mod certificate;
 pub mod jws;
-#[doc(hidden)]
 pub mod ldap;
 mod logins;
 pub mod oidc;

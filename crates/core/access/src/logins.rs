@@ -60,7 +60,6 @@ impl Logins {
     }
 
     /// For a core whose accounts are all kept elsewhere.
-    #[doc(hidden)]
     pub fn without_file() -> Result<Self, WatchError> {
         Self::of_files(Vec::new())
     }
@@ -82,7 +81,6 @@ impl Logins {
     }
 
     /// Like [`check`](Self::check), for the user that the caller has found under this name.
-    #[doc(hidden)]
     pub async fn check_against(
         &self,
         name: &str,
@@ -111,7 +109,6 @@ impl Logins {
     }
 
     /// The accounts that are currently in the file.
-    #[doc(hidden)]
     pub fn accounts(&self) -> Vec<Arc<Account>> {
         self.index.get().accounts.values().cloned().collect()
     }

@@ -1,7 +1,6 @@
 //! Verifies tokens of other issuers: OpenID Connect, and any other issuer that publishes its keys as a JWK set.
 
 mod claims;
-#[doc(hidden)]
 pub mod code_flow;
 mod config;
 mod fetch;
@@ -72,7 +71,6 @@ impl Issuers {
     }
 
     /// Like [`Issuers::of_workloads`], for the issuers whose names `may_be_local` accepts.
-    #[doc(hidden)]
     pub fn with_local(
         issuers: Vec<Issuer>,
         token_files: &BTreeMap<String, PathBuf>,
@@ -116,7 +114,6 @@ impl Issuers {
         self.source(name).is_some()
     }
 
-    #[doc(hidden)]
     pub fn source(&self, name: &str) -> Option<&Arc<Source>> {
         self.sources.iter().find(|source| source.issuer().name == name)
     }
@@ -146,7 +143,6 @@ pub fn verify(token: &Unverified<'_>, issuer: &Issuer, keys: &Keys, now: u64) ->
 }
 
 /// The claim with this name or dotted path, as text. A list or an object has none.
-#[doc(hidden)]
 pub fn claim(claims: &Map<String, Value>, path: &str) -> Option<String> {
     find(claims, path).and_then(claims::scalar)
 }

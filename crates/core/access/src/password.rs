@@ -11,10 +11,8 @@ use argon2::{Algorithm, Argon2, Block, Params, Version};
 pub const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// The least that NIST SP 800-63B allows for a password that people choose.
-#[doc(hidden)]
 pub const CHARACTERS_MIN: usize = 8;
 
-#[doc(hidden)]
 pub fn is_short(password: &str) -> bool {
     password.chars().count() < CHARACTERS_MIN
 }

@@ -22,7 +22,6 @@ mod meter;
 mod observed;
 mod output;
 mod overlaps;
-#[doc(hidden)]
 pub mod parts;
 mod policies;
 mod policy;
@@ -30,19 +29,16 @@ mod presentation;
 mod recorded;
 mod recorder;
 pub mod rollout;
-#[doc(hidden)]
 pub mod routes;
 mod source;
 mod strikes;
 pub mod suite;
 mod table;
-#[doc(hidden)]
 pub mod token_places;
 mod trail;
 mod trusted;
 
 pub use attempt::{Attempt, Unanswered};
-#[doc(hidden)]
 pub use blobs::{BlobRead, BlobReference, BlobText};
 pub use decision::Decision;
 pub use difference::{Difference, RuleDifference};
@@ -56,12 +52,10 @@ pub use lookups::{
     Answer, ArtifactReference, FoundBlob, FoundManifest, InvalidArtifactReference, Lookup, LookupError,
     Lookups, Selector,
 };
-#[doc(hidden)]
 pub use observed::Observed;
 pub use overlaps::{Overlap, Owners, Party, Side, Witness};
 pub use policies::{Config, Policies, Tuning};
 pub use policy::Policy;
-#[doc(hidden)]
 pub use presentation::{Presentation, Shows, Verb};
 pub use source::{InvalidSource, PolicySource};
 pub use table::{

@@ -16,13 +16,11 @@ pub trait Lookups: Send + Sync {
     fn answer(&self, lookup: &Lookup) -> Result<Answer, LookupError>;
 
     /// Answers `oci.blob`. It is called on any thread, and must not wait.
-    #[doc(hidden)]
     fn read_blob(&self, reference: &BlobReference) -> BlobRead {
         BlobRead::Ready(Err(reference.unreadable("there is no store of blobs here")))
     }
 
     /// Answers `time.now_ns`, once per evaluation.
-    #[doc(hidden)]
     fn now_ns(&self) -> Result<i64, LookupError> {
         clock::now_ns()
     }

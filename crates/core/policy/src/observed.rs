@@ -74,25 +74,21 @@ fn size(text: &BlobText) -> Option<usize> {
 
 impl Input {
     /// In a trail or an attempt: the time and the blobs, if the policy read any. Its decision must then not be reused.
-    #[doc(hidden)]
     pub fn observed(&self) -> Option<&Observed> {
         self.observed.as_deref()
     }
 
     /// Where the policy has asked for blobs, in order.
-    #[doc(hidden)]
     pub fn blob_repositories(&self) -> impl Iterator<Item = &RepositoryName> {
         self.observed.iter().flat_map(|observed| &observed.blobs).map(|blob| &blob.reference.repository)
     }
 
     /// The size of the blobs that this keeps in memory.
-    #[doc(hidden)]
     pub fn blob_bytes(&self) -> usize {
         self.observed().map_or(0, Observed::bytes)
     }
 
     /// A copy with the same JSON that keeps no blob in memory, and so cannot be replayed.
-    #[doc(hidden)]
     pub fn without_blob_texts(&self) -> Self {
         let mut copy = self.clone();
         if let Some(observed) = &mut copy.observed {

@@ -193,7 +193,6 @@ impl Policies {
     }
 
     /// Like [`Self::overlaps`], without [`Overlap::Ambiguous`]: there a client gets the media type that it prefers.
-    #[doc(hidden)]
     pub async fn trespasses_among(&self, parties: &[Party]) -> Vec<Overlap> {
         let mut found = Vec::new();
         for party in parties {

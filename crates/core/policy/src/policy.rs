@@ -95,67 +95,56 @@ impl Policy {
     }
 
     /// What a route says about the request, if a route is the reason why it is forwarded.
-    #[doc(hidden)]
     pub fn forwarding(&self, input: &Input) -> Option<Forwarding> {
         self.routes().forwarding(input)
     }
 
     /// What the request asks for, if it matches a route `file`.
-    #[doc(hidden)]
     pub fn file_route(&self, input: &Input) -> Option<crate::routes::FileRoute> {
         self.routes().file_route(input)
     }
 
     /// What the request asks for, if it matches a route `login` or `logout`.
-    #[doc(hidden)]
     pub fn token_call(&self, input: &Input) -> Option<TokenCall> {
         self.routes().token_call(input)
     }
 
     /// How the plugin's clients expect the core's refusals, if the policy says so.
-    #[doc(hidden)]
     pub fn refusals(&self) -> Option<&Refusals> {
         self.routes().refusals()
     }
 
     /// How the console shows the plugin's repositories, if the policy says so.
-    #[doc(hidden)]
     pub fn presentation(&self) -> Option<Arc<Presentation>> {
         self.routes().presentation().cloned()
     }
 
     /// What the parts of the plugin's repositories are, if the policy's data say so.
-    #[doc(hidden)]
     pub fn parts(&self) -> Option<Arc<Parts>> {
         self.parts.clone()
     }
 
-    #[doc(hidden)]
     pub fn token_places(&self) -> Option<&TokenPlaces> {
         self.token_places.as_ref()
     }
 
     /// What the policy's author should know, although the policy is admitted.
-    #[doc(hidden)]
     pub fn warning(&self) -> Option<String> {
         let warnings: Vec<_> = self.facts.warning.iter().chain(&self.dead_routes).cloned().collect();
         (!warnings.is_empty()).then(|| warnings.join("; "))
     }
 
     /// A sentence for each route that never matches, with the cause.
-    #[doc(hidden)]
     pub fn dead_routes(&self) -> &[String] {
         &self.dead_routes
     }
 
     /// The routes as the policy has written them.
-    #[doc(hidden)]
     pub fn written_routes(&self) -> Vec<serde_json::Value> {
         self.routes().written()
     }
 
     /// Whether the routes pass on requests for repositories whose names are of one segment, and know no others.
-    #[doc(hidden)]
     pub fn has_flat_repositories(&self) -> bool {
         self.routes().has_flat_repositories()
     }

@@ -100,7 +100,6 @@ impl Presentation {
     }
 
     /// Whether the plugin expressly shows or hides a part with this last component.
-    #[doc(hidden)]
     pub fn names_part(&self, part: &str) -> bool {
         [&self.parts, &self.hidden_parts].into_iter().flatten().any(|parts| parts.matches(part))
     }

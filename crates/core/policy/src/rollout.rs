@@ -13,7 +13,6 @@ use std::time::Instant;
 use gossamer_oci::PluginName;
 use semver::Version;
 
-#[doc(hidden)]
 pub use guard::Attempts;
 pub use guard::{Guard, Outcome, Tally};
 pub use plan::{Canary, Ended, Plan, Unwanted, Verdict};
@@ -120,7 +119,6 @@ impl Rollouts {
     }
 
     /// Counts what each instance of a plugin has done with events since the last call. The next tick judges it.
-    #[doc(hidden)]
     pub fn count_events(&mut self, plugin: &PluginName, instances: &[(Version, Attempts)], now: Instant) {
         if let Some(trial) = self.trials.get_mut(plugin) {
             trial.count_events(instances, now);
@@ -128,7 +126,6 @@ impl Rollouts {
     }
 
     /// Like [`tallies`](Self::tallies), for events.
-    #[doc(hidden)]
     pub fn events(&self, plugin: &PluginName) -> [Attempts; 2] {
         self.trials.get(plugin).map(Trial::events).unwrap_or_default()
     }

@@ -135,7 +135,6 @@ pub struct Location {
 }
 
 /// The file that a route `file` looks for.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct FileRoute {
     pub part: RepositoryName,

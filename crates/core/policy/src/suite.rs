@@ -104,13 +104,11 @@ impl Suite {
     }
 
     /// Why a core would ignore the rule of the refusals or of the presentation.
-    #[doc(hidden)]
     pub fn warning(&self) -> Result<Option<String>, SuiteError> {
         with_stack(|| Ok(self.prepare()?.facts().warning.clone()))
     }
 
     /// A sentence for each route that never matches, with the cause.
-    #[doc(hidden)]
     pub fn dead_routes(&self) -> Result<Vec<String>, SuiteError> {
         with_stack(|| Ok(self.prepare()?.facts().routes.dead_routes()))
     }
@@ -121,7 +119,6 @@ impl Suite {
     }
 
     /// The same, with the time and the blobs that the policy has read.
-    #[doc(hidden)]
     pub fn observed_dry_run(&self, mut input: Input) -> Result<(DryRun, Option<Arc<Observed>>), SuiteError> {
         if input.body == crate::Body::Absent {
             input.body = self.fixtures.body();

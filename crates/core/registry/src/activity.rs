@@ -6,7 +6,6 @@ use gossamer_oci::{Digest, RepositoryName, Tag};
 pub use crate::catalog::activity::{Activity, Downloads, Pusher, Served};
 use crate::{Error, Registry};
 
-#[doc(hidden)]
 impl Registry {
     /// Only in memory, until [`Registry::flush_downloads`].
     pub fn count_download(&self, repository: &RepositoryName, served: Served<&Tag>) {

@@ -37,18 +37,14 @@ mod verify;
 mod version_file;
 
 use catalog_copy::CatalogCopy;
-#[doc(hidden)]
 pub use contents::SnapshotEntry;
 use directory::Directory;
 pub use directory::{SnapshotInfo, snapshots};
 pub use error::BackupError;
 pub use keys::{Recipients, SavedKeys, SavedSecrets, UNVERIFIED_RECIPIENT};
-#[doc(hidden)]
 pub use prune::PruneReport;
-#[doc(hidden)]
 pub use run::CoreState;
 pub use snapshot::Snapshot;
-#[doc(hidden)]
 pub use target::Target;
 pub use verify::{DamagedContent, VerifyReport};
 pub use version_file::VersionFile;

@@ -20,7 +20,6 @@ pub fn is_attachment(tag: &Tag, manifest: impl Display) -> bool {
     named_after(tag).is_some_and(|named| !manifest.to_string().replace(':', "-").starts_with(named))
 }
 
-#[doc(hidden)]
 impl Registry {
     pub async fn repository_rows(&self, prefix: String, after: String) -> Result<Vec<RepositoryRow>, Error> {
         self.in_turn(&TURN, move |catalog| catalog.repository_rows(&prefix, &after)).await

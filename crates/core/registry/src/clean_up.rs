@@ -170,7 +170,6 @@ pub(crate) fn current() -> Option<OffsetDateTime> {
     STARTED.try_with(|started| *started).ok().flatten()
 }
 
-#[doc(hidden)]
 impl Registry {
     /// Only the first call counts.
     pub fn take_keep_rules_from(&self, source: Box<dyn RuleSource>) {

@@ -29,7 +29,6 @@ pub(crate) type KeepsTags = Box<dyn Fn(&RepositoryName) -> bool + Send + Sync>;
 
 impl Registry {
     /// Has rules remove no tags of the repositories for which `keeps_tags` holds. Only the first call counts.
-    #[doc(hidden)]
     pub fn keep_tags_where(&self, keeps_tags: impl Fn(&RepositoryName) -> bool + Send + Sync + 'static) {
         self.inner.keeps_tags.get_or_init(|| Box::new(keeps_tags));
     }

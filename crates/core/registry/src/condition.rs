@@ -28,7 +28,6 @@ impl Condition {
     }
 
     /// Whether it holds for a reference that points at `found`.
-    #[doc(hidden)]
     pub fn holds(&self, found: Option<&Digest>) -> bool {
         let matches = |expected: &DigestMatch| found.is_some_and(|digest| expected.includes(digest));
         self.if_match.as_ref().is_none_or(matches) && !self.if_none_match.as_ref().is_some_and(matches)

@@ -6,13 +6,11 @@ pub use crate::catalog::credentials::{CredentialChange, CredentialQuery, Credent
 use crate::{Error, Registry};
 
 impl Registry {
-    #[doc(hidden)]
     pub async fn credentials(&self, query: CredentialQuery) -> Result<Vec<CredentialRow>, Error> {
         self.query(move |catalog| catalog.credentials(&query)).await
     }
 
     /// Returns whether a row was changed. The change is durable.
-    #[doc(hidden)]
     pub async fn change_credential(&self, change: CredentialChange) -> Result<bool, Error> {
         Ok(self.inner.catalog.apply(Change::Credential(change)).await?.count > 0)
     }

@@ -17,7 +17,6 @@ const PROGRESS_TAGS: u64 = 50_000;
 
 // === impl Registry ===
 
-#[doc(hidden)]
 impl Registry {
     /// Does all work that is left.
     pub async fn finish_deferred(&self) -> Result<(), Error> {

@@ -42,7 +42,6 @@ impl Registry {
     }
 
     /// Like [`Registry::undo_collection`], for one repository with its parts, or for a cache.
-    #[doc(hidden)]
     pub async fn undo_in(&self, name: &RepositoryName) -> Result<UndoReport, Error> {
         let name = name.as_str();
         let is_cache = self.keep_rules().await?.cache_of(name) == Some(name);
@@ -118,7 +117,6 @@ impl Registry {
     }
 
     /// A restored catalog lacks the latest uses, and may have a rule that was lifted since.
-    #[doc(hidden)]
     pub async fn mark_all_restored(&self) -> Result<(), Error> {
         let change = DeletedChange::MarkAllRestored { at: OffsetDateTime::now_utc() };
         self.inner.catalog.apply(Change::Deleted(change)).await?;
@@ -170,7 +168,6 @@ impl Registry {
     }
 }
 
-#[doc(hidden)]
 impl Registry {
     /// The OCI repositories, at or below this name, in which users or rules have deleted something.
     pub async fn with_deletions(&self, name: RepositoryName) -> Result<Vec<RepositoryName>, Error> {

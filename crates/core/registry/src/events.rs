@@ -363,14 +363,12 @@ impl Registry {
     }
 
     /// What plugin instances may not have handled, the oldest first.
-    #[doc(hidden)]
     pub async fn backlogs(&self) -> Result<Vec<Backlog>, Error> {
         self.query(|catalog| catalog.backlogs(BACKLOGS_MAX)).await
     }
 
     /// Whether the instance has reported that it has no backlog, and has stored nothing since. [`Self::backlogs`] does
     /// not tell such an instance from one that makes no reports.
-    #[doc(hidden)]
     pub async fn has_reported_no_backlog(
         &self,
         subscriber: &SubscriberName,
@@ -382,7 +380,6 @@ impl Registry {
 
     /// The media types that the events of the stored manifests have, each once. No index has them, so this reads the
     /// row of each manifest. `None` if there are more than `manifests_max` manifests, or too many types.
-    #[doc(hidden)]
     pub async fn stored_media_types(&self, manifests_max: usize) -> Result<Option<Vec<MediaType>>, Error> {
         self.query(move |catalog| catalog.stored_media_types(manifests_max)).await
     }
@@ -392,7 +389,6 @@ impl Registry {
         self.query(move |catalog| catalog.media_types_in(&repository)).await
     }
 
-    #[doc(hidden)]
     pub async fn report_backlog(
         &self,
         subscriber: SubscriberName,
@@ -402,7 +398,6 @@ impl Registry {
     }
 
     /// Like [`Self::report_backlog`], with where the lanes begin in it.
-    #[doc(hidden)]
     pub async fn report_lanes(
         &self,
         subscriber: SubscriberName,
@@ -414,7 +409,6 @@ impl Registry {
     }
 
     /// Takes events out of the backlogs, since all of the range were made due.
-    #[doc(hidden)]
     pub async fn note_replayed(&self, subscriber: SubscriberName, range: Range) -> Result<(), Error> {
         self.change(EventChange::Replayed { subscriber, range }).await.map(drop)
     }

@@ -22,7 +22,6 @@ pub(crate) const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 // === impl Registry ===
 
-#[doc(hidden)]
 impl Registry {
     /// A file of the tag; without a name, the one that the tag names. It is derived from the manifest, so the list need
     /// not be complete.

@@ -79,7 +79,6 @@ impl Registry {
     }
 
     /// At most `limit` manifests that name the blob, in those repositories at or below `top` that have it.
-    #[doc(hidden)]
     pub async fn parents_below(
         &self,
         top: &str,
@@ -123,7 +122,6 @@ impl Registry {
     }
 
     /// Some of the digests that have referrers in `repository`, in the order of their texts; empty at the end.
-    #[doc(hidden)]
     pub async fn subjects(&self, repository: &RepositoryName, after: &str) -> Result<Vec<Digest>, Error> {
         let repository = repository.clone();
         let after = after.to_owned();

@@ -29,7 +29,6 @@ pub struct Use {
     pub is_needed: bool,
 }
 
-#[doc(hidden)]
 impl Registry {
     /// Those that a manifest needs, up to 1 000. Collection removes the others.
     pub async fn count_lost_blobs(&self) -> Result<u64, Error> {

@@ -15,7 +15,6 @@ use crate::{Error, Registry};
 /// Summing downloads reads much, so only one reader does it at a time.
 static USAGE_TURN: Mutex<()> = Mutex::const_new(());
 
-#[doc(hidden)]
 impl Registry {
     pub async fn resources_version(&self) -> Result<ResourcesVersion, Error> {
         self.query(|catalog| catalog.resources_version()).await

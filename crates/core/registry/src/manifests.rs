@@ -50,7 +50,6 @@ pub struct Stored {
 // === impl Registry ===
 
 /// What becomes of a manifest whose last tag a push takes.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replaced {
     Stays,
@@ -80,7 +79,6 @@ impl Registry {
     }
 
     /// Like [`Registry::put_manifest`], for a client's push.
-    #[doc(hidden)]
     pub async fn push_manifest(
         &self,
         put: PutManifest,

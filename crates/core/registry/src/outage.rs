@@ -64,7 +64,6 @@ impl Outage {
     }
 
     /// Whether only writes fail.
-    #[doc(hidden)]
     pub fn spares_reads(&self) -> bool {
         self.is_only_for_writes || matches!(self.reason, Reason::ReadOnly | Reason::Blocked | Reason::Full)
     }

@@ -22,7 +22,6 @@ impl Registry {
     }
 
     /// The first error with which the database has reported corrupt data since the registry was opened.
-    #[doc(hidden)]
     pub fn catalog_damage(&self) -> Option<String> {
         self.inner.catalog.corruption()
     }

@@ -161,7 +161,6 @@ impl Registry {
     }
 
     /// Adds the downloads that were counted to the catalog. After an error, they are kept for the next time.
-    #[doc(hidden)]
     pub async fn flush_downloads(&self) -> Result<(), Error> {
         if self.inner.downloads.is_empty() {
             return Ok(());

@@ -82,7 +82,6 @@ impl Registry {
     }
 
     /// Hashes a blob, and records whether it is lost or back.
-    #[doc(hidden)]
     pub async fn check_blob(&self, digest: Digest) -> Result<(), Error> {
         self.check_store().await?;
         if self.query(move |catalog| catalog.damaged(&digest)).await?.is_some() {

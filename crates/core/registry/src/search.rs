@@ -11,7 +11,6 @@ use crate::{Error, Registry};
 /// Searches take one of the catalog's connections, and leave the others to pulls.
 static TURN: Mutex<()> = Mutex::const_new(());
 
-#[doc(hidden)]
 impl Registry {
     /// Listing the files of existing tags has no event, so whoever waits for that `wants_all`.
     pub async fn changes(&self, since: Option<Position>, wants_all: bool) -> Result<Changes, Error> {

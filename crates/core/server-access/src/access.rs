@@ -7,13 +7,9 @@ mod authentication;
 mod authz;
 pub mod beskar;
 mod blobs;
-mod blocking;
-#[doc(hidden)]
-pub mod compat;
 mod config;
 mod configure;
 mod credentials;
-#[doc(hidden)]
 pub mod deferred;
 mod delegation;
 mod directories;
@@ -22,7 +18,6 @@ mod last_login;
 mod links;
 mod lint;
 mod login;
-#[doc(hidden)]
 pub mod managed;
 mod memo;
 mod missing;
@@ -39,7 +34,6 @@ mod sessions;
 pub mod settings;
 pub mod sso;
 mod store;
-#[doc(hidden)]
 pub mod teams;
 #[cfg(test)]
 mod tests;
@@ -53,7 +47,7 @@ use gossamer_access::oidc::InvalidIssuer;
 use gossamer_access::{KnownUser, WatchError, Watched};
 use gossamer_identity::Identity;
 use gossamer_oci::{PluginName, RepositoryName, Tag};
-use gossamer_policy::{Policies, Policy, Trail};
+use gossamer_policy::{Policy, Trail};
 use gossamer_registry::Registry;
 use serde::Serialize;
 use time::OffsetDateTime;
@@ -63,17 +57,14 @@ pub use admin_token::{AdminToken, AdminTokenError};
 pub use administrators::Administrators;
 pub use authz::AuthzError;
 pub use authz::read_policy;
-pub use compat::{Config, Rule, RuleAction};
 pub use config::{Mode, TokensConfig};
 pub use credentials::Credentials;
 pub use delegation::{Delegation, Purpose};
-#[doc(hidden)]
 pub use directories::{DirectoryOutage, Lookup};
 pub use last_login::LastLogin;
 pub use login::{Login, Refusal, RefusalKind};
 pub use missing::Missing;
 pub use principal::{Holder, InvalidPrincipal, Principal, User, UserKind};
-#[doc(hidden)]
 pub use restrictions::Restrictions;
 pub use rules::Rules;
 pub use store::StoreError;
@@ -92,7 +83,7 @@ static ANY_TAG: LazyLock<Option<Tag>> = LazyLock::new(|| "latest".parse().ok());
 /// passwords.
 pub const TOKEN_USER: &str = "jwt";
 
-/// The right to store what a plugin runs as code. Programs match on [`Action`], so it cannot get a further variant.
+/// The right to store what a plugin runs as code.
 pub(crate) const DEPLOY: &str = "deploy";
 
 /// The kind of access that a request needs.
@@ -130,31 +121,6 @@ pub enum AccessError {
     Issuer(#[from] InvalidIssuer),
 }
 
-/// Why credentials were not accepted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AuthenticationError {
-    /// They are wrong, and will stay wrong.
-    Wrong,
-    /// They cannot be checked at the moment.
-    TooBusy,
-}
-
-/// An authenticated principal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Authenticated {
-    pub principal: compat::Principal,
-    /// When the credentials expire, in seconds since 1970.
-    pub until: Option<u64>,
-}
-
-/// What a core needs to authenticate principals, besides the configuration.
-#[derive(Debug)]
-pub struct Proofs {
-    pub admin: AdminToken,
-    /// Signs and verifies tokens of the mesh. Without it there are none.
-    pub identity: Option<Identity>,
-}
-
 /// Authenticates principals and decides what they may do. Decisions are remembered if they depend only on
 /// principal, action, repository and tag.
 #[derive(Debug)]
@@ -162,7 +128,6 @@ pub struct Access {
     rules: ArcSwap<Rules>,
     /// A reload and a change of resources each replace `rules` with a changed copy.
     replacing: Mutex<()>,
-    first_policy: Arc<Policy>,
     administrators: Administrators,
     tokens: Option<Tokens>,
     large_users: LargeUsers,
@@ -196,14 +161,6 @@ impl Action {
 // === impl Access ===
 
 impl Access {
-    /// Loads the policy and the accounts.
-    pub fn new(policies: Policies, config: &Config, proofs: Proofs) -> Result<Self, AccessError> {
-        let Proofs { admin, identity } = proofs;
-        let rules = Rules::new(policies, &config.clone().into(), true)?;
-        Ok(Self::with(rules, &config.tokens, Administrators::of_own(admin), identity))
-    }
-
-    #[doc(hidden)]
     pub fn with(
         rules: Rules,
         tokens: &TokensConfig,
@@ -211,7 +168,6 @@ impl Access {
         identity: Option<Identity>,
     ) -> Self {
         Self {
-            first_policy: Arc::clone(rules.authz.policy()),
             rules: ArcSwap::from_pointee(rules),
             replacing: Mutex::default(),
             administrators,
@@ -228,14 +184,12 @@ impl Access {
     }
 
     /// Keeps access tokens, logouts and the users of single sign-on in the catalog. Without this there are none.
-    #[doc(hidden)]
     #[must_use]
     pub fn storing_in(self, registry: Registry) -> Self {
         Self { store: Store::of(registry), ..self }
     }
 
     /// Records when access tokens were used, binds the names that older cores have left, and asks providers about users.
-    #[doc(hidden)]
     pub async fn maintain(self: Arc<Self>, closing: CancellationToken) {
         tokio::join!(
             closing.run_until_cancelled(self.record_uses()),
@@ -246,7 +200,6 @@ impl Access {
     }
 
     /// Decides by `rules` from now on, together with the resources of the catalog.
-    #[doc(hidden)]
     pub fn replace(&self, rules: Rules) -> Result<(), AuthzError> {
         let _alone = self.replacing.lock().unwrap_or_else(PoisonError::into_inner);
         let earlier = self.rules.load_full();
@@ -255,20 +208,17 @@ impl Access {
         Ok(())
     }
 
-    #[doc(hidden)]
     pub fn administrators(&self) -> &Administrators {
         &self.administrators
     }
 
     /// The principal of an account, with its groups, or of a robot.
-    #[doc(hidden)]
     pub fn account(&self, name: &str) -> Option<Principal> {
         let robot = name.strip_prefix(principal::ROBOT).and_then(|_| name.parse().ok());
         robot.or_else(|| Some(Principal::User(user(&self.rules.load().find(name)?))))
     }
 
     /// A principal of an earlier request as they are now. None if they are disabled, or their account or issuer is gone.
-    #[doc(hidden)]
     pub fn current(&self, principal: &Principal) -> Option<Principal> {
         if let Some(restrictions) = principal.restrictions() {
             return self.current(&principal.owner())?.restricted_to(Some(restrictions.clone()));
@@ -289,7 +239,6 @@ impl Access {
     }
 
     /// Like [`may`](Self::may), for callers that must not take a failure of the policy for a refusal: that is `None`.
-    #[doc(hidden)]
     pub async fn try_may(
         &self,
         principal: &Principal,
@@ -300,13 +249,11 @@ impl Access {
     }
 
     /// Whether `principal` may perform `action` in `repository`.
-    #[doc(hidden)]
     pub async fn may(&self, principal: &Principal, action: Action, repository: &RepositoryName) -> bool {
         self.answer(principal, self.question(principal, action, Some(repository))).await
     }
 
     /// Whether `principal` may perform `action` on this tag.
-    #[doc(hidden)]
     pub async fn may_tag(
         &self,
         principal: &Principal,
@@ -319,7 +266,6 @@ impl Access {
     }
 
     /// Whatever the scopes of a token of the token server are.
-    #[doc(hidden)]
     pub async fn may_deploy(&self, principal: &Principal, repository: &RepositoryName) -> bool {
         let question = Question {
             right: Some(Right::Deploy),
@@ -329,7 +275,6 @@ impl Access {
     }
 
     /// Whether `principal` may read the admin API.
-    #[doc(hidden)]
     pub async fn may_observe(&self, principal: &Principal) -> bool {
         let administering = Question::of(principal, Action::Administer, None);
         let observing = Question { right: Some(Right::Observe), ..administering.clone() };
@@ -344,7 +289,6 @@ impl Access {
 
     /// Whether `principal` may perform `action` on the mesh as a whole: list the catalog, use the
     /// admin API.
-    #[doc(hidden)]
     pub async fn may_everywhere(&self, principal: &Principal, action: Action) -> bool {
         // Clients learn from `/v2/` whether to log in, and many never send their credentials if it lets them in without.
         if action == Action::Pull && self.is_partly_public() && principal.is_anonymous() {
@@ -354,7 +298,6 @@ impl Access {
     }
 
     /// Fails with all of `needed` that `principal` lacks, so that one refusal is enough to write the rule.
-    #[doc(hidden)]
     pub async fn require(
         &self,
         principal: &Principal,
@@ -370,19 +313,7 @@ impl Access {
         Missing::unless_none(principal, &lacking, repository)
     }
 
-    /// What the policy's decision depended on, for explanations; `None` if the policy failed.
-    pub async fn trail(
-        &self,
-        principal: &compat::Principal,
-        action: Action,
-        repository: Option<&RepositoryName>,
-    ) -> Option<Arc<Trail>> {
-        let question = self.question(&principal.into(), action, repository);
-        self.rules.load_full().authz.trail(&question.about_code().unwrap_or(question)).await
-    }
-
-    /// Like [`trail`](Self::trail), for the very question that was refused.
-    #[doc(hidden)]
+    /// What the policy's refusal depended on, for explanations. None if the policy failed.
     pub async fn trail_of(&self, missing: &Missing) -> Option<Arc<Trail>> {
         let question = self.question(&missing.principal, missing.action, missing.repository.as_ref());
         let Missing { tag, right, is_included, .. } = missing;
@@ -390,13 +321,7 @@ impl Access {
         self.rules.load_full().authz.trail(&question.about_code().unwrap_or(question)).await
     }
 
-    /// The access policy that this was created with.
-    pub fn policy(&self) -> &Arc<Policy> {
-        &self.first_policy
-    }
-
     /// The access policy since the last reload.
-    #[doc(hidden)]
     pub fn current_policy(&self) -> Arc<Policy> {
         Arc::clone(self.rules.load().authz.policy())
     }
@@ -407,24 +332,20 @@ impl Access {
     }
 
     /// The token server, also if it has no realm and is only there for clients that pull public content with a token.
-    #[doc(hidden)]
     pub fn token_server(&self) -> Option<&Tokens> {
         self.tokens().or_else(|| self.tokens.as_ref().filter(|_| self.is_partly_public()))
     }
 
-    #[doc(hidden)]
     pub fn is_partly_public(&self) -> bool {
         self.rules.load().is_partly_public
     }
 
     /// Whether the policy is the operator's. The one that ships with the core treats all tags alike.
-    #[doc(hidden)]
     pub fn has_own_policy(&self) -> bool {
         self.rules.load().has_own_policy
     }
 
     /// The rules that do not do what they seem to, one sentence each.
-    #[doc(hidden)]
     pub fn mistakes(&self) -> Vec<String> {
         self.rules.load().mistakes.clone()
     }

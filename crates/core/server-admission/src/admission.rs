@@ -7,11 +7,9 @@ mod blobs;
 mod classifier;
 mod cosign;
 mod data;
-#[doc(hidden)]
 pub mod guards;
 mod inspector;
 mod keys;
-#[doc(hidden)]
 pub mod package;
 mod runtimes;
 mod signers;
@@ -48,9 +46,7 @@ pub(crate) use blobs::UNNAMED_TYPE;
 use guards::{Guards, Passed, RefusedDownload};
 pub(crate) use inspector::Inspector;
 use keys::Keys;
-#[doc(hidden)]
 pub use signers::Signers;
-#[doc(hidden)]
 pub use source::Coming;
 pub use source::Source;
 use verifier::Verifier;
@@ -92,7 +88,6 @@ struct Shared {
 }
 
 /// In the extensions of a request that guards refuse nothing, such as one for a snapshot, which keeps those of its source.
-#[doc(hidden)]
 #[derive(Clone, Copy)]
 pub struct Unguarded;
 
@@ -122,7 +117,6 @@ pub struct Refusal {
 
 impl Config {
     /// Reads the policy and the keys.
-    #[doc(hidden)]
     pub fn compile(&self, policies: &Policies) -> Result<Compiled, AuthzError> {
         let unusable = |path: &Path, source| AuthzError::Read { path: path.to_owned(), source };
         let module = read_policy(&self.policy)?;
@@ -147,7 +141,6 @@ impl Config {
     }
 
     /// A mistake in the data. Releases have accepted it, so it is an error only for a policy that checks its data.
-    #[doc(hidden)]
     pub fn warning(&self) -> Option<String> {
         let path = self.data.as_ref()?;
         let mistake = data::hidden_mistake(&gossamer_disk::text::read(path).ok()?)?;
@@ -183,7 +176,6 @@ impl Admission {
     }
 
     /// None if there is neither a policy nor any guard.
-    #[doc(hidden)]
     pub fn of(head: &Parts) -> Option<&Self> {
         head.extensions.get().filter(|this: &&Self| this.has_policy() || !this.0.guards.in_force().is_empty())
     }
@@ -195,17 +187,14 @@ impl Admission {
     }
 
     /// Whether anything in this OCI repository may be refused.
-    #[doc(hidden)]
     pub async fn applies_to(&self, head: &Parts, repository: &RepositoryName) -> bool {
         self.has_policy() || self.0.guards.apply_to(head, repository).await
     }
 
-    #[doc(hidden)]
     pub fn guards(&self) -> &Arc<Guards> {
         &self.0.guards
     }
 
-    #[doc(hidden)]
     pub fn has_policy(&self) -> bool {
         self.0.compiled.load().is_some()
     }
@@ -220,7 +209,6 @@ impl Admission {
     }
 
     /// The blobs whose content decides whether a manifest is an attachment.
-    #[doc(hidden)]
     pub fn classified_blobs(manifest: &Manifest) -> BTreeSet<Digest> {
         let is_read = attachment::is_candidate(manifest) && attachment::is_decidable(manifest);
         manifest.blobs().filter(|_| is_read).map(|blob| blob.digest).collect()
@@ -376,7 +364,6 @@ impl Admission {
     }
 
     /// For a refusal that a client gets. If a guard has refused a download, the activity and the metrics have that.
-    #[doc(hidden)]
     pub fn count(&self, refusal: &Refusal) {
         refusal.download.iter().for_each(|download| self.0.guards.note_refusal(download));
     }

@@ -62,13 +62,11 @@ impl Problem {
     }
 
     /// 503 with the reason if the registry's storage is unavailable; otherwise 500 with `detail`.
-    #[doc(hidden)]
     pub fn of_registry(error: &Error, detail: &str) -> Self {
         Self::unavailable(error).unwrap_or_else(|| Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail))
     }
 
     /// 503 with the reason, if the same request may succeed later.
-    #[doc(hidden)]
     pub fn unavailable(error: &Error) -> Option<Self> {
         let is_temporary = matches!(error, Error::ReadOnly | Error::Busy | Error::Closed);
         let reason =
@@ -81,13 +79,11 @@ impl Problem {
         self.status
     }
 
-    #[doc(hidden)]
     pub fn code(&self) -> Code {
         self.code
     }
 
     /// Replaces the code of the status with a more specific one.
-    #[doc(hidden)]
     pub fn with_code(self, code: Code) -> Self {
         Self { code, ..self }
     }
@@ -104,7 +100,6 @@ impl Problem {
     }
 
     /// Adds the member `error`, for the clients of a plugin in whose place the core refuses.
-    #[doc(hidden)]
     pub fn for_plugin(self) -> Self {
         let code = match self.status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => "PermissionDenied",
@@ -128,7 +123,6 @@ impl Problem {
     }
 
     /// Like [`refused`](Self::refused), with a sentence that names the missing right.
-    #[doc(hidden)]
     pub fn lacking(principal: &Principal, missing: impl std::fmt::Display) -> Self {
         if principal.is_anonymous() {
             Self::new(StatusCode::UNAUTHORIZED, format!("credentials are required: {missing}"))
@@ -138,14 +132,12 @@ impl Problem {
     }
 
     /// The refusal for a right that the access policy or a token does not grant.
-    #[doc(hidden)]
     pub fn missing(missing: &Missing) -> Self {
         let problem = Self::lacking(&missing.principal, missing);
         if missing.is_beyond_token() { problem.with_code(Code::TokenScope) } else { problem }
     }
 
     /// The response in the form that a plugin's clients show, if its policy declares one.
-    #[doc(hidden)]
     pub fn into_response_as(self, refusals: Option<&Refusals>) -> Response {
         let Some(refusals) = refusals else { return self.into_response() };
         // Clients show no header. A refusal that a plugin has passed on names its own decision.

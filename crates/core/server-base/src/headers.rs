@@ -37,7 +37,6 @@ pub const STORED: HeaderName = HeaderName::from_static("gossamer-stored");
 /// From the gateway to a plugin: an admission policy judges this download, if the plugin reads it from the registry.
 pub const ADMISSION: HeaderName = HeaderName::from_static("gossamer-admission");
 /// From the gateway to a plugin: its indexes leave out what guards refuse, and that can change only with this value.
-#[doc(hidden)]
 pub const GUARDS: HeaderName = HeaderName::from_static("gossamer-guards");
 /// From the registry to a plugin, and from there back to the gateway: the right that the user lacks.
 pub const REFUSAL: HeaderName = HeaderName::from_static("gossamer-refusal");

@@ -2,7 +2,6 @@
 
 pub mod extensions;
 pub mod headers;
-#[doc(hidden)]
 pub mod log;
 pub mod origins;
 pub mod random;

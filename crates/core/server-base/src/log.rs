@@ -6,7 +6,6 @@
 const SERVER: &str = "gossamer_server";
 
 /// Calls a macro of `tracing` with the target of the calling module.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! log_as_server {
     ($level:ident, $($line:tt)*) => {{

@@ -44,7 +44,6 @@ pub use self::blobs::Download;
 pub use self::config::{Config, InvalidCache};
 pub use self::config::{Upstream, open};
 pub use self::miss::Miss;
-#[doc(hidden)]
 pub use self::{pushes::note_push, resource::own_upstream, running::RunningCaches};
 
 /// Requests of one kind that a cache has in flight. Beyond this, clients are told to come back.
@@ -125,7 +124,6 @@ impl Caches {
     }
 
     /// None if no cache has this prefix. The error says why this core cannot run it.
-    #[doc(hidden)]
     pub async fn try_upstream(&self, prefix: &RepositoryName) -> Result<Option<api::TriedUpstream>, String> {
         if let Some(reason) = self.1.get(prefix.as_str()) {
             return Err(format!("this core cannot run the cache {prefix}: {reason}"));
@@ -145,7 +143,6 @@ impl Caches {
     }
 
     /// None if the repository is in no cache.
-    #[doc(hidden)]
     pub fn last_contact(&self, repository: &RepositoryName) -> Option<Contact> {
         Some(self.of(repository)?.contacts.last(repository.as_str()))
     }
@@ -233,7 +230,6 @@ fn author(prefix: &str) -> Author {
 impl Proxied {
     /// For requests that keep nothing in the cache any longer.
     #[must_use]
-    #[doc(hidden)]
     pub fn without_use(self) -> Self {
         Self { is_use: false, ..self }
     }

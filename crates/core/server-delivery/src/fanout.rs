@@ -38,12 +38,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-#[doc(hidden)]
 pub use self::backfill::begins_after;
 pub use self::destinations::Destinations;
 pub use self::dispatcher::Dispatcher;
 pub use self::subscriber::Subscriber;
-#[doc(hidden)]
 pub use self::summary::summarise;
 pub use self::transport::Transport;
 
@@ -54,7 +52,6 @@ const ORDERS_MAX: usize = 64;
 const STATE_MAX: Duration = Duration::from_secs(1);
 
 /// Asks the access policy whether a plugin may pull from a repository. `None` if the policy has failed.
-#[doc(hidden)]
 pub type MayPull = Arc<dyn Fn(PluginName, RepositoryName) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
 /// Where events come from, who receives them, and how.
@@ -117,7 +114,6 @@ impl<L: EventLog, D: Destinations, T: Transport> Config<L, D, T> {
 
 /// Opens the delivery of a core, and returns the task that delivers until `closing` is cancelled. Not generic and boxed,
 /// so that the dispatcher is compiled in this crate and not in the server.
-#[doc(hidden)]
 #[inline(never)]
 pub fn start(
     config: Config<Registry, Snapshot, Pool>,
@@ -159,7 +155,6 @@ impl Fanout {
     }
 
     /// Why each subscriber's last failed attempt at this core has failed, even if later ones have succeeded.
-    #[doc(hidden)]
     pub async fn last_errors(&self) -> BTreeMap<SubscriberName, String> {
         let (tell, told) = oneshot::channel();
         let asking = async {

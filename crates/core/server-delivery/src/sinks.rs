@@ -18,7 +18,6 @@ use metrics::counter;
 use time::OffsetDateTime;
 
 use self::attempts::Attempts;
-#[doc(hidden)]
 pub use self::attempts::LastAttempt;
 use self::stored::{OfTeam, Stored};
 use crate::fanout::Subscriber;
@@ -58,7 +57,6 @@ impl Sinks {
     }
 
     /// Like [`Self::open`]. The sinks in `without_derived` get nothing that formats keep for themselves.
-    #[doc(hidden)]
     pub fn open_with(
         config: gossamer_sinks::Config,
         mesh: &MeshName,
@@ -114,14 +112,12 @@ impl Sinks {
         self.subscribers.to_vec()
     }
 
-    #[doc(hidden)]
     pub fn outages(&self) -> BTreeMap<SubscriberName, String> {
         let read = |outages: &Outages| outages.lock().unwrap_or_else(PoisonError::into_inner).clone();
         self.stored().values().flat_map(|stored| read(&stored.outages)).chain(read(&self.outages)).collect()
     }
 
     /// The latest deliveries that this core has made to a sink, the newest first.
-    #[doc(hidden)]
     pub fn attempts(&self, name: &SubscriberName) -> Vec<LastAttempt> {
         self.attempts.of(name)
     }
@@ -143,7 +139,6 @@ impl Sinks {
     }
 
     /// Whether this sink exists and is sent an event that it [wants](Self::wants).
-    #[doc(hidden)]
     pub fn takes(&self, name: &SubscriberName, summary: &Summary) -> bool {
         self.find(name).is_some_and(|subscriber| subscriber.takes(summary))
     }

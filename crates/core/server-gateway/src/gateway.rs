@@ -7,8 +7,6 @@ mod attribution;
 mod blob;
 mod body;
 mod canary;
-#[doc(hidden)]
-pub mod compat;
 mod decide;
 mod declared;
 mod fetched;
@@ -75,13 +73,11 @@ pub struct Gateway {
     pub decisions: Arc<Decisions>,
     pub trials: Trials,
     pub blobs: BlobAnswers,
-    #[doc(hidden)]
     pub memory: Memory,
 }
 
 /// What a gateway remembers between requests. Forgetting it changes no answer.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Memory {
     choices: supplied::Choices,
     indexes: indexes::Indexes,
@@ -119,7 +115,6 @@ struct Considered {
 
 impl Gateway {
     /// Answers one request, even if it fails, and records why it was answered that way.
-    #[doc(hidden)]
     pub async fn respond(&self, request: Request<Body>) -> Response<Body> {
         let mut record = RecordBuilder::open(&request);
         let response = match self.answer(&mut record, request).await {
@@ -167,7 +162,6 @@ impl Gateway {
     }
 
     /// Decides one request without answering it. Nothing is sent or recorded.
-    #[doc(hidden)]
     pub async fn dry_respond(&self, mut request: Request<Body>) -> Record {
         self.resolve_repository_mount(&mut request);
         let mut record = RecordBuilder::open(&request).for_dry_run();

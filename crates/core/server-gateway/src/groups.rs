@@ -51,7 +51,6 @@ impl Grouping {
     }
 
     /// The same, each with the patterns of the names for which it counts. None stands for all.
-    #[doc(hidden)]
     pub fn inclusions(&self) -> Vec<(RepositoryName, Vec<String>)> {
         let includes = self.0.includes.iter();
         includes.filter_map(|it| Some((long_name(&it.repository)?, it.names.clone()))).collect()

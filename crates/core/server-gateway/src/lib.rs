@@ -1,17 +1,14 @@
 #![doc = include_str!("../README.md")]
 
 pub mod gateway;
-#[doc(hidden)]
 pub mod groups;
 pub mod listeners;
 pub mod overlaps;
 pub mod responses;
-#[doc(hidden)]
 pub mod settings;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]
 mod testing;
-#[doc(hidden)]
 pub mod withholding;
 
 pub use gossamer_server_admission::{admission, lookups};

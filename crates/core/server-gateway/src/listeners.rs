@@ -8,7 +8,6 @@ mod idle;
 mod measure;
 mod mesh;
 mod pace;
-#[doc(hidden)]
 pub mod path_token;
 pub mod proxies;
 mod redirect;
@@ -165,7 +164,6 @@ impl Listener {
         Ok(Self { tcp, address, config, proxies: Arc::default(), is_for_own_user: false })
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn behind(self, proxies: Proxies) -> Self {
         Self { proxies: Arc::new(proxies), ..self }

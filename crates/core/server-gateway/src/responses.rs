@@ -1,7 +1,6 @@
 //! What the gateway and the routers both answer with: problems and stored content.
 
 pub mod content;
-#[doc(hidden)]
 pub mod downloads;
 pub mod ranges;
 pub mod sandbox;

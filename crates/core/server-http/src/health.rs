@@ -31,9 +31,7 @@ use gossamer_server_issuer::issuer::Issuer;
 pub use certificate::{Expiry, ServedCertificate};
 pub(crate) use condition::Condition;
 pub(crate) use configuration::shared_settings;
-#[doc(hidden)]
 pub use configuration::{Configuration, own_findings};
-#[doc(hidden)]
 pub use meter::Meter;
 pub use routes::Routes;
 pub use storage::Storage;
@@ -57,14 +55,10 @@ pub struct Health {
     /// What the event log keeps, and what prevents it from being trimmed.
     pub log: watch::Receiver<Arc<Log>>,
     pub fanout: Fanout,
-    #[doc(hidden)]
     pub routes: Routes,
-    #[doc(hidden)]
     pub certificate: Option<ServedCertificate>,
     /// For `gossamer doctor`. Readiness does not depend on it.
-    #[doc(hidden)]
     pub configuration: Arc<dyn Configuration>,
-    #[doc(hidden)]
     pub meter: Meter,
 }
 
@@ -86,7 +80,6 @@ impl Health {
     }
 
     /// What this core tells `gossamer doctor`.
-    #[doc(hidden)]
     pub async fn findings(&self) -> Vec<Finding> {
         let conditions = self.with_storage(self.storage.current(&self.registry).await).await;
         let mut findings: Vec<_> = conditions.into_iter().filter_map(|condition| condition.finding).collect();

@@ -4,11 +4,8 @@ pub mod admin;
 pub mod artifacts;
 pub mod authenticate;
 mod author;
-#[doc(hidden)]
 pub mod caches;
 mod challenge;
-#[doc(hidden)]
-pub mod compat;
 mod console;
 mod contents;
 mod delegated;
@@ -37,7 +34,6 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::get;
 use axum::{Extension, Router};
 
-#[doc(hidden)]
 pub use self::image_names::FurtherPort;
 use crate::activity::Activity;
 use crate::health::Health;
@@ -62,7 +58,6 @@ pub struct AppState {
 }
 
 /// What the admin API uses besides the [`AppState`], and a router that an embedding program puts together lacks.
-#[doc(hidden)]
 pub struct Subsystems {
     pub admission: Admission,
     pub search: Arc<Search>,
@@ -100,7 +95,6 @@ pub fn monitoring(state: &AppState) -> Router {
 }
 
 /// The same, with the findings about these too.
-#[doc(hidden)]
 pub fn monitoring_all(state: &AppState, subsystems: &Subsystems) -> Router {
     let router = monitoring(state).layer(Extension(subsystems.admission.clone()));
     subsystems.caches.provide(router.layer(Extension(Arc::clone(&subsystems.resources))))

@@ -1,6 +1,5 @@
 #![doc = include_str!("../README.md")]
 
-#[doc(hidden)]
 pub mod activity;
 mod affected;
 mod artifact;
@@ -10,7 +9,6 @@ mod doctor;
 pub mod health;
 pub mod http;
 mod image_groups;
-#[doc(hidden)]
 pub mod search;
 #[cfg(test)]
 #[path = "../../server-access/src/testing.rs"]

@@ -106,7 +106,6 @@ impl Issuer {
         Self::open_with(directory, mesh, lifetimes, Settings::default())
     }
 
-    #[doc(hidden)]
     pub fn open_with(
         directory: &Path,
         mesh: &MeshName,
@@ -139,7 +138,6 @@ impl Issuer {
     }
 
     /// Secrets that this core can derive again after a restart or a restore.
-    #[doc(hidden)]
     pub fn wrapping_keys(&self) -> Vec<[u8; 32]> {
         match &self.state.settings.root {
             // Such a core may have a new key of its own at each start.
@@ -171,12 +169,10 @@ impl Issuer {
     }
 
     /// The DNS names at which cores are found.
-    #[doc(hidden)]
     pub fn names(&self) -> &[String] {
         &self.state.settings.names
     }
 
-    #[doc(hidden)]
     pub fn has_supplied_root(&self) -> bool {
         self.state.settings.root.is_some()
     }

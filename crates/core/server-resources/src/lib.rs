@@ -1,4 +1,3 @@
 #![doc = include_str!("../README.md")]
 
-#[doc(hidden)]
 pub mod resources;

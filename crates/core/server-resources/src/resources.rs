@@ -238,7 +238,7 @@ impl Resources {
             warn!(error = %Chain(&error), "Cannot move access.first_user into the catalog");
         }
         if let Err(error) = resources.add_first_administrator().await {
-            warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user add`");
+            warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user create`");
         }
         // No tag may move before its block has its digests. The core tries again in the background, and reports a failure there.
         drop(resources.record_blocked_digests().await);

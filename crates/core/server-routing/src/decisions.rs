@@ -98,7 +98,6 @@ impl Decisions {
     }
 
     /// The newest records of any kind, the newest first.
-    #[doc(hidden)]
     pub fn newest(&self, max: usize) -> Vec<Record> {
         let rings = [&self.recent, &self.denied, &self.failed].into_iter();
         // Parts fill only about evenly.
@@ -111,7 +110,6 @@ impl Decisions {
     }
 
     /// Whether one of the latest failures is a request for `plugin`.
-    #[doc(hidden)]
     pub fn has_failed_for(&self, plugin: &PluginName) -> bool {
         let its =
             |record: &Record| record.selected.as_ref().filter(|chosen| chosen.plugin == *plugin).map(drop);
@@ -156,13 +154,11 @@ impl Decisions {
     }
 
     /// The path and query of a record without secrets. The record keeps them, so that it can be replayed.
-    #[doc(hidden)]
     pub fn masked_target(&self, record: &Record) -> String {
         self.mask.target(&record.target)
     }
 
     /// Masks the secrets of a record in a description of it.
-    #[doc(hidden)]
     pub fn mask(&self, record: &Record, description: &mut serde_json::Value) {
         self.mask.secrets(record, description);
     }

@@ -55,10 +55,8 @@ use roster::{Clock, Input, JudgeFailure, Output, Preferences, PullFailure, Roste
 pub use crate::instance::Instance;
 pub use agreement::{Difference, Way, differences};
 pub use cache::Seal;
-#[doc(hidden)]
 pub use catalog::{Recorder, record_plan};
 pub use comparing::ask;
-#[doc(hidden)]
 pub use interests::is_index;
 pub use roster::{
     Announced, AnnouncementState, Claim, Conflicts, Hint, Kept, Obstacle, Part, Rules, Since, UnroutedVersion,
@@ -188,7 +186,6 @@ impl Directory {
     }
 
     /// Waits until requests are routed by the present plan of `plugin`, or until the core stops.
-    #[doc(hidden)]
     pub async fn until_planned(&self, plugin: &PluginName) {
         let wanted = self.plans.borrow().stamps().get(plugin).copied();
         let mut snapshots = self.watch();
@@ -196,7 +193,6 @@ impl Directory {
     }
 
     /// The plugins that are pinned or have had a plan. A snapshot may not have a plan yet that was just acknowledged.
-    #[doc(hidden)]
     pub fn rollouts(&self) -> Rollouts {
         let (snapshot, plans) = (self.snapshot(), Arc::clone(&self.plans.borrow()));
         let rollout = |plugin: &PluginName| {
@@ -235,7 +231,6 @@ impl Directory {
     }
 
     /// Replaces them with the result of a new scan.
-    #[doc(hidden)]
     pub fn publish_overlaps(&self, overlaps: Vec<Overlap>) {
         self.overlaps.send_replace(Arc::new(overlaps));
     }
@@ -250,18 +245,15 @@ impl Directory {
 
 impl Follower {
     /// Sets what plugins may subscribe to. Without it, they may subscribe to everything.
-    #[doc(hidden)]
     pub fn limit_subscriptions(&mut self, limits: Limits) {
         self.subscription_limits = limits;
     }
 
     /// Sets the media types that a plugin may claim by its name, if its certificate lists none.
-    #[doc(hidden)]
     pub fn imply_media_types(&mut self, implied: BTreeMap<PluginName, Vec<GrantPattern>>) {
         self.implied = Arc::new(implied);
     }
 
-    #[doc(hidden)]
     pub fn mount_repositories(&mut self, mounts: Vec<snapshot::RepositoryMount>) {
         self.repository_mounts = mounts;
     }
@@ -273,7 +265,6 @@ impl Follower {
     }
 
     /// Like [`Self::remember`], and also admits what the catalog has. The caller runs the recorder as a task.
-    #[doc(hidden)]
     pub async fn remember_with(&mut self, registry: &Registry) -> Result<Recorder, gossamer_registry::Error> {
         self.restore(&catalog::load(registry).await?).await;
         Ok(Recorder::new(registry.clone(), self.records.subscribe()))

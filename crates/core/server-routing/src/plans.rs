@@ -128,7 +128,6 @@ impl Plans {
     }
 
     /// It is on disk when this returns.
-    #[doc(hidden)]
     pub async fn retire(&self, plugin: &PluginName, retirement: Retirement) -> Result<(), AskError> {
         let earlier = self.table().retired.get(plugin).copied();
         self.set_retirement(plugin, earlier.max(Some(retirement)));
@@ -153,7 +152,6 @@ impl Plans {
     }
 
     /// Like [`tallies`](Self::tallies), for events.
-    #[doc(hidden)]
     pub fn events(&self, plugin: &PluginName) -> [Attempts; 2] {
         self.state().rollouts.events(plugin)
     }

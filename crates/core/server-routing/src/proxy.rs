@@ -6,7 +6,6 @@ pub mod budget;
 mod error;
 pub mod headers;
 pub mod limits;
-#[doc(hidden)]
 pub mod misdirected;
 mod pool;
 mod replay;

@@ -22,7 +22,6 @@ use crate::decisions::{Record, Verdict};
 use crate::directory::{Active, Instance, Route, Snapshot};
 use crate::plans;
 
-#[doc(hidden)]
 pub use crate::plans::Retirement;
 pub use crate::plans::{AskError, PlanTable, Plans, Stamp, pins};
 pub use difference::Change;

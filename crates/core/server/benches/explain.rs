@@ -14,7 +14,7 @@ use gossamer_policy::{
     Answer, FoundBlob, Input, Lookup, LookupError, Lookups, Policies, Policy, PolicySource, RouteTable,
     Tuning,
 };
-use gossamer_server::decisions::{Chosen, Config, Decided, Decisions, Record, Request};
+use gossamer_server_routing::decisions::{Chosen, Config, Decided, Decisions, Record, Request};
 use http::Method;
 use serde_json::json;
 

@@ -11,7 +11,6 @@ use std::path::{Component, Path, PathBuf};
 use gossamer_disk::Readers;
 use gossamer_identity::{Authority, KeyError, NodeKey, Pin};
 use gossamer_registry::backup::CoreState;
-#[doc(hidden)]
 pub use gossamer_registry::backup::{Attachments, BackupError, SnapshotEntry, Target};
 pub use gossamer_registry::backup::{
     BackupReport, Snapshot, SnapshotInfo, VerifyReport, VersionFile, snapshots,
@@ -20,7 +19,6 @@ pub use gossamer_registry::backup::{Recipients, SavedKeys, SavedSecrets, UNVERIF
 pub use gossamer_registry::{Progress, ProgressCallback};
 use gossamer_registry::{RelocationError, RelocationReport};
 use gossamer_server_resources::resources::{self, Withdrawals};
-#[doc(hidden)]
 pub use gossamer_server_resources::resources::{RecordedGuards, repository_of_record};
 use serde::Serialize;
 
@@ -32,7 +30,6 @@ const READS_MAX: usize = 50;
 
 /// The attachment that has all others, encrypted. A release that knows none refuses a name with this slash, where it
 /// would otherwise restore a core without its keys.
-#[doc(hidden)]
 pub const ENCRYPTED: &str = "/encrypted.age";
 
 /// Beside [`ENCRYPTED`], the certificates in it. Another core that takes both over can then tell when they are outdated.
@@ -135,12 +132,10 @@ pub enum Error {
         "the core's keys in this restore point are encrypted; name the file with the secret key in `--age-key`. If that \
          key is lost and the catalog is not, `gossamer adopt catalog` founds a new mesh"
     )]
-    #[doc(hidden)]
     Encrypted,
     #[error(
         "this core lacks the root key, so an encrypted restore point would lack it too; back up the core that holds it"
     )]
-    #[doc(hidden)]
     NoRootKey,
     #[error("cannot read the core's key; run this as the core's user")]
     Key(#[from] KeyError),
@@ -235,7 +230,6 @@ impl Settings {
     }
 
     /// Like [`restore`](Self::restore), with the snapshot's attachments, in which [`ENCRYPTED`] may have been replaced.
-    #[doc(hidden)]
     pub fn restore_with(
         &self,
         snapshot: Snapshot,

@@ -3,7 +3,7 @@
 //! A mesh is known by its name and by the node that holds its root, which a rotation does not change. A root that no
 //! core has made is known by its pin.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use gossamer_identity::{Authority, Grant, JoinToken, NodeKey, SuppliedRoot};
@@ -13,7 +13,7 @@ use tracing::{info, warn};
 use crate::error::StartError;
 use crate::issuer::{Issuer, OpenError, TOKEN_LIFETIME_MAX, entering};
 use crate::layout::Layout;
-use crate::settings::Settings;
+use crate::settings::{Settings, without_name};
 
 mod rule;
 
@@ -50,8 +50,9 @@ impl Settings {
     }
 
     /// Founds the mesh before the core's first start, and creates a token with which a node on this machine joins it
-    /// within [`TOKEN_LIFETIME_MAX`]. The core must be stopped. `listen` is `cluster.listen`, resolved.
-    pub(crate) async fn found(&self, listen: SocketAddr, grant: Grant) -> Result<JoinToken, StartError> {
+    /// within [`TOKEN_LIFETIME_MAX`]. The core must be stopped.
+    pub async fn found(&self, grant: Grant) -> Result<JoinToken, StartError> {
+        let listen = without_name(&self.cluster.listen);
         let issuer = Issuer::open(&self.layout()?.identity(), &self.mesh, self.lifetimes()?)?;
         let ip = if listen.ip().is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { listen.ip() };
         issuer.advertise(vec![(ip, listen.port()).into()]);

@@ -130,7 +130,7 @@ fn standing(peer: &Peer, directory: &Directory, request: &[u8]) -> Result<Bytes,
         return Err(Refusal::new(RefusalKind::Forbidden, "only plugins may ask this"));
     };
     let hint = Hint { node: peer.id.node, plugin, announcement: digest };
-    Ok(directory.snapshot().standing(&hint).encode_with_subscriptions())
+    Ok(directory.snapshot().standing(&hint).encode())
 }
 
 /// Returns the announcement that a plugin was last routed by here.

@@ -4,8 +4,6 @@ mod assignments;
 pub mod backup;
 mod binding;
 mod calls;
-mod compat;
-pub mod config;
 mod error;
 mod evaluator;
 mod layout;
@@ -14,15 +12,16 @@ mod relocation;
 pub mod server;
 mod settings;
 
-use gossamer_server_gateway::lookups;
-use gossamer_server_http::health;
+use gossamer_server_access::access;
+use gossamer_server_cache::cache;
+use gossamer_server_delivery::{fanout, sinks};
+use gossamer_server_gateway::{admission, gateway, listeners, lookups};
+use gossamer_server_http::{health, http};
+use gossamer_server_issuer::issuer;
+use gossamer_server_routing::{agents, decisions, directory, proxy, trials};
 
 pub use binding::OwnRegistry;
-pub use compat::paths::{
-    access, admission, agents, api, cache, decisions, directory, fanout, gateway, http, issuer, listeners,
-    proxy, sinks, trials,
-};
-pub use config::{Config, ConfigError, ConfigFile};
 pub use evaluator::{EVALUATOR_COMMAND, evaluator};
+pub use gossamer_server_api::api;
 pub use server::{Addresses, InvalidSetup, Server, Setup, StartError};
-pub use settings::Settings;
+pub use settings::{ConfigError, Settings};

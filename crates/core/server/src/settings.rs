@@ -47,8 +47,8 @@ use crate::issuer::{Lifetimes, OverlapTooShort, workloads};
 use crate::{access, admission, cache, decisions, listeners, proxy};
 
 pub use file::ConfigError;
-pub(crate) use file::{parse, read};
 use program::Program;
+pub(crate) use program::without_name;
 
 pub(crate) const LISTEN: SocketAddr = on(Ipv4Addr::LOCALHOST, 5000);
 pub(crate) const MESH_LISTEN: SocketAddr = on(Ipv4Addr::UNSPECIFIED, 5001);
@@ -170,7 +170,7 @@ pub struct Settings {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
-pub struct Ca {
+pub(crate) struct Ca {
     /// A root certificate of your own for the mesh, in PEM. Without `ca`, the first core creates the root. Cores that
     /// share this root and their storage need no token, and find each other through `cluster.seeds`. Example:
     /// `"/run/secrets/ca.crt"`.

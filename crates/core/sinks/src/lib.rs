@@ -16,10 +16,8 @@ pub use config::{Config, InvalidSinks, SinkName};
 pub use filter::{Filter, InvalidMediaPattern, MediaPattern};
 pub use nats::{Nats, NatsConfig};
 pub use retry::RetryPolicy;
-#[doc(hidden)]
 pub use sink::Attempt;
 pub use sink::{DeliveryError, OpenError, Sink};
 pub use subject::{InvalidTemplate, Template};
-#[doc(hidden)]
 pub use webhook::{StoredWebhook, without_path};
 pub use webhook::{Webhook, WebhookConfig};

@@ -27,7 +27,6 @@ pub trait Sink: Send + Sync + 'static {
     }
 
     /// Like [`deliver_in`](Self::deliver_in), with the summary that a core has made.
-    #[doc(hidden)]
     fn deliver_summarised(
         &self,
         log: LogId,
@@ -39,7 +38,6 @@ pub trait Sink: Send + Sync + 'static {
     }
 
     /// Like [`deliver_summarised`](Self::deliver_summarised), with what the receiver has answered over HTTP.
-    #[doc(hidden)]
     fn attempt(
         &self,
         log: LogId,
@@ -52,7 +50,6 @@ pub trait Sink: Send + Sync + 'static {
 }
 
 /// How one delivery has ended.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Attempt {
     pub result: Result<(), DeliveryError>,

@@ -58,7 +58,6 @@ enum Signing {
 }
 
 /// A URL as anybody may see it. Those of chat services have a secret in their path.
-#[doc(hidden)]
 pub fn without_path(url: &str) -> String {
     Url::parse(url).map(|url| format!("{}/…", url.origin().ascii_serialization())).unwrap_or_default()
 }

@@ -77,11 +77,6 @@ impl Error {
         self.status() == 404
     }
 
-    /// Whether the cores lack the calls for files. pypi and static work without those.
-    pub(crate) fn is_of_older_cores(&self) -> bool {
-        self.code() == Code::CoreTooOld
-    }
-
     #[doc(hidden)]
     pub fn code(&self) -> Code {
         if let Self::Coded { code, .. } = self {

@@ -153,10 +153,7 @@ impl Proxy {
     pub async fn has_upstream(&self, repository: &str) -> Result<bool> {
         // A name may be too long for the proxy's parts.
         let Ok(repository) = self.0.repository(repository) else { return Ok(false) };
-        match self.0.settings(&repository).await {
-            Err(error) if error.is_of_older_cores() => Ok(false),
-            settings => has_cache_to_freeze(&settings?),
-        }
+        has_cache_to_freeze(&self.0.settings(&repository).await?)
     }
 
     pub fn checked(&self, settings: Settings) -> Result<Settings, String> {

@@ -4,22 +4,13 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::{Deployment, Options};
 
-fn settings(variables: &[(&str, &str)]) -> Result<Settings, String> {
+fn options(variables: &[(&str, &str)]) -> Result<Options, String> {
     let variable = |name: &str| {
         let found = variables.iter().find(|(known, _)| *known == name);
         found.map(|(_, value)| OsString::from(value))
     };
-    Settings::read(Environment(&variable)).map_err(|error| error.to_string())
-}
-
-fn options(variables: &[(&str, &str)]) -> Result<Options, String> {
-    settings(variables).map(Options::from)
-}
-
-fn deployment(variables: &[(&str, &str)]) -> Result<Deployment, String> {
-    settings(variables).map(Deployment::from)
+    Options::read(Environment(&variable)).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -51,13 +42,13 @@ fn the_command_line_goes_before_the_environment() {
 fn a_workload_needs_cores_and_a_root_and_has_no_lasting_disk() {
     let pin = "ab".repeat(32);
     let whole = [(TOKEN_FILE, "token"), (CA_PIN, pin.as_str()), (CORES, "mesh, fd00::1,10.0.0.1:7,")];
-    let given = deployment(&whole).unwrap();
+    let given = options(&whole).unwrap();
     let cores: Vec<_> = given.cores.iter().map(ToString::to_string).collect();
     assert_eq!(cores, ["mesh:5002", "[fd00::1]:5002", "10.0.0.1:7"]);
-    assert!(given.is_ephemeral && !deployment(&[]).unwrap().is_ephemeral);
+    assert!(given.is_ephemeral && !options(&[]).unwrap().is_ephemeral);
     for (missing, _) in whole {
         let rest: Vec<_> = whole.into_iter().filter(|(name, _)| *name != missing).collect();
-        assert!(deployment(&rest).unwrap_err().contains(missing), "{missing}");
+        assert!(options(&rest).unwrap_err().contains(missing), "{missing}");
     }
 }
 
@@ -66,16 +57,9 @@ fn a_wrong_value_is_refused_by_name() {
     for (name, value) in
         [(CORES, "http://a"), (ADVERTISE, "a:b"), (CA_PIN, "x"), (CA_FILE, "/absent"), (EPHEMERAL, "ja")]
     {
-        assert!(deployment(&[(name, value)]).unwrap_err().starts_with(name), "{name}");
+        assert!(options(&[(name, value)]).unwrap_err().starts_with(name), "{name}");
     }
-    assert!(deployment(&[(ADVERTISE, "nat:7000")]).unwrap_err().starts_with("GOSSAMER_BIND"));
-}
-
-#[test]
-fn a_variable_that_a_program_may_replace_is_not_checked_with_those_of_the_platform() {
-    let variable = |name: &str| (name == LISTEN).then(|| OsString::from("here"));
-    assert!(Settings::of_platform(Environment(&variable)).is_ok());
-    assert!(Settings::read(Environment(&variable)).is_err());
+    assert!(options(&[(ADVERTISE, "nat:7000")]).unwrap_err().starts_with("GOSSAMER_BIND"));
 }
 
 #[test]
@@ -85,7 +69,7 @@ fn the_manual_lists_exactly_the_variables_that_are_read() {
         read.borrow_mut().insert(name);
         None
     };
-    assert!(Settings::read(Environment(&record)).is_ok());
+    assert!(Options::read(Environment(&record)).is_ok());
 
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
     let page = std::fs::read_to_string(path).unwrap();

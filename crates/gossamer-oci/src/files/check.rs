@@ -12,10 +12,10 @@ pub struct Check {
     pub from: RepositoryName,
     /// With their manifests.
     pub tags: BTreeMap<Tag, Digest>,
-    /// Manifests that are copied without a tag, such as referrers. A core of 0.2.0 ignores them.
+    /// Manifests that are copied without a tag, such as referrers.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub untagged: BTreeSet<Digest>,
-    /// Whether each copy will find its attachments in the target. A core of 0.2.0 judges it without them.
+    /// Whether each copy will find its attachments in the target.
     #[serde(default)]
     pub brings_attachments: bool,
     /// The content of those manifests of which `from` has only the blobs.

@@ -135,9 +135,6 @@ impl IntoResponse for ApiError {
 
 impl From<ClientError> for ApiError {
     fn from(error: ClientError) -> Self {
-        if let ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message } = error {
-            return Self::Busy(message);
-        }
         match error.status() {
             StatusCode::BAD_REQUEST => Self::InvalidArgument(error.to_string()),
             StatusCode::CONFLICT => Self::Aborted(error.reason()),

@@ -49,7 +49,7 @@ impl Checked {
 }
 
 impl RegistryClient {
-    /// Fails if rights, admission or a quota would refuse these copies after the `checked` ones. Older cores cannot tell.
+    /// Fails if rights, admission or a quota would refuse these copies after the `checked` ones.
     pub(crate) async fn check_copies(
         &self,
         (from, to): (&RepositoryName, &RepositoryName),
@@ -96,10 +96,7 @@ impl RegistryClient {
     }
 
     async fn check(&self, to: &RepositoryName, check: &Check) -> Result<Growth, ClientError> {
-        match self.post(&format!("{PATH}{to}?check=true"), check).await {
-            Err(error) if error.is_of_older_cores() => Ok(Growth::new()),
-            answer => Ok(answer?.0),
-        }
+        Ok(self.post(&format!("{PATH}{to}?check=true"), check).await?.0)
     }
 
     /// Gives `to` these tags of `from`, with their manifests byte for byte.
@@ -184,12 +181,10 @@ fn file_of(TagEntry { tag, digest, manifest }: &TagEntry) -> Option<File> {
     Source { tag, digest: *digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.find(None)
 }
 
-/// The cores are too old, the commit is too large or slow for them, or a tag of the source has moved since it was read.
+/// The commit is too large or slow for the cores, or a tag of the source has moved since it was read.
 pub(crate) fn may_succeed_singly(error: &ClientError) -> bool {
-    error.is_of_older_cores()
-        || matches!(
-            error,
-            ClientError::Refused { status: StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE, .. }
-        )
-        || matches!(error.unmet(), Some(Unmet::Source(_)))
+    matches!(
+        error,
+        ClientError::Refused { status: StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE, .. }
+    ) || matches!(error.unmet(), Some(Unmet::Source(_)))
 }

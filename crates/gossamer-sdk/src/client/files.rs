@@ -5,10 +5,10 @@ use bytes::Bytes;
 use gossamer_events::Position;
 use gossamer_oci::files::released::{self, Released, Selection};
 use gossamer_oci::files::survey::{Survey, Surveyed};
-use gossamer_oci::files::{CALLS_HEADER, Commit, Committed, File, List, Naming, PATH, PutFile, Query, Unmet};
+use gossamer_oci::files::{Commit, Committed, File, List, Naming, PATH, PutFile, Query, Unmet};
 use gossamer_oci::{Digest, RepositoryName, Tag, escape};
 use http::header::CONTENT_LENGTH;
-use http::{Request, Response, StatusCode};
+use http::{Request, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -88,33 +88,22 @@ impl RegistryClient {
     pub async fn survey(&self, survey: &Survey) -> Result<Vec<Surveyed>, ClientError> {
         let Some(last) = survey.repositories.last() else { return Ok(Vec::new()) };
         let path = format!("{PATH}{last}?{}", survey.encode());
-        match self.call::<Vec<Surveyed>>(&|| Request::get(&path).body(Body::empty())).await {
-            Ok((answers, _)) if answers.len() == survey.repositories.len() => Ok(answers),
-            Ok(_) => Err(ClientError::Nonsense("a survey has left out repositories")),
-            // A core of 0.2.0 takes this for a list of files with an unknown parameter.
-            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => {
-                let message = "the cores are too old for groups: upgrade all of them".to_owned();
-                Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message })
-            }
-            Err(error) => Err(error),
+        let (answers, _) = self.call::<Vec<Surveyed>>(&|| Request::get(&path).body(Body::empty())).await?;
+        if answers.len() != survey.repositories.len() {
+            return Err(ClientError::Nonsense("a survey has left out repositories"));
         }
+        Ok(answers)
     }
 
-    /// Some of the digests after `after` that have referrers; empty at the end. None if the cores cannot tell.
+    /// Some of the digests after `after` that have referrers; empty at the end.
     pub(crate) async fn subjects(
         &self,
         repository: &RepositoryName,
         after: Option<Digest>,
-    ) -> Result<Option<Vec<Digest>>, ClientError> {
+    ) -> Result<Vec<Digest>, ClientError> {
         let after = after.map(|digest| format!("&after={digest}")).unwrap_or_default();
         let path = format!("{PATH}{repository}?subjects=true{after}");
-        match self.call(&|| Request::get(&path).body(Body::empty())).await {
-            Ok((page, _)) => Ok(Some(page)),
-            // A core of 0.2.0 takes this for a list of files with an unknown parameter.
-            Err(ClientError::Refused { status: StatusCode::BAD_REQUEST, .. }) => Ok(None),
-            Err(error) if error.is_of_older_cores() => Ok(None),
-            Err(error) => Err(error),
-        }
+        Ok(self.call(&|| Request::get(&path).body(Body::empty())).await?.0)
     }
 
     /// Makes all changes or none. `Ok` means that they are durable and listed.
@@ -128,8 +117,8 @@ impl RegistryClient {
         Ok(self.commit(repository, commit).await?.0)
     }
 
-    /// Like [`put_image_if`](Self::put_image_if), but as one commit if the image is a plain file and a core knows the
-    /// call. The manifest is the same either way. What a commit replaces is collected.
+    /// Like [`put_image_if`](Self::put_image_if), but as one commit if the image is a plain file.
+    /// The manifest is the same either way. What a commit replaces is collected.
     pub async fn commit_image(
         &self,
         repository: &RepositoryName,
@@ -149,12 +138,11 @@ impl RegistryClient {
         present: Precondition,
     ) -> Result<(Option<Tagged>, bool), ClientError> {
         if let Some((commit, manifest)) = commit_of(tag, image, present) {
-            match self.commit(repository, &commit).await {
-                Ok((_, event)) => return Ok((Some(Tagged { manifest, event }), true)),
-                Err(error) if error.unmet().is_some() => return Ok((None, true)),
-                Err(error) if error.is_of_older_cores() => {}
-                Err(error) => return Err(error),
-            }
+            return match self.commit(repository, &commit).await {
+                Ok((_, event)) => Ok((Some(Tagged { manifest, event }), true)),
+                Err(error) if error.unmet().is_some() => Ok((None, true)),
+                Err(error) => Err(error),
+            };
         }
         Ok((self.put_image_if(repository, tag, image, present).await?, false))
     }
@@ -194,11 +182,7 @@ impl RegistryClient {
         &self,
         request: &(dyn Fn() -> http::Result<Request<Body>> + Sync),
     ) -> Result<(T, Option<Position>), ClientError> {
-        let answer = self.ask_newer(request, is_of_older_core).await?;
-        if is_of_older_core(&answer) {
-            let message = "the cores are too old for the calls for files: upgrade one of them".to_owned();
-            return Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, message });
-        }
+        let answer = self.ask(request).await?;
         let event = event(&answer);
         let content = read(expect(answer, StatusCode::OK).await?, ANSWER_BYTES_MAX).await?;
         serde_json::from_slice(&content)
@@ -221,20 +205,10 @@ fn commit_of(tag: &Tag, image: &Image, present: Precondition) -> Option<(Commit,
 }
 
 impl ClientError {
-    /// Whether no core knows the calls for files.
-    pub(crate) fn is_of_older_cores(&self) -> bool {
-        matches!(self, Self::Refused { status: StatusCode::NOT_IMPLEMENTED, .. })
-    }
-
     /// The precondition for which a commit of files was refused, if that is the error.
     pub fn unmet(&self) -> Option<Unmet> {
         let Self::Conflict { message } = self else { return None };
         let mut body: serde_json::Value = serde_json::from_str(message).ok()?;
         serde_json::from_value(body.pointer_mut("/errors/0/detail")?.take()).ok()
     }
-}
-
-/// Not by the status, which depends on what such a core takes the path for.
-pub(super) fn is_of_older_core(answer: &Response<Body>) -> bool {
-    !answer.headers().contains_key(CALLS_HEADER)
 }

@@ -5,7 +5,6 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::{Request, StatusCode};
 
-use super::files::is_of_older_core;
 use super::{ClientError, RegistryClient, expect, read};
 
 /// Several times what the settings of a repository can have.
@@ -14,20 +13,20 @@ const BYTES_MAX: usize = 1 << 20;
 type Reader = Box<dyn Fn(String) -> BoxFuture<'static, Result<Option<Bytes>, String>> + Send + Sync>;
 
 impl RegistryClient {
-    /// A function that reads a path with the plugin's own rights. It gives none if all cores are too old to have it.
+    /// A function that reads a path with the plugin's own rights. It gives none if the registry lacks that call, as that of tests does.
     #[doc(hidden)]
     pub fn reader(&self) -> Reader {
         let client = self.as_plugin();
         Box::new(move |path| {
             let client = client.clone();
-            Box::pin(async move { client.read_newer(&path).await.map_err(|error| error.reason()) })
+            Box::pin(async move { client.read_path(&path).await.map_err(|error| error.reason()) })
         })
     }
 
-    async fn read_newer(&self, path: &str) -> Result<Option<Bytes>, ClientError> {
+    async fn read_path(&self, path: &str) -> Result<Option<Bytes>, ClientError> {
         let ask = || Request::get(path).body(Body::empty());
-        let answer = self.ask_newer(&ask, is_of_older_core).await?;
-        if is_of_older_core(&answer) {
+        let answer = self.ask(&ask).await?;
+        if !answer.headers().contains_key(gossamer_oci::files::CALLS_HEADER) {
             return Ok(None);
         }
         read(expect(answer, StatusCode::OK).await?, BYTES_MAX).await.map(Some)

@@ -24,11 +24,6 @@ pub(super) struct Catalog<'a> {
 }
 
 impl Catalog<'_> {
-    /// Fails if the cores have no such catalog. It need not be complete.
-    pub(super) async fn probe(&self) -> Result<(), ClientError> {
-        self.by_tag(FIRST_TAG).await.map(drop)
-    }
-
     pub(super) async fn by_tag(&self, tag: &str) -> Result<Option<File>, ClientError> {
         let Ok(tag) = tag.parse::<Tag>() else { return Ok(None) };
         let Some(row) = self.registry.file_by_tag(self.part, &tag, None).await? else { return Ok(None) };

@@ -1,4 +1,4 @@
-//! A format answers alike from the cores' catalog and, with older cores, from its table, and makes few calls.
+//! A format answers alike from the cores' catalog and from its table, and makes few calls.
 
 mod attachments;
 
@@ -11,14 +11,14 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
-use gossamer_oci::files::{CALLS_HEADER, PATH};
+use gossamer_oci::files::CALLS_HEADER;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
 use super::event::tests::{Repository, Sample};
-use super::{FileFormat as _, Files};
+use super::{FileFormat, Files};
 use crate::beskar::ApiError;
-use crate::layout::TITLE;
+use crate::layout::{self, Layout, TITLE};
 use crate::lifecycle::{Hosted, Item, Lifecycle, Newest, Role};
 use crate::testing::{InProcess, Registry};
 use crate::{Context, Digest, Image, Plugin, PluginError, RepositoryName, TagEntry, escape};
@@ -27,10 +27,24 @@ const DOCS: &str = "artifacts/static/docs/files";
 const COMMIT: &str = "POST /v2/_gossamer/files/";
 const CHECK: &str = "?check=true";
 
-/// It ignores events, so its table has only what it has compared.
-struct Format(Files<Sample>);
+/// Like [`Sample`], but it answers from its table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Tabled;
 
-impl Plugin for Format {
+impl Layout for Tabled {
+    const PLUGIN: &'static str = Sample::PLUGIN;
+    const CONTENT: &'static str = Sample::CONTENT;
+}
+
+impl FileFormat for Tabled {
+    const CONFIG_TYPE: &'static str = Sample::CONFIG_TYPE;
+    const FILE_TYPE: &'static str = Sample::FILE_TYPE;
+}
+
+/// It ignores events, so its table has only what it has compared.
+struct Format<F: FileFormat>(Files<F>);
+
+impl<F: FileFormat> Plugin for Format<F> {
     const NAME: &'static str = "static";
     const VERSION: &'static str = "1.0.0";
 
@@ -41,7 +55,7 @@ impl Plugin for Format {
     fn router(self: Arc<Self>) -> Router {
         let files = self.0.clone();
         let find = move |Path(key): Path<String>| async move {
-            let docs = Repository::from_path("docs")?;
+            let docs = layout::Repository::<F>::from_path("docs")?;
             let found = [files.by_name(&docs, &key).await?, files.by_tag(&docs, &key).await?];
             Ok::<_, ApiError>(json!(found.map(|file| file.map(|file| file.name))).to_string())
         };
@@ -50,8 +64,8 @@ impl Plugin for Format {
     }
 }
 
-impl Hosted for Format {
-    type Layout = Sample;
+impl<F: FileFormat> Hosted for Format<F> {
+    type Layout = F;
     type Version = String;
 
     fn role(_: &str, entry: &TagEntry) -> Role {
@@ -62,11 +76,15 @@ impl Hosted for Format {
         }
     }
 
-    async fn settle(&self, repository: &Repository, _: &[RepositoryName]) -> Result<(), ApiError> {
+    async fn settle(&self, repository: &layout::Repository<F>, _: &[RepositoryName]) -> Result<(), ApiError> {
         self.0.recheck(repository).await
     }
 
-    async fn versions(&self, repository: &Repository, newest: &mut Newest<String>) -> Result<(), ApiError> {
+    async fn versions(
+        &self,
+        repository: &layout::Repository<F>,
+        newest: &mut Newest<String>,
+    ) -> Result<(), ApiError> {
         let add = |file: super::File| {
             let item =
                 Item { name: file.name.clone(), part: repository.content().clone(), manifest: file.manifest };
@@ -87,7 +105,6 @@ struct World {
 type Core = fn(&[String]) -> Option<Response>;
 
 const NEW: Core = |_| None;
-const OLD: Core = |calls| calls.last()?.contains(PATH).then(|| StatusCode::NOT_FOUND.into_response());
 
 fn refusal(status: StatusCode, code: &str, message: &str) -> Response {
     let body = json!({ "errors": [{ "code": code, "message": message }] });
@@ -112,6 +129,15 @@ fn image(name: &str) -> Image {
 
 impl World {
     async fn with(core: Core, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        Self::of::<Sample>(core, names).await
+    }
+
+    /// One that answers from the catalog, and one that answers from its table.
+    async fn both(names: &[&str]) -> [Self; 2] {
+        [Self::with(NEW, names).await, Self::of::<Tabled>(NEW, names).await]
+    }
+
+    async fn of<F: FileFormat>(core: Core, names: impl IntoIterator<Item: AsRef<str>>) -> Self {
         let (registry, calls) = (Registry::default(), Arc::new(Mutex::new(Vec::new())));
         for name in names {
             registry.keep_untold(
@@ -128,7 +154,7 @@ impl World {
             async move { if let Some(answer) = answer { answer } else { next.run(request).await } }
         }));
         let directory = tempfile::tempdir().unwrap();
-        let plugin = InProcess::start::<Format>(directory.path(), router).await.unwrap();
+        let plugin = InProcess::start::<Format<F>>(directory.path(), router).await.unwrap();
         Self { plugin, registry, calls, _directory: directory }
     }
 
@@ -184,10 +210,8 @@ async fn a_directory_is_paged_and_what_is_below_it_is_skipped() {
     // With the character that skips it, this is no name.
     let longest = "x".repeat(255) + "/";
     let below = ["1", "2"].map(|name| format!("c/{longest}{name}"));
-    for core in [NEW, OLD] {
-        let names =
-            ["a", "b/1", "b/2/x", "b/2/y", "b/3", "b-side", "b0", "c/1/2/3", &below[0], &below[1], "c/y"];
-        let world = World::with(core, names).await;
+    let names = ["a", "b/1", "b/2/x", "b/2/y", "b/3", "b-side", "b0", "c/1/2/3", &below[0], &below[1], "c/y"];
+    for world in World::both(&names).await {
         world.registry.keep_untold(DOCS, "other-tag", image("unreachable").manifest());
         assert_eq!(world.list("docs/file/", 1).await, ["a", "b-side", "b/", "b0", "c/"]);
         assert_eq!(world.list("docs/file/", 2).await, ["a", "b-side", "b/", "b0", "c/"]);
@@ -215,8 +239,7 @@ async fn neither_many_files_nor_many_subdirectories_cost_many_calls() {
 
 #[tokio::test]
 async fn only_the_first_layer_of_the_formats_type_is_a_file() {
-    for core in [NEW, OLD] {
-        let world = World::with(core, ["b"]).await;
+    for world in World::both(&["b"]).await {
         let mut mixed = image("a");
         mixed.layers[0].media_type = "text/plain".parse().unwrap();
         world.registry.keep_untold(DOCS, "foreign", mixed.manifest());
@@ -233,24 +256,20 @@ async fn only_the_first_layer_of_the_formats_type_is_a_file() {
 
 #[tokio::test]
 async fn under_a_tag_of_its_own_a_file_is_shown_by_the_last_component_of_its_title() {
-    for core in [NEW, OLD] {
-        let world = World::with(core, ["c/d"]).await;
-        world.registry.keep_untold(DOCS, "v1", image("build/app").manifest());
-        assert_eq!(world.list("docs/", 1).await, ["app", "c/d"]);
-        assert_eq!(world.ask("GET", "find/v1", "").await.1, json!([null, "app"]));
-    }
+    let world = World::with(NEW, ["c/d"]).await;
+    world.registry.keep_untold(DOCS, "v1", image("build/app").manifest());
+    assert_eq!(world.list("docs/", 1).await, ["app", "c/d"]);
+    assert_eq!(world.ask("GET", "find/v1", "").await.1, json!([null, "app"]));
 }
 
 #[tokio::test]
 async fn an_upload_is_its_content_and_one_commit_with_the_manifest_of_a_push() {
-    for (core, calls) in [(NEW, 2), (OLD, 4)] {
-        let world = World::with(core, numbers(0)).await;
-        world.registry.tell(world.plugin.service());
-        assert_eq!(world.ask("PUT", "docs/file/a/b", "").await.0, 201);
-        assert_eq!(world.calls(""), calls);
-        let expected = (Sample::tag("a/b").unwrap(), Digest::sha256(&image("a/b").manifest()));
-        assert_eq!(world.tags("docs").await, [expected].into());
-    }
+    let world = World::with(NEW, numbers(0)).await;
+    world.registry.tell(world.plugin.service());
+    assert_eq!(world.ask("PUT", "docs/file/a/b", "").await.0, 201);
+    assert_eq!(world.calls(""), 2);
+    let expected = (Sample::tag("a/b").unwrap(), Digest::sha256(&image("a/b").manifest()));
+    assert_eq!(world.tags("docs").await, [expected].into());
 }
 
 #[tokio::test]
@@ -273,10 +292,10 @@ fn is_commit(call: &str) -> bool {
 }
 
 #[tokio::test]
-async fn files_are_promoted_in_bulk_if_the_cores_can_and_the_rest_singly() {
+async fn files_are_promoted_in_bulk_if_the_commit_fits_and_the_rest_singly() {
     let slow: Core =
         |calls| is_commit(calls.last()?).then(|| refusal(StatusCode::BAD_REQUEST, "UNSUPPORTED", "split it"));
-    for (core, pushes) in [(NEW, 1), (OLD, 301), (slow, 301)] {
+    for (core, pushes) in [(NEW, 1), (slow, 301)] {
         let world = World::with(core, numbers(300)).await;
         world.registry.keep_untold(
             DOCS,
@@ -322,10 +341,6 @@ async fn an_interrupted_copy_leaves_only_whole_versions() {
         let copied = world.list("copy/", 0).await;
         assert_eq!([".info", ".mod", ".zip"].map(|end| count(&copied, end)), [83; 3]);
         assert_eq!(world.copy(call).await.1["copied"], 51);
-
-        let world = World::with(OLD, names().take(6)).await;
-        assert_eq!(world.copy(call).await.0, 200);
-        assert_eq!(world.tags("copy").await.len(), 6);
     }
 }
 

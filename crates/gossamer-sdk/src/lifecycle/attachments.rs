@@ -249,7 +249,7 @@ fn attachment(digest: Digest, manifest: &Manifest, tag: Option<(Tag, Preconditio
     Attachment { digest, tag, blobs, is_report }
 }
 
-/// None if the cores cannot tell, or if there are too many.
+/// None if there are too many.
 async fn subjects(
     registry: &RegistryClient,
     part: &RepositoryName,
@@ -257,7 +257,7 @@ async fn subjects(
     let mut all = BTreeSet::new();
     let mut after = None;
     while all.len() <= SUBJECTS_MAX {
-        let Some(page) = registry.subjects(part, after).await? else { break };
+        let page = registry.subjects(part, after).await?;
         after = page.last().copied();
         if after.is_none() {
             return Ok(Some(all));

@@ -143,11 +143,6 @@ impl AnyLifecycle {
         rule.check(false).map_err(ApiError::InvalidArgument)?;
         let registry = &self.context.registry;
         let part = repository.part(PART)?;
-        if rule.has_time() && registry.clean_up_status(&part).await?.is_none() {
-            return Err(ApiError::FailedPrecondition(
-                "a rule by time needs cores of 0.3.0 or later".to_owned(),
-            ));
-        }
         // A stored rule keeps its meaning.
         if rule.has_time()
             && rule.only.is_none()

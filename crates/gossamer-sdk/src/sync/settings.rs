@@ -76,10 +76,6 @@ async fn show<L: Layout, P: MirrorSettings<L>>(
     State(plugin): State<Arc<P>>,
     Parameters(query, _): Parameters<Query>,
 ) -> Result<Answer, ApiError> {
-    // A core of 0.3.0 asks so. Given an answer, it would reset the mirror whenever it applies one of its own exports.
-    if query.defaults && !query.mirror {
-        return Err(ApiError::NotFound("defaults without mirror=true".to_owned()));
-    }
     let (manifest, properties) = plugin.read(&Repository::from_parameter(Some(&query.repository))?).await?;
     let defaults = query.defaults.then(|| P::KIND.defaults());
     Ok(Answer(json!(Shown::new(P::KIND.shown(&json!(properties)), manifest, defaults))))

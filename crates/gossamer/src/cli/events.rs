@@ -18,13 +18,13 @@ pub(crate) enum Events {
     /// Show the backlog of each plugin and sink, and what each plugin claims and subscribes to.
     Lanes {
         /// Show only this plugin or sink, with the backlog of each repository.
-        #[arg(long, alias = "subscriber", value_name = "NAME")]
+        #[arg(long, value_name = "NAME")]
         plugin: Option<String>,
     },
     /// Unblock a repository that is held at an event its plugin or sink rejects. The event becomes a dead letter.
     GiveUp {
         /// The plugin, or `sink:NAME`.
-        #[arg(long, alias = "subscriber", value_name = "NAME")]
+        #[arg(long, value_name = "NAME")]
         plugin: String,
         /// The repository, such as `npm/shop`, or one part of it as `events lanes` shows it.
         #[arg(long, value_name = "NAME")]
@@ -52,7 +52,7 @@ pub(crate) enum Events {
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Which {
     /// Only events for this plugin, or for a sink: `sink:NAME`.
-    #[arg(long, alias = "subscriber", value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     pub plugin: Option<String>,
     /// Only events of this repository, such as `shop/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
@@ -105,7 +105,7 @@ pub(crate) struct EventsTail {
 #[command(group = clap::ArgGroup::new("start").required(true).args(["from", "since"]))]
 pub(crate) struct EventsReplay {
     /// The plugin, or `sink:NAME`.
-    #[arg(long, alias = "subscriber", value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     pub plugin: String,
     /// Only events of this repository, such as `shop/app` or `npm/shop`; with `/**` at the end, also of those below it.
     #[arg(long, value_name = "NAME")]
@@ -129,7 +129,7 @@ pub(crate) enum Dead {
     /// List dead letters.
     List {
         /// Only dead letters of this plugin, or of `sink:NAME`.
-        #[arg(long, alias = "subscriber", value_name = "NAME")]
+        #[arg(long, value_name = "NAME")]
         plugin: Option<String>,
         /// Only dead letters of this repository, such as `npm/shop`, or of one part as the list shows it.
         #[arg(long, value_name = "NAME")]
@@ -141,7 +141,7 @@ pub(crate) enum Dead {
     /// Deliver dead letters again.
     Redrive(Letters),
     /// Delete dead letters without delivering them.
-    #[command(name = "delete", alias = "drop")]
+    #[command(name = "delete")]
     Drop(Letters),
 }
 
@@ -150,7 +150,7 @@ pub(crate) enum Dead {
 #[command(group = clap::ArgGroup::new("whose").required(true).args(["plugin", "all"]))]
 pub(crate) struct Letters {
     /// Dead letters of this plugin, or of `sink:NAME`.
-    #[arg(long, alias = "subscriber", value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     pub plugin: Option<String>,
     /// Dead letters of all plugins and sinks.
     #[arg(long)]

@@ -91,7 +91,7 @@ pub(crate) enum Advisories {
 #[derive(Debug, Args)]
 pub(crate) struct GuardScope {
     /// For this repository or pattern, in place of the whole registry.
-    #[arg(long, value_name = "REPOSITORY", alias = "repository", conflicts_with = "team")]
+    #[arg(long, value_name = "REPOSITORY", conflicts_with = "team")]
     pub repo: Option<String>,
     /// For this team's repositories, in place of the whole registry.
     #[arg(long)]

@@ -139,19 +139,4 @@ mod tests {
         listed.sort_unstable();
         assert_eq!(listed, known);
     }
-
-    #[test]
-    fn released_spellings_stay() {
-        for words in [
-            "user add ada",
-            "user remove ada",
-            "repo settings npm/a",
-            "yum settings a",
-            "events dead drop --all",
-        ] {
-            let matches =
-                Cli::command().try_get_matches_from(["gossamer"].into_iter().chain(words.split(' ')));
-            assert!(matches.is_ok(), "{words}: {matches:?}");
-        }
-    }
 }

@@ -41,7 +41,7 @@ pub(crate) enum Repo {
     /// Change a repository's upstream with its login, its members, readers, reserved names, minimum age, immutable tags, hosts, options or guard.
     Set(Box<RepoSet>),
     /// Show what `repo set` changes.
-    #[command(name = "show", alias = "settings")]
+    #[command(name = "show")]
     Settings {
         /// The repository, with its format: `npm/shop`. Or one of images, or the prefix of a cache for images: `hub`.
         repository: String,

@@ -16,7 +16,7 @@ pub(crate) struct User {
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
     /// Create a user.
-    #[command(name = "create", alias = "add")]
+    #[command(name = "create")]
     Add(UserAdd),
     /// Change your password, or as an administrator anybody's. Tokens issued for the old one become invalid at once.
     Passwd(UserPassword),
@@ -24,7 +24,7 @@ pub(crate) enum UserCommand {
     Groups(UserGroups),
     /// Delete a user, also from teams, rules and readers, and list what still grants the name. Their tokens end at
     /// once, and another person can get the name.
-    #[command(name = "delete", alias = "remove")]
+    #[command(name = "delete")]
     Remove {
         /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`.
         name: String,

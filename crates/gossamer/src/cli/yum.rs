@@ -12,7 +12,7 @@ pub(crate) enum Yum {
     /// at once; otherwise `yum sync` starts it.
     Mirror(YumMirror),
     /// Change the settings that are given, and show them all.
-    #[command(name = "set", alias = "settings")]
+    #[command(name = "set")]
     Settings(YumSettings),
     /// Synchronise a mirror and wait for it. Only what is missing is downloaded.
     Sync {

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::answer::date;
-use super::{guard, resource};
+use super::{guard, };
 use crate::api::{Answer, Api};
 use crate::cli::{Advisories, Output};
 use crate::exit::{Class, Failure};
@@ -87,7 +87,7 @@ fn path(name: &str) -> anyhow::Result<String> {
 }
 
 async fn sources(api: &Api) -> anyhow::Result<Answer<AdvisorySources>> {
-    resource::call(api, api.request(Method::GET, "/api/v1/advisories")).await
+    api.call(api.request(Method::GET, "/api/v1/advisories")).await
 }
 
 /// Shows the progress of a sync. Returns what it could not read.

@@ -20,7 +20,7 @@ const HAS_UNDONE: &str = "This has undone changes that were made by other means:
 
 pub(super) async fn export(api: &Api, output: Output) -> anyhow::Result<()> {
     let request = api.request(Method::GET, "/api/v1/export?stamp=true");
-    let mut exported = resource::call::<Value>(api, request).await?.json;
+    let mut exported = api.call::<Value>(request).await?.json;
     let stored = names::all_parts(api).await?;
     for kind in ["teams", "rules", "webhooks"] {
         for pattern in items_mut(&mut exported, kind).flat_map(|resource| items_mut(resource, "repositories"))
@@ -97,7 +97,7 @@ fn list_undone(heading: &str, undone: &[String]) {
 }
 
 async fn send(api: &Api, call: &ApplyResources) -> anyhow::Result<Answer<ResourceChanges>> {
-    let answer = resource::call(api, api.request(Method::POST, "/api/v1/apply").json(call)).await;
+    let answer = api.call(api.request(Method::POST, "/api/v1/apply").json(call)).await;
     let is_refused =
         |error: &anyhow::Error| Failure::status_of(error).is_some_and(|status| status.is_client_error());
     answer.map_err(|error| {

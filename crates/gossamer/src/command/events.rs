@@ -6,49 +6,31 @@ mod tail;
 mod verify;
 mod what;
 
-use gossamer_oci::refusal::released;
 use gossamer_server::api::{
     self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
     Replayed, Subscriber,
 };
-use reqwest::{Method, StatusCode};
+use reqwest::{Method, };
 use serde_json::{Value, json};
 
 use super::answer::{cell, short};
 use super::policy::encoded;
 use crate::api::Api;
 use crate::cli::{Events, EventsList, EventsReplay, Output};
-use crate::duration::moment;
-use crate::exit::Failure;
 use crate::{names, print};
-
-/// The parameters that cores before 0.3.0 refuse, and the flags that send them.
-const NEWER_FLAGS: [(&str, &str); 2] = [("derived", "--no-derived"), ("name", "--name")];
 
 pub(super) async fn run(command: Events, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
-        Events::List(options) => list(options, api, output).await.map_err(explain_older_core),
+        Events::List(options) => list(options, api, output).await,
         Events::Show { sequence } => show(sequence, api, output).await,
-        Events::Tail(options) => tail::run(options, api, output).await.map_err(explain_older_core),
-        Events::Replay(options) => replay(options, api, output).await.map_err(explain_older_core),
+        Events::Tail(options) => tail::run(options, api, output).await,
+        Events::Replay(options) => replay(options, api, output).await,
         Events::Lanes { plugin } => lanes(plugin.as_deref(), api, output).await,
         Events::GiveUp { plugin, repository } => give_up(&plugin, &repository, api, output).await,
         Events::Forget { name } => forget(&name, api, output).await,
         Events::Verify { after } => verify::run(after, api, output).await,
         Events::Dead(command) => dead::run(command, api, output).await,
     }
-}
-
-/// An older core names only the parameter that it does not know, which the user has never typed.
-fn explain_older_core(mut error: anyhow::Error) -> anyhow::Error {
-    if let Some(failure) = error.downcast_mut::<Failure>() {
-        for (parameter, flag) in NEWER_FLAGS {
-            if released::is_about_field(&failure.message, parameter) {
-                failure.message = format!("{flag} needs a core of 0.3.0 or later");
-            }
-        }
-    }
-    error
 }
 
 /// Turns what was typed for `--repository` into the parameter that finds its events: `repository` or `name`.
@@ -59,24 +41,12 @@ async fn resolve(
 ) -> anyhow::Result<()> {
     let Some(given) = repository.take() else { return Ok(()) };
     let filter = names::filter(api, &given).await?;
-    if let Some(short) = filter.name
-        && takes_name(api, &short).await?
-    {
+    if let Some(short) = filter.name {
         *name = Some(short);
     } else {
         *repository = Some(filter.repository);
     }
     Ok(())
-}
-
-/// Cores before 0.3.0 refuse the parameter `name`.
-async fn takes_name(api: &Api, name: &str) -> anyhow::Result<bool> {
-    let probe = api.request(Method::GET, "/api/v1/events").query(&[("name", name), ("limit", "1")]);
-    match api.send(probe).await {
-        Ok(_) => Ok(true),
-        Err(error) if Failure::status_of(&error) == Some(StatusCode::BAD_REQUEST) => Ok(false),
-        Err(error) => Err(error),
-    }
 }
 
 // === list ===
@@ -90,8 +60,8 @@ async fn list(options: EventsList, api: &Api, output: Output) -> anyhow::Result<
     query.name = which.name;
     resolve(api, &mut query.repository, &mut query.name).await?;
     query.derived = which.no_derived.then_some(false);
-    query.since = since.map(moment);
-    query.until = until.map(moment);
+    query.since = since;
+    query.until = until;
     query.order = newest.then(|| "newest".to_owned());
     let (mut events, mut next, mut more) = (Vec::new(), after, true);
     while more && events.len() < limit {
@@ -178,7 +148,7 @@ fn delivery(one: &api::Delivery, event: &Event) -> [String; 5] {
     let handled = match one.handled {
         Some(true) => "yes",
         Some(false) => "no",
-        // Only a core before 0.3.0 gives a readable event no kind, and it never says what is handled.
+        // An event that cannot be read has no kind.
         None if event.kind.is_none() => "-",
         None => "not confirmed",
     };
@@ -195,7 +165,7 @@ async fn replay(options: EventsReplay, api: &Api, output: Output) -> anyhow::Res
     body.repository = repository;
     body.name = name;
     resolve(api, &mut body.repository, &mut body.name).await?;
-    body.since = since.map(moment);
+    body.since = since;
     body.through = through;
     body.after = from.map(|from| from.saturating_sub(1));
     loop {
@@ -272,10 +242,7 @@ fn show_lanes(Lanes { log, subscribers, gaps, damaged, unhandled, .. }: &Lanes) 
     gaps.iter().for_each(|gap| {
         println!("Events {} to {} were dropped before {} received them.", gap.first, gap.last, gap.subscriber)
     });
-    for api::Unhandled { subscriber, node, first, last, replay, advice, .. } in unhandled {
-        // An older core gives no advice, and its instances take over nothing by themselves.
-        let advice =
-            if advice.is_empty() { format!("If its disk is lost: {replay}") } else { advice.clone() };
+    for api::Unhandled { subscriber, node, first, last, advice, .. } in unhandled {
         println!(
             "{subscriber} on {node} is away, and may not have handled events {first} to {last}. {advice}"
         );
@@ -365,26 +332,13 @@ fn second(time: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exit::Class;
 
     #[test]
-    fn an_older_core_says_nothing_of_what_is_handled() {
+    fn an_unreadable_event_says_nothing_of_what_is_handled() {
         let one: api::Delivery =
             serde_json::from_value(json!({ "subscriber": "scan", "state": "delivered" })).unwrap();
         let newer: Event = serde_json::from_value(json!({ "kind": "published" })).unwrap();
         assert_eq!(delivery(&one, &Event::default()), ["scan", "delivered", "", "", "-"]);
         assert_eq!(delivery(&one, &newer), ["scan", "delivered", "", "", "not confirmed"]);
-    }
-
-    #[test]
-    fn a_flag_that_an_older_core_refuses_is_named() {
-        for (refusal, expected) in [
-            ("400: unknown field `derived`, expected `after`", "--no-derived needs a core of 0.3.0 or later"),
-            ("400: unknown field `name`, expected `after`", "--name needs a core of 0.3.0 or later"),
-            ("400: name: too long", "400: name: too long"),
-        ] {
-            let error = anyhow::Error::from(Failure::new(Class::Failed, refusal));
-            assert_eq!(explain_older_core(error).to_string(), expected);
-        }
     }
 }

@@ -103,7 +103,7 @@ fn summary(all: &Collection) -> String {
     page + &waiting(all)
 }
 
-/// Why space has not come back yet. An older core does not say.
+/// Why space has not come back yet.
 fn waiting(all: &Collection) -> String {
     let Collection { removals_waiting, blobs_waiting, blobs_waiting_bytes, .. } = all;
     let grace = duration::text(all.grace_seconds);

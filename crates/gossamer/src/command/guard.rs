@@ -30,10 +30,10 @@ pub(super) async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
 
 /// Those that the user may see.
 pub(super) async fn all(api: &Api) -> anyhow::Result<Vec<Guard>> {
-    Ok(resource::call::<Resources>(api, api.request(Method::GET, "/api/v1/guards")).await?.typed.guards)
+    Ok(api.call::<Resources>(api.request(Method::GET, "/api/v1/guards")).await?.typed.guards)
 }
 
-/// None at an older core, and for a visitor.
+/// None for a visitor.
 pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<Guard>> {
     let request = api.request(Method::GET, "/api/v1/covering-guards").query(&[("repository", repository)]);
     match api.call::<Resources>(request).await {

@@ -14,7 +14,7 @@ use gossamer_access::accounts::{Account, AccountsFile};
 use gossamer_disk::Readers;
 use gossamer_identity::{Grant, write_self_signed};
 use gossamer_node::{Address, Network, PrivatePaths};
-use gossamer_server::{Config, ConfigFile, Settings};
+use gossamer_server::Settings;
 use serde_json::json;
 
 use self::layout::Layout;
@@ -36,7 +36,7 @@ struct Setup<'a> {
     /// The text of `core.toml`.
     core: String,
     /// The same text, parsed.
-    config: Config,
+    config: Settings,
     first_user: FirstUser,
     /// The names in the core's certificate. Without any, it serves plain HTTP on this machine.
     hosts: &'a [String],
@@ -90,7 +90,7 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
         hash: user::hash(password)?,
     });
     let core = core(&layout, &mesh, &first_user, port, &Reach::of(&hosts, port).await);
-    let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
+    let config = Settings::parse(&core).context("cannot use these options")?;
     // Nothing is written before all that was typed has been accepted.
     let is_dedicated = whole.read_dir().ok().is_none_or(|mut entries| entries.next().is_none());
     write(&layout, Setup { core, config, first_user, hosts: &hosts, plugins: &plugins, is_dedicated })

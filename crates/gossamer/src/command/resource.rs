@@ -2,9 +2,8 @@
 
 use anyhow::Context as _;
 use gossamer_oci::escape;
-use gossamer_oci::refusal::Code;
 use gossamer_server::api::{ResourceChange, ResourceChanges};
-use reqwest::{Method, RequestBuilder, StatusCode};
+use reqwest::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -24,20 +23,6 @@ pub(super) struct Resource<'a> {
     path: String,
 }
 
-/// Like [`Api::call`], for a call that older cores do not have.
-pub(super) async fn call<T: DeserializeOwned>(
-    api: &Api,
-    request: RequestBuilder,
-) -> anyhow::Result<Answer<T>> {
-    api.call(request).await.map_err(|error| {
-        if Failure::code_of(&error) == Some(Code::UnknownCall) {
-            return error
-                .context("this needs a core of 0.3.0 or later; older ones have such settings only in files");
-        }
-        error
-    })
-}
-
 impl<'a> Resource<'a> {
     /// `kind` is `user`, `team`, `rule`, `repository`, `webhook` or `guard`.
     pub(super) fn new(api: &'a Api, kind: &str, name: &str) -> Self {
@@ -50,7 +35,7 @@ impl<'a> Resource<'a> {
     }
 
     pub(super) async fn read<T: DeserializeOwned>(&self) -> anyhow::Result<Answer<T>> {
-        call(self.api, self.api.request(Method::GET, &self.path)).await
+        self.api.call(self.api.request(Method::GET, &self.path)).await
     }
 
     /// Fails if the resource exists.
@@ -60,7 +45,7 @@ impl<'a> Resource<'a> {
     }
 
     pub(super) async fn replace(&self, fields: &Fields) -> anyhow::Result<Answer<Fields>> {
-        call(self.api, self.api.request(Method::PUT, &self.path).json(fields)).await
+        self.api.call(self.api.request(Method::PUT, &self.path).json(fields)).await
     }
 
     pub(super) async fn change(
@@ -79,7 +64,7 @@ impl<'a> Resource<'a> {
     }
 
     pub(super) async fn delete(&self) -> anyhow::Result<Answer<ResourceChanges>> {
-        call(self.api, self.api.request(Method::DELETE, &self.path)).await
+        self.api.call(self.api.request(Method::DELETE, &self.path)).await
     }
 }
 

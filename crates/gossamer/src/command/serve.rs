@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::select_all;
 use gossamer_node::{Address, FOLLOW_PARENT, Network, signals};
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use rustix::process::{Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -117,37 +117,27 @@ async fn supervise(
 
 /// Empty for a file with a mistake, which the core is about to name.
 fn url(directory: &Path, prepared: Option<&Prepared>) -> String {
-    let Ok(ConfigFile { config, .. }) = ConfigFile::read(&directory.join("core.toml")) else {
+    let Ok(config) = Settings::read(&directory.join("core.toml")) else {
         return String::new();
     };
-    let scheme = if config.tls.certificate.is_some() { "https" } else { "http" };
+    let scheme = if config.has_tls() { "https" } else { "http" };
     let host = prepared.and_then(|prepared| prepared.host.as_ref());
-    match host.and_then(|host| Address::with_default_port(host, config.listen.port()).ok()) {
+    match host.and_then(|host| Address::with_default_port(host, config.listen().port()).ok()) {
         Some(address) => format!("{scheme}://{address}"),
-        None if config.listen.ip().is_unspecified() => {
-            format!("{scheme}://localhost:{}", config.listen.port())
+        None if config.listen().ip().is_unspecified() => {
+            format!("{scheme}://localhost:{}", config.listen().port())
         }
-        None => format!("{scheme}://{}", config.listen),
+        None => format!("{scheme}://{}", config.listen()),
     }
 }
 
 /// Where the core is now, if it has the machine's address and no name. The agent and its plugins remember only where it
 /// was, and each new container may get another address.
 async fn moving_core(directory: &Path) -> Option<SocketAddr> {
-    let file = ConfigFile::read(&directory.join("core.toml")).ok()?;
-    let (cluster, names) = (&file.config.cluster, &file.additions.names);
-    let has_name =
-        names.cluster_advertise.is_some() || names.cluster_listen.is_some() || !names.seeds.is_empty();
-    if has_name
-        || cluster.advertise.is_some()
-        || !cluster.seeds.is_empty()
-        || !cluster.listen.ip().is_unspecified()
-    {
-        return None;
-    }
-    let network = Network { is_core: true, bind: Some(cluster.listen), ..Network::default() };
+    let listen = Settings::read(&directory.join("core.toml")).ok()?.unnamed_cluster_listen()?;
+    let network = Network { is_core: true, bind: Some(listen), ..Network::default() };
     let ip = network.locate(Duration::ZERO).await.ok()?.ip;
-    Some(SocketAddr::new(ip, cluster.listen.port())).filter(|address| address.port() != 0)
+    Some(SocketAddr::new(ip, listen.port())).filter(|address| address.port() != 0)
 }
 
 impl Node {

@@ -271,7 +271,7 @@ fn show(team: &Value) {
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    resource::call(api, api.request(Method::GET, "/api/v1/teams")).await?.print(output, |all: &Value| {
+    api.call(api.request(Method::GET, "/api/v1/teams")).await?.print(output, |all: &Value| {
         let row = |team| {
             [text(team, "name"), repositories(team), quota(team), pairs(team, "members").count().to_string()]
         };

@@ -12,14 +12,14 @@ use crate::duration::seconds;
 use crate::{bundled, print};
 
 pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Result<()> {
-    let TokenCreate { plugin, core, agent, media_types, ttl, uses, no_names } = match command {
+    let TokenCreate { plugin, core, agent, media_types, ttl, uses } = match command {
         Token::Create(options) => options,
         Token::List => return list(api, output).await,
         Token::Revoke { id } => return revoke(&id, api, output).await,
     };
     let mut wanted = NewToken::default();
     (wanted.plugin, wanted.core, wanted.agent, wanted.media_types) = (plugin, core, agent, media_types);
-    (wanted.ttl_seconds, wanted.no_names) = (Some(seconds(&ttl)?), no_names.then_some(true));
+    wanted.ttl_seconds = Some(seconds(&ttl)?);
     wanted.uses = uses.map(|uses| uses.parse().map_or(Uses::Word(uses), Uses::Number));
     ask(api, &wanted).await?.print(output, |created| println!("{}", created.token))
 }

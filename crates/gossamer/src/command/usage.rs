@@ -13,7 +13,7 @@ use crate::{names, print, size};
 pub(super) async fn usage(team: Option<String>, api: &Api, output: Output) -> anyhow::Result<()> {
     let mut query = UsageQuery::default();
     query.team = team;
-    let answer = resource::call(api, api.request(Method::GET, "/api/v1/usage").query(&query)).await?;
+    let answer = api.call(api.request(Method::GET, "/api/v1/usage").query(&query)).await?;
     answer.print(output, |Usage { teams, repositories, free_bytes, .. }| {
         let of_team = |api::TeamUsage { name, bytes, quota_bytes, downloads, .. }: &_| {
             [
@@ -88,7 +88,7 @@ async fn queries(
     } else if team.is_some() || api.read::<api::Session>("/api/v1/session").await?.typed.may_observe {
         return Ok(vec![of(team, None)]);
     }
-    let own = resource::call::<Value>(api, api.request(Method::GET, "/api/v1/teams")).await?.json;
+    let own = api.call::<Value>(api.request(Method::GET, "/api/v1/teams")).await?.json;
     Ok(items(&own, "teams").map(|team| of(Some(text(team, "name")), None)).collect())
 }
 
@@ -97,7 +97,7 @@ async fn read(api: &Api, mut query: ActivityQuery, limit: usize) -> anyhow::Resu
     loop {
         query.limit = Some(limit.saturating_sub(entries.len()));
         let request = api.request(Method::GET, "/api/v1/activity").query(&query);
-        let page: api::Activity = resource::call(api, request).await?.typed;
+        let page: api::Activity = api.call(request).await?.typed;
         if page.is_behind {
             eprintln!("gossamer: the core has not recorded the latest changes of content yet");
         }

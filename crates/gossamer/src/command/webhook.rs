@@ -18,7 +18,7 @@ use crate::{names, print};
 pub(super) async fn run(command: Webhook, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         Webhook::List => {
-            let answer = resource::call(api, api.request(Method::GET, "/api/v1/webhooks")).await?;
+            let answer = api.call(api.request(Method::GET, "/api/v1/webhooks")).await?;
             answer.print(output, |all: &Value| list(items(all, "webhooks")))
         }
         Webhook::Show { name } => show(api, &name, output).await,
@@ -103,7 +103,7 @@ fn origin(url: &Value) -> Option<String> {
 
 async fn status(api: &Api, name: &str) -> anyhow::Result<Answer<WebhookStatus>> {
     let path = format!("/api/v1/webhook-status/{}", escape::component(name));
-    resource::call(api, api.request(Method::GET, &path)).await
+    api.call(api.request(Method::GET, &path)).await
 }
 
 async fn show(api: &Api, name: &str, output: Output) -> anyhow::Result<()> {

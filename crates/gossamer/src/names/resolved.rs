@@ -3,8 +3,7 @@
 use std::fmt;
 
 use anyhow::Context as _;
-use gossamer_oci::refusal::Code;
-use gossamer_oci::{RepositoryName, escape};
+use gossamer_oci::RepositoryName;
 use gossamer_policy::Verb;
 use gossamer_server::api::ResolvedName;
 use reqwest::{Method, StatusCode};
@@ -17,7 +16,7 @@ use crate::exit::{Class, Failure};
 /// A repository's name with its kind. The repository need not exist.
 pub(crate) struct Resolved {
     pub(crate) answer: ResolvedName,
-    /// Whether the core is of a release that cannot resolve names. Its kinds declare nothing.
+    /// Whether the core has refused to say, so that the kind is a guess and declares nothing.
     pub(crate) is_guessed: bool,
 }
 
@@ -32,36 +31,18 @@ pub(crate) async fn resolve(api: &Api, given: &str) -> anyhow::Result<Resolved> 
         Ok(answer) => return Ok(Resolved { answer: answer.typed, is_guessed: false }),
         Err(error) => error,
     };
-    let is_image = match (Failure::code_of(&error), Failure::status_of(&error)) {
-        (Some(Code::UnknownCall), _) => is_image_at_released_core(api, given).await?,
-        // The first release refuses every call of a user who is no administrator. With wrong credentials, the command's
-        // next request fails in the same way.
-        (_, Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND)) => false,
-        _ => return Err(error),
-    };
+    // With wrong credentials, the command's next request fails in the same way.
+    let status = Failure::status_of(&error);
+    if !matches!(status, Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND)) {
+        return Err(error);
+    }
     let mut answer = ResolvedName::default();
     answer.repository = given.to_owned();
-    if !is_image && let Some(plugin) = format_of(short(given)) {
+    if let Some(plugin) = format_of(short(given)) {
         answer.plugin = Some(plugin.to_owned());
         answer.repository = format!("artifacts/{}", short(given));
     }
     Ok(Resolved { answer, is_guessed: true })
-}
-
-/// A core of 0.3.0 refuses the settings of a format's short name, and an older one has no settings of images.
-async fn is_image_at_released_core(api: &Api, given: &str) -> anyhow::Result<bool> {
-    if is_reserved(given) {
-        return Ok(false);
-    }
-    let path = format!("/api/v1/repository-settings/{}", escape::component(given));
-    let Err(error) = api.send(api.request(Method::GET, &path)).await else { return Ok(true) };
-    match Failure::status_of(&error) {
-        Some(StatusCode::FORBIDDEN | StatusCode::BAD_REQUEST) => Ok(true),
-        Some(StatusCode::NOT_FOUND | StatusCode::UNPROCESSABLE_ENTITY | StatusCode::UNAUTHORIZED) => {
-            Ok(false)
-        }
-        Some(_) | None => Err(error),
-    }
 }
 
 /// Whether no core has settings of images under this name.

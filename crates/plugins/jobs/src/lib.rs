@@ -34,7 +34,6 @@ pub fn main_with(options: gossamer_sdk::Options, program: Program) -> std::proce
 }
 
 /// Reads the plugin's variables as a start does, and starts nothing.
-#[doc(hidden)]
 pub fn check_environment() -> Result<(), gossamer_sdk::PluginError> {
     confinement::paths(confinement::HIDE)?;
     confinement::paths(confinement::EXPOSE)?;

@@ -63,23 +63,18 @@ pub struct Run {
     #[serde(default)]
     pub steps: Vec<FinishedStep>,
     /// Where in the log its steps begin and end.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<Mark>,
     /// Its results before it was replayed, the newest first.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier: Vec<Run>,
     /// The ID of the replay or sweep that has queued it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch: Option<String>,
     /// The run upstream that was replayed after this one had begun.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stale_after: Option<String>,
     /// The slot did not run. Its state is `cancelled`, since released clients know no other.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_skipped: bool,
     /// A sweep has found its artifact in the registry.

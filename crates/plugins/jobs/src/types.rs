@@ -61,7 +61,6 @@ pub struct Verdict {
     pub problems: Vec<Finding>,
     pub warnings: Vec<Finding>,
     /// The slots that were due and had no run when it was accepted.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starts: Option<usize>,
 }
@@ -92,19 +91,15 @@ pub struct Job {
     #[serde(default)]
     pub undelivered: Vec<String>,
     /// The successful runs whose upstream has been replayed since.
-    #[doc(hidden)]
     #[serde(default)]
     pub stale: usize,
-    #[doc(hidden)]
     #[serde(default)]
     pub oldest_stale: Option<String>,
-    #[doc(hidden)]
     #[serde(default)]
     pub sweep: Option<SweepStatus>,
 }
 
 /// How far the last sweep of a job has come.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SweepStatus {
@@ -136,10 +131,8 @@ pub struct Wanted {
     /// The `next` of the page before.
     pub after: Option<String>,
     /// The ID of a replay or sweep.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch: Option<String>,
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
 }
@@ -151,11 +144,9 @@ pub struct Runs {
     pub runs: Vec<Run>,
     pub next: Option<String>,
     /// For a replay, the IDs of the runs that it leaves stale.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale: Vec<String>,
     /// For a replay, how many runs it leaves to another that has queued them.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued_before: Option<usize>,
 }
@@ -173,10 +164,8 @@ pub struct Replay {
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub to: Option<OffsetDateTime>,
     /// Also repeats the runs that depend on these.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub downstream: bool,
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }

@@ -14,12 +14,12 @@ use gossamer_sdk::files::facts::FACTS;
 use gossamer_sdk::files::{File, FileFormat as _, Files};
 use gossamer_sdk::layout::InvalidFileName;
 use gossamer_sdk::sync::Inventory;
-use gossamer_sdk::{ClientError, Context, Digest, Image, Precondition, RegistryClient, RepositoryName, Tag};
+use gossamer_sdk::{ClientError, Context, Digest, Precondition, RegistryClient, RepositoryName, Tag};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
 
 use crate::delta::{Delta, Deltas};
-use crate::format::{Format, NAMED, Repository};
+use crate::format::{Format, Repository};
 use crate::object::{self, Id, METADATA_BYTES_MAX};
 use crate::refs::{self, Refs};
 use crate::settings::{Properties, SETTINGS};
@@ -263,7 +263,7 @@ impl Store {
         Ok(self.blob(digest, size))
     }
 
-    /// Makes the edits in their order. The last thousand are one commit, unless the cores are too old.
+    /// Makes the edits in their order. The last thousand are one commit.
     pub(crate) async fn apply(&self, edits: &[Edit]) -> Result<(), ApiError> {
         for edits in edits.rchunks(Commit::CHANGES_MAX).rev() {
             let mut outcome = self.registry().commit_files(self.part(), &self.changes(edits, None)?).await;
@@ -272,13 +272,7 @@ impl Store {
                 outcome =
                     self.registry().commit_files(self.part(), &self.changes(edits, Some(&empty))?).await;
             }
-            if let Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) = outcome {
-                for edit in edits {
-                    self.apply_singly(edit).await?;
-                }
-            } else {
-                outcome?;
-            }
+            outcome?;
         }
         Ok(())
     }
@@ -310,41 +304,6 @@ impl Store {
             commit.changes.push(change);
         }
         Ok(commit)
-    }
-
-    async fn apply_singly(&self, edit: &Edit) -> Result<(), ApiError> {
-        let tag = tag(&edit.path)?;
-        let plugin = self.registry().as_plugin();
-        let remover = if refs::is_ref(&edit.path) { self.registry() } else { &plugin };
-        let blob = match &edit.blob {
-            Some(blob) => blob.clone(),
-            None => match remover.delete(self.part(), &tag.clone().into()).await {
-                Err(ClientError::Refused { status: StatusCode::METHOD_NOT_ALLOWED, .. }) => {
-                    self.upload(Bytes::new()).await?
-                }
-                deleted => return Ok(deleted.map(drop)?),
-            },
-        };
-        if blob.part != *self.part() {
-            let content = self.registry().blob(&blob.part, &blob.digest).await?;
-            self.registry()
-                .push_stream(self.part(), content.ok_or_else(|| ApiError::NotFound(edit.path.clone()))?)
-                .await?;
-        }
-        let types = (Format::CONFIG_TYPE, edit.media_type());
-        let mut image =
-            Image::of_file(types, &edit.path, (blob.digest, blob.size)).map_err(ApiError::internal)?;
-        for layer in &mut image.layers {
-            layer.annotations.extend(edit.facts().map(|facts| (FACTS.to_owned(), facts)));
-        }
-        let creation = if edit.is_first_summary() { Precondition::Nothing } else { Precondition::Anything };
-        let precondition = edit.replaces.map_or(creation, Precondition::Only);
-        let new = self.registry().put_image(self.part(), &tag, &image, precondition).await?.manifest;
-        // Other files may share a manifest, if they were pushed with only their last component as the title.
-        if let Some(old) = edit.replaces.filter(|old| *old != new && NAMED.contains(&edit.path.as_str())) {
-            drop(plugin.delete_manifest(self.part(), &old).await); // it only takes space
-        }
-        Ok(())
     }
 
     /// Removes files that only take space, so a failure is no error.

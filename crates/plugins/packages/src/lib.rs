@@ -16,5 +16,4 @@ pub use cargo::Cargo;
 pub use go::Go;
 pub use maven::Maven;
 pub use npm::Npm;
-#[doc(hidden)]
 pub use {gems::Gems, helm::Helm, nuget::Nuget};

@@ -139,8 +139,7 @@ pub(crate) async fn delete(
         match without_quota(registry.commit_files(part, &commit)).await {
             // Another writer has deleted the file, or has replaced its manifest to yank it.
             Err(error) if error.unmet().is_some() && !has_name(registry, part, &file).await? => {}
-            // Cores before 0.2.0 know neither commits nor records.
-            Ok(_) | Err(ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. }) => {}
+            Ok(_) => {}
             // The disk may lack room for the record. If the caller lacks a right, the deletion says so too.
             Err(ClientError::Refused {
                 status: StatusCode::FORBIDDEN | StatusCode::INSUFFICIENT_STORAGE,

@@ -22,7 +22,6 @@ pub struct Listed {
 }
 
 /// Reads the page of a project as that of an upstream, and routes the name of a distribution.
-#[doc(hidden)]
 pub fn format() -> &'static dyn gossamer_format::Format {
     &crate::upstream::format::Simple
 }

@@ -7,7 +7,6 @@ mod error;
 mod file;
 mod filename;
 mod hosted;
-#[doc(hidden)]
 pub mod import;
 mod index;
 mod inspect;

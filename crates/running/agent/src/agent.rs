@@ -402,7 +402,7 @@ fn open_ledger(config: &Config, loaded: &Loaded) -> io::Result<(Ledger, SavedSta
 
 fn will_join(Source { config, keys, .. }: &Source) -> bool {
     let is_workload =
-        gossamer_node::Deployment::from_environment().map_or(true, |given| given.workload.is_some());
+        gossamer_node::Options::from_environment().map_or(true, |given| given.workload.is_some());
     let will_join =
         config.join_file.is_some() || is_workload || mesh::node(&config.data.join("mesh")).is_some();
     if keys.catalog_plugins && !will_join {

@@ -114,7 +114,7 @@ fn has_files(directory: &Path, depth: u8) -> bool {
     }
 }
 
-/// Whether there are tables besides the SDK's. Those of a plugin that uses `InStep`, whose table is `compared`, do not
+/// Whether there are tables besides the SDK's. Those of a plugin that uses `Reconciler`, whose table is `compared`, do not
 /// count: it corrects them from the registry.
 fn has_own_tables(database: &Path) -> rusqlite::Result<bool> {
     let sql = "SELECT count(*) > 0 AND sum(name = 'compared') = 0 FROM sqlite_schema WHERE type = 'table'

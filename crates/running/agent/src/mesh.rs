@@ -210,7 +210,7 @@ impl Mesh {
 
 /// Where others reach this machine, if the agent was told. That holds for its processes too.
 pub(crate) fn advertised_host() -> Option<String> {
-    Some(match gossamer_node::Deployment::from_environment().ok()?.advertise? {
+    Some(match gossamer_node::Options::from_environment().ok()?.advertise? {
         gossamer_node::Address::Ip(address) => address.ip().to_string(),
         gossamer_node::Address::Name { host, .. } => host,
     })

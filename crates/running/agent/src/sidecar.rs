@@ -149,7 +149,7 @@ impl Sidecar {
             ..self.mesh_config.clone()
         };
         let this = Self { mesh_config, ..self };
-        let options = Options { data: Some(data), ..options };
+        let options = options.with(None, Some(data));
         let unbound = |address, error| RunError::Listen(address, error);
         let endpoint = Endpoint::open(this.mesh_config.declaration.media_types.first().cloned()).await;
         let endpoint = endpoint.map_err(|error| unbound(([127, 0, 0, 1], 0).into(), error))?;

@@ -28,7 +28,6 @@ pub use platform::{InvalidPlatform, Platform};
 pub use published::Published;
 pub use store::{Disk, DiskPlugin, Store};
 pub use unpack::InvalidArchive;
-#[doc(hidden)]
 pub use unpack::unpack_archive;
 pub use verify::Verdict;
 pub use version::{InvalidVersion, Release, Version};

@@ -76,7 +76,6 @@ impl Default for Limits {
 }
 
 /// Like [`unpack`] with the usual limits, for a file that must be an archive.
-#[doc(hidden)]
 pub fn unpack_archive(archive: &Path, root: &Path) -> Result<PathBuf, InvalidArchive> {
     unpack(archive, "plugin.tar.gz", root, Limits::default())
 }

@@ -44,7 +44,6 @@ pub(crate) fn upstream_name(project: &str, written: &str) -> String {
 }
 
 /// Whether a job names `upstream` only with the type `extra`, so that it may be nothing that is deployed.
-#[doc(hidden)]
 pub fn is_extra(spec: &Spec, upstream: &str) -> bool {
     let given = spec.job.dependencies.iter();
     let mut naming =

@@ -2,7 +2,6 @@
 
 mod defaults;
 mod metadata;
-#[doc(hidden)]
 pub mod notify;
 mod read;
 mod spec;

@@ -28,7 +28,6 @@ use crate::runtime::callers::Caller;
 use capture::Capture;
 use gossamer_failure::chain;
 
-#[doc(hidden)]
 pub use log::{Log, Mark};
 pub use remote::Remote;
 pub use step::StepError;
@@ -62,30 +61,22 @@ pub struct Extras<'a> {
     pub credentials: BTreeMap<String, Secret>,
     /// Runs the steps in place of the drivers.
     pub remote: Option<&'a dyn Remote>,
-    #[doc(hidden)]
     pub journal: Option<&'a dyn Journal>,
     /// The first steps of the plan, which earlier attempts have finished.
-    #[doc(hidden)]
     pub finished: Vec<StepReport>,
     /// For all steps, in place of a file for each.
-    #[doc(hidden)]
     pub log: Option<Log>,
     /// For a job without a timeout of its own.
-    #[doc(hidden)]
     pub default_timeout: Option<Duration>,
     /// Since the first attempt began.
-    #[doc(hidden)]
     pub elapsed: Duration,
     /// The run sets this when its time is up, for `remote` to stop its step.
-    #[doc(hidden)]
     pub timed_out: Option<CancellationToken>,
     /// Ends the grace period of a step on this machine that is being stopped.
-    #[doc(hidden)]
     pub kill: CancellationToken,
 }
 
 /// Lets a later attempt continue a run.
-#[doc(hidden)]
 pub trait Journal: Sync {
     /// Takes each step that was skipped or has ended by itself.
     fn finish(&self, report: &StepReport);
@@ -156,7 +147,6 @@ struct Attempts {
 }
 
 /// In the directory of a run, the one that its steps share.
-#[doc(hidden)]
 pub const SHARED_DIRECTORY: &str = "alloc";
 
 /// The time from the request to stop to SIGKILL: short, as for any program in a terminal.

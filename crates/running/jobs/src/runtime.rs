@@ -103,7 +103,6 @@ impl Runtime {
     }
 
     /// Gives all steps this `EXECUTION_TIME`, whenever they register.
-    #[doc(hidden)]
     pub fn fix_execution_time(&self, time: UtcDateTime) {
         self.0.execution_time.get_or_init(|| time);
     }

@@ -281,7 +281,6 @@ pub fn create(directory: &Path, job: &Job) -> io::Result<()> {
 }
 
 /// Like [`create`], with the keys that are recommended for new jobs.
-#[doc(hidden)]
 pub fn create_recommended(directory: &Path, job: &Job) -> io::Result<()> {
     write_job(directory, job, &crate::job::write::new_job(job))
 }

@@ -129,7 +129,6 @@ impl Client {
     }
 
     /// The same client, for servers that may be silent for this long.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_silence_max(self, silence_max: Duration) -> Self {
         let Routes { guard, settings, .. } = self.routes;
@@ -161,7 +160,6 @@ impl Client {
     }
 
     /// The same client, for which each request is as if this URL had redirected to it: an index may name any other.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_upstream(self, url: &Url) -> Self {
         Self { upstream: Some(Box::new(url.clone())), ..self }
@@ -169,7 +167,6 @@ impl Client {
 
     /// The same client for the URLs that this upstream names, unless it has one already. The networks that are allowed
     /// for the upstream hold for them.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_links_of(mut self, upstream: &Url) -> Self {
         self.source.get_or_insert_with(|| upstream.origin());
@@ -181,7 +178,6 @@ impl Client {
     }
 
     /// The same client for a registry that an index names. That gets its own login and tokens, but no default login.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_linked_registry(self) -> Self {
         Self { upstream: None, is_linked: true, ..self }

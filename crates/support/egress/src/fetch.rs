@@ -48,7 +48,6 @@ impl Client {
     }
 
     /// Like [`fetch`](Self::fetch). `on_failure` gets the reason of each attempt that is worth repeating, at once.
-    #[doc(hidden)]
     pub fn fetch_observed(
         &self,
         request: RequestBuilder,

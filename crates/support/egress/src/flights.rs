@@ -62,7 +62,6 @@ impl<K: Eq + Hash, V: Clone> Flights<K, V> {
     }
 
     /// The work for a key, if it is in flight or its result still holds.
-    #[doc(hidden)]
     pub fn find(&self, key: &K) -> Option<Flight<V>> {
         let all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
         all.get(key).filter(|flight| flight.is_current(Instant::now())).cloned()
@@ -90,13 +89,11 @@ impl<V: Clone> Flight<V> {
     }
 
     /// The result so far.
-    #[doc(hidden)]
     pub fn peek(&self) -> Option<V> {
         self.result.borrow().as_ref().map(|(value, _)| value.clone())
     }
 
     /// For how much longer the result is remembered. Zero while the work goes on.
-    #[doc(hidden)]
     pub fn remaining(&self) -> Duration {
         let until = self.result.borrow().as_ref().map(|(_, until)| *until);
         until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))

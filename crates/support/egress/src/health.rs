@@ -37,7 +37,6 @@ impl Health {
     }
 
     /// Like [`record`](Self::record), for what is not the end of a request.
-    #[doc(hidden)]
     pub fn note(&self, kind: &str, failure: Option<String>) {
         let mut failures = self.current();
         failures.remove(kind);

@@ -57,7 +57,6 @@ struct Lease {
 impl Client {
     /// The client of a plugin. After [`for_repository`](Self::for_repository), each request goes by what a core has for
     /// that repository. Its address is then checked only when this client sends it.
-    #[doc(hidden)]
     #[must_use]
     pub fn asking(mut self, read: Read) -> Self {
         self.leases = Some(Arc::new(Leases { read, hasher: RandomState::new(), slots: Mutex::default() }));
@@ -65,7 +64,6 @@ impl Client {
     }
 
     /// Changes with the repository's settings. Remembered answers need it in their key: another login gets others.
-    #[doc(hidden)]
     pub async fn revision(&self) -> Option<u64> {
         Some(self.lease(LEASE).await.ok()??.revision)
     }

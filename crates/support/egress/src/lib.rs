@@ -23,16 +23,13 @@ mod trust;
 mod tunnel;
 
 pub use client::{Client, RequestError, SendError, read};
-#[doc(hidden)]
 pub use contacts::{Contact, Contacts};
 pub use fetch::{DOWNLOADS_MAX, patiently};
 pub use flights::{Flight, Flights, Reporter};
 pub use guard::{Forbidden, Guard, GuardedResolver, InvalidNetwork, Network};
 pub use health::Health;
-#[doc(hidden)]
 pub use leases::OWN_SETTINGS_PATH;
 pub use netrc::Login;
-#[doc(hidden)]
 pub use own::{OwnSettings, OwnUpstream};
 pub use registry::{MANIFEST_TYPES, RemoteRegistry, authorization, is_manifest_type, read_manifest};
 pub use retry::{Fetch, Retries};
@@ -40,7 +37,6 @@ pub use routes::Routes;
 pub use settings::{InvalidSettings, Settings};
 pub use spool::{Follower, Spool};
 pub use status::Status;
-#[doc(hidden)]
 pub use trial::Trial;
 pub use trust::{InvalidTrust, Trust};
 

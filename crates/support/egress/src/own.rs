@@ -18,7 +18,6 @@ const LOGIN_BYTES_MAX: usize = 16 << 10;
 /// What a core tells a plugin about one of its repositories.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct OwnSettings {
     /// If so, it gets from the process's environment only the credentials that are bound to it, and no leave.
     pub is_of_team: bool,
@@ -28,7 +27,6 @@ pub struct OwnSettings {
 /// All of it holds only for the scheme, host and port of `url`, and `allow` also for where that leads. Certificates and keys are in PEM.
 #[derive(Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct OwnUpstream {
     pub url: String,
     pub username: Option<String>,
@@ -54,7 +52,6 @@ pub(crate) struct OwnRoute {
 
 impl Client {
     /// The same client with the settings of one repository. The error quotes no secret.
-    #[doc(hidden)]
     pub fn with_own(&self, settings: &OwnSettings) -> Result<Self, String> {
         let mut client = self.clone();
         client.leases = None;

@@ -56,7 +56,6 @@ impl Fetch {
     };
 
     /// For a server that is known to fail.
-    #[doc(hidden)]
     pub const ONCE: Self = Self { failures_max: 0, deferrals_max: 0, ..Self::BRIEF };
 
     /// Says that the caller compares the content with a checksum. A download then continues even if the server cannot

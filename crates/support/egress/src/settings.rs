@@ -127,7 +127,6 @@ impl Settings {
     }
 
     /// For a team's request that is for no repository, and so gets neither bound nor unbound credentials.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_logins(self) -> Self {
         Self { repository: None, is_of_team: true, ..self }

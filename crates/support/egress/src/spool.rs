@@ -58,7 +58,6 @@ impl Spool {
     }
 
     /// What is written, for a check before it is declared right.
-    #[doc(hidden)]
     pub fn file(&self) -> io::Result<File> {
         self.file.try_clone()
     }

@@ -35,7 +35,6 @@ const ADVICE: [(&str, &str); 10] = [
     ("cannot be used", "check --upstream"),
 ];
 
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Trial {
     pub failure: Option<String>,
@@ -46,7 +45,6 @@ pub struct Trial {
 impl Client {
     /// Why an address that stands in the URL may not be reached. `allow` takes the place of the repository's stored
     /// leave. The upstream gets no request, and an error means that no core has answered.
-    #[doc(hidden)]
     pub async fn refusal_of(&self, url: &Url, allow: Option<&[String]>) -> Result<Option<String>, SendError> {
         let client = self.latest().await?;
         let guard = match allow.map(networks) {
@@ -58,13 +56,11 @@ impl Client {
     }
 
     /// Asks once for the URL, and says what has failed. An error means that no core has answered.
-    #[doc(hidden)]
     pub async fn try_upstream(&self, url: &Url) -> Result<Option<String>, SendError> {
         Ok(self.trial(url).await?.failure)
     }
 
     /// The same, with the status.
-    #[doc(hidden)]
     pub async fn trial(&self, url: &Url) -> Result<Trial, SendError> {
         let client = self.latest().await?.into_owned().for_upstream(url);
         Ok(trial(Box::pin(client.get(url))).await)
@@ -73,7 +69,6 @@ impl Client {
 
 impl RemoteRegistry {
     /// Logs in once, and says what has failed.
-    #[doc(hidden)]
     pub fn try_upstream(&self) -> BoxFuture<'_, Option<String>> {
         Box::pin(async { trial(Box::pin(self.send(Method::GET, "/v2/", Ok))).await.failure })
     }

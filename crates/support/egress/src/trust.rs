@@ -75,7 +75,6 @@ impl Trust {
 
     /// For other protocols than HTTP. Trusts only `authorities`, or without them what HTTP clients do. `own` is the
     /// client's certificate and key. All are in PEM format.
-    #[doc(hidden)]
     pub fn client_config(
         authorities: Option<&str>,
         own: Option<(&str, &str)>,

@@ -13,7 +13,6 @@ use pgp::types::KeyDetails;
 use time::OffsetDateTime;
 
 pub use pgp::packet::Signature;
-#[doc(hidden)]
 pub use secret_keys::SecretKeys;
 pub use signing_keys::{SigningKeyError, SigningKeys};
 
@@ -67,7 +66,6 @@ impl Signed {
     }
 
     /// Each signature without its armour.
-    #[doc(hidden)]
     pub fn packets(&self) -> Result<Vec<Vec<u8>>, pgp::errors::Error> {
         DetachedSignature::from_string_many(&self.signature)?
             .0
@@ -76,7 +74,6 @@ impl Signed {
     }
 
     /// Whether the same keys have made `others`.
-    #[doc(hidden)]
     pub fn has_issuers_of(&self, others: &[Signature]) -> bool {
         let own = signatures(self.signature.as_bytes());
         own.iter().map(Signature::issuer_key_id).eq(others.iter().map(Signature::issuer_key_id))
@@ -202,14 +199,12 @@ pub fn sign(armoured_key: &str, document: &[u8]) -> Result<Signed, pgp::errors::
 }
 
 /// The text with a cleartext signature around it, which covers neither blanks at the ends of lines nor the last line break.
-#[doc(hidden)]
 pub fn sign_cleartext(armoured_key: &str, text: &str) -> Result<String, pgp::errors::Error> {
     let now = OffsetDateTime::now_utc();
     SecretKeys::parse(armoured_key, now)?.sign_cleartext(text, now)
 }
 
 /// Those of an armoured block that can be read.
-#[doc(hidden)]
 pub fn signatures(armoured: &[u8]) -> Vec<Signature> {
     let Ok((all, _)) = DetachedSignature::from_armor_many(armoured) else { return Vec::new() };
     all.map_while(Result::ok).map(|detached| detached.signature).collect()

@@ -47,7 +47,6 @@ impl SigningKeys {
     }
 
     /// The file with a repository's key, and its text. Blocks.
-    #[doc(hidden)]
     pub fn read(&self, repository: &str) -> Result<Option<(PathBuf, String)>, SigningKeyError> {
         let path = if self.0.is_dir() {
             let path = self.0.join(format!("{repository}.asc"));
@@ -64,7 +63,6 @@ impl SigningKeys {
     }
 
     /// Changes when a file does, and when a key ends. Blocks.
-    #[doc(hidden)]
     pub fn revision(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for (path, text, keys) in self.usable(OffsetDateTime::now_utc()) {
@@ -75,7 +73,6 @@ impl SigningKeys {
 
     /// What `gossamer doctor` says of the keys, each made by `finding` of a cause, evidence and advice. A file that
     /// cannot sign at all is left to the plugin, which knows what that prevents. Blocks.
-    #[doc(hidden)]
     pub fn findings<T>(&self, finding: impl Fn(&str, Vec<String>, &str) -> T) -> Vec<T> {
         let now = OffsetDateTime::now_utc();
         let mut found = BTreeMap::<_, Vec<_>>::new();

@@ -11,9 +11,6 @@ pub struct Query {
     /// Whether the answer also has the defaults.
     #[serde(default)]
     pub defaults: bool,
-    /// Whether the caller knows that mirrors have settings. A mirror gives its defaults only then.
-    #[serde(default)]
-    pub mirror: bool,
 }
 
 /// The parameters of a `PUT`.

@@ -28,7 +28,7 @@ const ODD: &str = "a[1]?#%2e";
 const NEIGHBOUR: &str = "a1x#%2e";
 
 fn populate(site: &Site) -> Vec<Process> {
-    site.run(HOST, "echo a-long-password | gossamer user add ann --accounts accounts");
+    site.run(HOST, "echo a-long-password | gossamer user create ann --accounts accounts");
     let mut all = vec![core(site, HOST, &format!("{LOOPBACK}{SETTINGS}"))];
     let plugins = ["static", "mirror", "npm", "go", "pypi"];
     for plugin in plugins {

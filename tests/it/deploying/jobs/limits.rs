@@ -35,7 +35,7 @@ while [ $GOSSAMER_TAG = t2 ] && c -f -o /dev/null $url/tags/list; do sleep 0.1; 
 /// With `eve`, the issuer, and a project that follows all pushes.
 fn with_eve() -> Option<(Site, Process)> {
     let (site, mut core) = mesh(&["basenc"], "")?;
-    site.sh("gossamer user add eve --group team --accounts accounts --password-file password");
+    site.sh("gossamer user create eve --group team --accounts accounts --password-file password");
     site.sh(ISSUER);
     let file = format!("{HOST}.toml");
     let rules = site.read(&file).replace("access.rules = [", &format!("access.rules = [{SETTINGS}"));
@@ -117,7 +117,7 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     runs_when(&site, "all(.ended_at)");
     let shown = shown_after(&site, &["team/later", "artifacts/jobs/demo/mark"]);
     assert!(!shown.contains(&json!("team/later")), "{shown:?}");
-    site.sh("gossamer user remove eve --accounts accounts");
+    site.sh("gossamer user delete eve --accounts accounts");
     site.eventually("gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
     until_found(&site, "pushes-not-followed", "project demo: .*is no longer a user");
 }

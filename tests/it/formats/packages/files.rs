@@ -19,7 +19,7 @@ fn a_file_is_fetched_once_unless_it_changes_and_the_core_serves_it_alone() {
     let Some(world) = World::new(&["nginx"]) else { return };
     let mut world = world.with_packages("", &[]);
     world.processes.push(world.replica("static", "static"));
-    world.eventually("gossamer repo settings static/shop-releases");
+    world.eventually("gossamer repo show static/shop-releases");
     let names = ["v1.2/tool.tar.gz", "v1.2/latest.json", "x/APKINDEX.tar.gz", "late", "own"];
     let publish = |content: &str| names.map(|name| world.write(format!("www/releases/{name}"), content));
     let path = |name: &str| format!("/artifacts/static/shop-releases/file/{name}");

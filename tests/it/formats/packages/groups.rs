@@ -101,9 +101,8 @@ fn who_may_not_read_a_member_learns_only_that_a_name_is_hidden() {
         );
     }
     world.sh(&format!("{part}; gossamer repo set npm/all --include npm/new"));
-    let members = world.sh(
-        "gossamer repo settings npm/all --output json | jq -r '.settings | .includes[], .upload_to' | xargs",
-    );
+    let members = world
+        .sh("gossamer repo show npm/all --output json | jq -r '.settings | .includes[], .upload_to' | xargs");
     assert_eq!(members, "npm/shop npm/vendor=@vendor/* npm/public npm/new npm/shop");
 
     npm::mirror(&world, "left-pad");

@@ -68,7 +68,7 @@ fn the_edits_that_the_guides_of_0_2_0_make_to_the_files_of_init_still_work() {
         "gossamer login https://{REGISTRY} --ca depot/tls.pem --user ada --password-file ada.password
         gossamer access-token create builds --robot ci --repositories '**' --rights pull --ttl 90d >ci.password
         openssl rand -hex 16 >sam.password
-        gossamer user add sam --group signers --accounts depot/accounts --password-file sam.password"
+        gossamer user create sam --group signers --accounts depot/accounts --password-file sam.password"
     ));
     let send = |user: &str, path: &str| format!("{curl}/v2/{path} -u {user}:$(cat {user}.password)");
     world.sh(&send("bob", "team/app/blobs/uploads/ -X POST"));

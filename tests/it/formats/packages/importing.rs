@@ -155,7 +155,7 @@ fn the_guide_moves_a_team_from_nexus() {
         world.sh(&blocks("guides/moving-from-nexus", "sh").replace("https://nexus.example.org", SOURCE));
     assert!(said.contains("users, rights") && said.contains("Copied 14 files or tags; 0 were"), "{said}");
     assert!(said.contains("Copied 0 files or tags; 14 were"), "{said}");
-    let settings = world.sh("gossamer repo settings maven/maven-public");
+    let settings = world.sh("gossamer repo show maven/maven-public");
     assert!(settings.contains("com.acme*") && settings.contains("patched-library"), "{settings}");
     // The upstream no longer has the base image.
     world.write(

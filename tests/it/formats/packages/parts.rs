@@ -20,7 +20,7 @@ upload() { twine upload -u ada -p a-long-password --repository-url http://127.0.
 fn world(settings: &str, plugins: &[&str]) -> Option<World> {
     let world = World::new(&["nginx", "skopeo"])?.with_python()?.with_packages(settings, plugins);
     world.write("env", world.read("env") + FUNCTIONS + SYNC);
-    world.sh("gossamer user add sam --accounts accounts --password-file password");
+    world.sh("gossamer user create sam --accounts accounts --password-file password");
     world.eventually("test $(as sam /v2/) = 200");
     Some(world)
 }
@@ -61,7 +61,7 @@ fn a_user_who_may_push_imports_and_restores_packages_and_replaces_none() {
             gossamer login --user sam --password-file password; {bring_back}; {bring_back}"
         ));
         assert_eq!(world.sh(&format!("{wheel}; {content}")), "first");
-        assert!(world.sh("gossamer repo settings npm/team --output json").contains("\"ui\""));
+        assert!(world.sh("gossamer repo show npm/team --output json").contains("\"ui\""));
     }
 }
 

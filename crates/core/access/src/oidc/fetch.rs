@@ -120,7 +120,6 @@ impl Source {
     }
 
     /// Whether the issuer still publishes this key; `None` if that is unknown.
-    #[doc(hidden)]
     pub async fn publishes(&self, id: Option<&str>) -> Option<bool> {
         Some(self.keys(id).await?.have(id))
     }

@@ -18,7 +18,6 @@ impl PolicySource {
     /// What the policy finds wrong with its data. None if it has no rule for that.
     ///
     /// Only for trusted policies: the rule runs in this process.
-    #[doc(hidden)]
     pub fn mistakes(&self) -> Result<Option<Vec<String>>, SuiteError> {
         with_stack(|| evaluate(self).map_err(SuiteError::Refused))
     }

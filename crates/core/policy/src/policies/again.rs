@@ -60,7 +60,6 @@ impl Policies {
 
 impl Policy {
     /// Whether a route has made the decision of `trail`.
-    #[doc(hidden)]
     pub fn is_by_route(&self, trail: &Trail) -> bool {
         let matched = self.routes().find(&trail.input);
         matched.is_some_and(|matched| matches!(matched.decide(&mut recorded(trail)), Ok(Some(_))))

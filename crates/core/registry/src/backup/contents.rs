@@ -29,11 +29,9 @@ pub struct SnapshotEntry {
     pub tag: Option<String>,
     pub digest: Digest,
     pub artifact_type: Option<String>,
-    #[doc(hidden)]
     pub pushed: OffsetDateTime,
 }
 
-#[doc(hidden)]
 impl Snapshot {
     /// What a repository and those below it have, in the order in which it was pushed.
     pub fn entries(&self, repository: &RepositoryName) -> Result<Vec<SnapshotEntry>, BackupError> {

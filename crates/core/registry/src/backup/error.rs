@@ -24,7 +24,6 @@ pub enum BackupError {
     #[error(
         "the keys in {0} are encrypted for a recipient that 0.4.0 has not recorded; give `--age-recipient` once"
     )]
-    #[doc(hidden)]
     Encrypted(PathBuf),
     #[error("there is no such restore point in {0}; `gossamer backup --list` shows what there is")]
     NoSnapshot(PathBuf),

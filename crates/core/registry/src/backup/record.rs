@@ -41,7 +41,6 @@ impl Config {
 
 impl Registry {
     /// When the last backup that lacks nothing ended, if it could record that.
-    #[doc(hidden)]
     pub async fn last_backup(&self) -> Result<Option<OffsetDateTime>, Error> {
         if self.inner.is_shared {
             return self.query(|catalog| catalog.lease_end(LEASE)).await;

@@ -49,7 +49,6 @@ impl Snapshot {
     }
 
     /// The mesh that its catalog belongs to.
-    #[doc(hidden)]
     pub fn mesh(&self) -> Result<Option<String>, BackupError> {
         Ok(Binding::of(&*self.catalog.database)?.mesh)
     }

@@ -27,7 +27,6 @@ type Blobs = BTreeMap<Digest, Bytes>;
 
 impl Registry {
     /// Like [`Registry::put_blob`] for each, by its SHA-256. After an error, some of them may be stored.
-    #[doc(hidden)]
     pub fn put_blobs<'a>(
         &'a self,
         repository: &'a RepositoryName,

@@ -14,7 +14,6 @@ type Content<'a> = BoxStream<'a, Result<Bytes, Cause>>;
 impl Registry {
     /// Like [`Registry::put_blob`], and returns the SHA-256 with the size. If the stated `length` exceeds a limit or a
     /// quota, nothing of a large body is read.
-    #[doc(hidden)]
     pub async fn receive_blob(
         &self,
         repository: &RepositoryName,

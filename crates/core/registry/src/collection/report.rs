@@ -54,17 +54,12 @@ pub struct Collection {
     pub uploads: u64,
     pub upload_bytes: u64,
     /// The tags, manifests and blobs of repositories that only the grace period keeps.
-    #[doc(hidden)]
     pub removals_waiting: u64,
     /// The blobs that no repository has, and that the grace period keeps in the store.
-    #[doc(hidden)]
     pub blobs_waiting: u64,
-    #[doc(hidden)]
     pub blobs_waiting_bytes: u64,
-    #[doc(hidden)]
     pub grace_seconds: u64,
     /// The size of the blobs that stay in the store only so that deletions can be undone.
-    #[doc(hidden)]
     pub undoable_bytes: u64,
     /// The blobs, orphans and uploads that were removed from the store.
     pub objects: Vec<StoreEntry>,

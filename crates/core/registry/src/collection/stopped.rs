@@ -16,7 +16,6 @@ const ELSEWHERE: &str = "the last collection removed nothing, because it would h
 
 impl Registry {
     /// Like [`Registry::collection_warnings`], for the last collection of any core.
-    #[doc(hidden)]
     pub async fn shared_collection_warnings(&self) -> Vec<String> {
         if let Ok(Some(is_stopped)) = self.is_stopped().await {
             let mut reason = self.inner.needs_force.lock().unwrap_or_else(PoisonError::into_inner);

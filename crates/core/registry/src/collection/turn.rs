@@ -18,7 +18,6 @@ const RENEW_EVERY: std::time::Duration = std::time::Duration::from_secs(10);
 
 impl Registry {
     /// Collects, unless another core does. `core` is the same after a restart, so that no core waits for itself.
-    #[doc(hidden)]
     pub async fn collect_in_turn(
         &self,
         core: &str,

@@ -25,7 +25,6 @@ struct Share {
     repositories: Vec<RepositoryName>,
 }
 
-#[doc(hidden)]
 impl Registry {
     /// Whether deletions are kept on a disk that has no room for them.
     pub fn lacks_room_for_deleted(&self) -> bool {

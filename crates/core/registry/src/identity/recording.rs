@@ -26,7 +26,6 @@ const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 type Held<'a> = (Arc<StoredManifest>, &'a RepositoryName);
 type Found = (Digest, Result<Identity, IdentityError>);
 
-#[doc(hidden)]
 impl Registry {
     /// What a manifest is, or would be, in `repository`. Its blobs are in `holder`.
     pub async fn identify(
@@ -87,7 +86,6 @@ impl Registry {
     }
 
     /// Records what the manifests are that have come since this process last did so, or at first all.
-    #[doc(hidden)]
     pub async fn record_missing(&self) -> Result<(), Error> {
         let first = self.inner.unidentified.load(Ordering::Relaxed);
         let next = self.inner.catalog.head().borrow().next();

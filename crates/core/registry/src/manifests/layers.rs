@@ -9,7 +9,6 @@ use crate::{Error, Registry, StoredManifest};
 
 impl Registry {
     /// The first layer of a manifest that is wanted for its media type and title. Blocks like [`Registry::resolve`].
-    #[doc(hidden)]
     pub fn resolve_layer(
         &self,
         repository: &RepositoryName,

@@ -8,7 +8,6 @@ use super::records::PLUGINS;
 
 impl CollectionPolicy {
     /// What each rule leaves alone. Unlike [`warnings`](Self::warnings), these need not be mistakes.
-    #[doc(hidden)]
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for (place, rule) in self.rules.iter().enumerate() {

@@ -29,7 +29,6 @@ const LASTS: Duration = Duration::weeks(1_000);
 const TURN: &str = "blobs-checking";
 const TURN_LASTS: std::time::Duration = std::time::Duration::from_secs(60);
 
-#[doc(hidden)]
 impl Registry {
     /// Marks the missing ones among the blobs that follow `after`, without reading any content. Returns where to go on,
     /// or `None` after the last blob, which ends the check for all cores.

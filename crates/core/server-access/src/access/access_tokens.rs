@@ -14,7 +14,6 @@ use gossamer_oci::Digest;
 use gossamer_server_base::random;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
 pub use exchange::Workload;
 pub use management::{Listed, NewToken, Owners, TokenError};
 

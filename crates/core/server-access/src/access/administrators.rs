@@ -39,10 +39,6 @@ impl Administrators {
         Watched::open(vec![path.to_owned()], parse).map(Self::Supplied)
     }
 
-    pub(super) fn of_own(own: AdminToken) -> Self {
-        Self::OfCores { own, others: ArcSwap::default(), file: None }
-    }
-
     /// `file` keeps the hashes of the other cores' tokens, so that these stay valid when their cores are lost.
     pub fn of_cores(own: AdminToken, file: PathBuf) -> Self {
         let others = std::fs::read(&file).ok().and_then(|json| serde_json::from_slice::<Others>(&json).ok());

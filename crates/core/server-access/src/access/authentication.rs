@@ -16,27 +16,16 @@ use super::admin_token::TOKEN_CHARACTERS_MIN;
 use super::login::stamp;
 use super::throttle::Attempt;
 use super::{
-    Access, AdminToken, Administrators, Authenticated, AuthenticationError, Credentials, Login, Principal,
-    Refusal, RefusalKind, Rules, TOKEN_USER, User, UserKind, now, user,
+    Access, AdminToken, Administrators, Credentials, Login, Principal, Refusal, RefusalKind, Rules,
+    TOKEN_USER, User, UserKind, now, user,
 };
 
 /// The command line recognises the beginning.
 const TEMPORARY: &str = "the password is temporary: choose your own with `gossamer login --user NAME`";
 
 impl Access {
-    /// The principal for the value of an `Authorization` header. This is `Principal::Admin` if the admin token was
-    /// sent, either as a bearer token or as the password of any basic user.
-    pub async fn authenticate(&self, authorization: &str) -> Result<Authenticated, AuthenticationError> {
-        self.identify(authorization, None).await.map(Into::into).map_err(Refusal::into_released)
-    }
-
-    /// The principal with this name and password.
-    pub async fn log_in(&self, name: &str, password: &str) -> Result<Authenticated, AuthenticationError> {
-        self.by_password(name, password, None).await.map(Into::into).map_err(Refusal::into_released)
-    }
-
-    /// Like [`authenticate`](Self::authenticate). The caller logs a refusal.
-    #[doc(hidden)]
+    /// The login for the value of an `Authorization` header. The admin token counts as a bearer token, and as the password
+    /// of any basic user. The caller logs a refusal.
     pub async fn identify(&self, authorization: &str, client: Option<IpAddr>) -> Result<Login, Refusal> {
         match Credentials::parse(authorization) {
             Some(Credentials::Bearer(token)) => self.admit(self.by_token(&token).await?),
@@ -54,7 +43,6 @@ impl Access {
         }
     }
 
-    #[doc(hidden)]
     pub async fn by_password(
         &self,
         name: &str,
@@ -80,7 +68,6 @@ impl Access {
     }
 
     /// The account with this password, also if that is a temporary one.
-    #[doc(hidden)]
     pub async fn check_password(
         &self,
         name: &str,
@@ -95,7 +82,6 @@ impl Access {
     }
 
     /// Refuses a user whose credentials are right, but who may not log in.
-    #[doc(hidden)]
     pub fn admit(&self, login: Login) -> Result<Login, Refusal> {
         self.rules.load().admit(&login.principal).map(|()| login)
     }
@@ -153,7 +139,6 @@ impl Access {
     }
 
     /// The login of a principal that is known already, such as by a client certificate.
-    #[doc(hidden)]
     pub fn login_of(&self, principal: Principal, until: Option<u64>) -> Login {
         let stamp = if let Principal::User(user) = &principal {
             match user.kind {
@@ -170,7 +155,6 @@ impl Access {
     }
 
     /// Ends the sessions of client certificates whenever this file of their authorities changes.
-    #[doc(hidden)]
     pub fn watching_authorities(self, path: Option<&Path>) -> Result<Self, WatchError> {
         let parse = |files: &[Vec<u8>]| Ok::<_, String>(stamp([&*String::from_utf8_lossy(&files.concat())]));
         let client_authorities = path.map(|path| Watched::open(vec![path.to_owned()], parse)).transpose()?;

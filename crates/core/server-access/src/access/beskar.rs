@@ -68,14 +68,12 @@ pub fn sets_up_mirror(head: &Parts, body: &Body) -> bool {
 }
 
 /// Whether the request promotes files into the repository that it names.
-#[doc(hidden)]
 pub fn is_promotion(head: &Parts) -> bool {
     head.method == Method::POST
         && Call::of(head.uri.path()).is_some_and(|call| call.name == "repository/promote")
 }
 
 /// Whether the caller stands in for the upstream of the repository that the request names.
-#[doc(hidden)]
 pub fn fills_cache(head: &Parts) -> bool {
     head.method == Method::PUT
         && Call::of(head.uri.path()).is_some_and(|call| call.name == "repository/import-fetched")

@@ -14,7 +14,6 @@ pub(super) struct BlobsOnly(OnceLock<Arc<dyn Lookups>>);
 
 impl Access {
     /// Lets the policy read blobs, also after a reload. Only the first call counts.
-    #[doc(hidden)]
     pub fn read_blobs_from(&self, registry: Arc<dyn Lookups>) {
         self.rules.load().authz.lookups.0.get_or_init(|| registry);
     }

@@ -1,4 +1,4 @@
-//! The mode and the `[access.tokens]` table, which the settings share with the released `Config`.
+//! The mode and the `[access.tokens]` table.
 
 use serde::{Deserialize, Serialize};
 use url::Url;

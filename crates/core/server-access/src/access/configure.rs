@@ -10,7 +10,6 @@ use super::{Access, Action, Missing, Principal, beskar};
 /// Where the SDK keeps how many versions a repository keeps.
 const RETENTION: (&str, &str) = ("/gossamer.retention", "retention");
 
-#[doc(hidden)]
 impl Access {
     /// Whether this tag has settings of the repository that `stored` is a part of.
     pub fn is_settings(&self, stored: &RepositoryName, tag: &Tag) -> bool {

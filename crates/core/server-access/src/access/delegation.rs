@@ -105,7 +105,6 @@ impl Delegation {
         Self { client, ..self }
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn through_group(self, reads_group: bool) -> Self {
         Self { reads_group, ..self }
@@ -121,7 +120,6 @@ impl Delegation {
     }
 
     /// With the purpose of this request. The page of a package is admitted as its download is, but is not counted.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_request(self, method: &Method, path: &str) -> Self {
         let only_describes = path.splitn(4, '/').nth(3) == Some("api/v1/repository/about");
@@ -129,7 +127,6 @@ impl Delegation {
         Self { purpose: Some(purpose), only_describes, ..self }
     }
 
-    #[doc(hidden)]
     pub fn counts_downloads(&self) -> bool {
         self.purpose == Some(Purpose::Download) && !self.only_describes
     }
@@ -138,7 +135,6 @@ impl Delegation {
         self.purpose
     }
 
-    #[doc(hidden)]
     pub fn repository(&self) -> &RepositoryName {
         &self.repository
     }
@@ -167,7 +163,6 @@ impl Delegation {
     }
 
     /// Like [`check`](Self::check) for `pull`, but a right to write is not enough.
-    #[doc(hidden)]
     pub async fn may_pull(&self, access: &Access, repository: &RepositoryName) -> bool {
         self.user_may(access, Action::Pull, repository, None).await
             && (self.contains(repository)
@@ -261,18 +256,13 @@ impl Delegation {
         let start = || {
             let mut text = form_urlencoded::Serializer::new(String::new());
             text.append_pair("repository", self.repository.as_str());
-            // An older core knows no access tokens, and would allow all that their owner may do.
-            let for_older_cores = self.user.restrictions().map(|_| covered(&self.user, &self.repository));
-            if let Some(scope) = self.scope.as_ref().or(for_older_cores.as_ref()) {
+            if let Some(scope) = &self.scope {
                 text.append_pair(
                     "scope",
                     &scope.iter().map(|action| action.word()).collect::<Vec<_>>().join(" "),
                 );
             }
             text.extend_pairs(self.purpose.map(|purpose| ("purpose", purpose.word())));
-            text.extend_pairs(
-                (self.scope.is_none() && for_older_cores.is_some()).then_some(("unscoped", "1")),
-            );
             let entries = self.user.restrictions().map(Restrictions::entries).unwrap_or_default();
             text.extend_pairs(entries.iter().map(|entry| ("token", entry)));
             text.extend_pairs(self.client.map(|client| ("client", client.to_string())));
@@ -300,7 +290,6 @@ impl Delegation {
         let mut groups = Vec::new();
         let mut token = Vec::new();
         let mut client = None;
-        let mut is_scoped = true;
         let mut only_describes = false;
         let mut reads_group = false;
         for (key, value) in form_urlencoded::parse(text) {
@@ -313,7 +302,6 @@ impl Delegation {
                 "client" => client = value.parse().ok(),
                 "describes" => only_describes = true,
                 "members" => reads_group = true,
-                "unscoped" => is_scoped = false,
                 "large" => user = access.large_users.find(&value.parse().ok()?),
                 "scope" => {
                     let is_named = |action: &Action| value.split(' ').any(|word| word == action.word());
@@ -326,7 +314,6 @@ impl Delegation {
         if let (Principal::User(named), false) = (&user, groups.is_empty()) {
             user = Principal::User(Arc::new(User { groups, ..User::clone(named) }));
         }
-        let scope = scope.filter(|_| is_scoped);
         let user = user.restricted_to(Restrictions::from_entries(&token))?;
         Some(Self { user, repository: repository?, scope, purpose, client, only_describes, reads_group })
     }

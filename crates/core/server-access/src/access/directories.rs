@@ -282,7 +282,6 @@ impl Access {
         }
     }
 
-    #[doc(hidden)]
     pub async fn directory_outages(&self) -> Vec<DirectoryOutage> {
         let rules = self.rules.load_full();
         let probes: Vec<_> = rules.directories.all.iter().map(Directory::probe).collect();

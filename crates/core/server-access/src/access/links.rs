@@ -23,7 +23,6 @@ pub(super) fn is_link(scope: &Scope) -> bool {
     scope.kind == Kind::Registry && scope.name.starts_with(LINK)
 }
 
-#[doc(hidden)]
 impl Access {
     /// A token that stands for the login in requests for `target`, and its lifetime in seconds. None for a login that
     /// can have no token.

@@ -10,7 +10,7 @@ use gossamer_oci::refusal::Code;
 use gossamer_server_base::warn;
 use metrics::counter;
 
-use super::{Authenticated, AuthenticationError, Principal, StoreError};
+use super::{Principal, StoreError};
 
 /// Who has sent a request, and by what that is known.
 #[derive(Clone, Debug)]
@@ -37,7 +37,6 @@ pub(super) enum Credential {
 pub struct Refusal {
     pub kind: RefusalKind,
     /// None if the status says all that the sender may know.
-    #[doc(hidden)]
     pub code: Option<Code>,
     /// For metrics.
     word: &'static str,
@@ -70,12 +69,6 @@ pub(super) fn stamp<'a>(parts: impl IntoIterator<Item = &'a str>) -> String {
 impl Login {
     pub(super) fn stamped(principal: Principal, stamp: Option<String>) -> Self {
         Self { principal, until: None, credential: Credential::Stamped(stamp.map(Arc::from)), session: None }
-    }
-}
-
-impl From<Login> for Authenticated {
-    fn from(Login { principal, until, .. }: Login) -> Self {
-        Self { principal: (&principal).into(), until }
     }
 }
 
@@ -140,14 +133,6 @@ impl Refusal {
             cause = self.cause.as_deref(),
             "Refused credentials"
         );
-    }
-
-    pub(super) fn into_released(self) -> AuthenticationError {
-        self.log(None);
-        match self.kind {
-            RefusalKind::Wrong | RefusalKind::Ended => AuthenticationError::Wrong,
-            RefusalKind::Busy | RefusalKind::Unavailable => AuthenticationError::TooBusy,
-        }
     }
 }
 

@@ -40,8 +40,6 @@ pub struct Managed {
     pub teams: Teams,
     /// The resources that cannot be read, one sentence each.
     pub unreadable: Vec<String>,
-    /// Whether the catalog has any resources.
-    pub is_in_use: bool,
 }
 
 /// A line of the accounts file as it was when the catalog took its user over. Only later edits of that line count.
@@ -170,7 +168,6 @@ pub fn meant_for_formats(settings: &Settings, formats: &BTreeSet<String>) -> Vec
 
 // === impl Access ===
 
-#[doc(hidden)]
 impl Access {
     /// Decides by these resources from now on. Blocks while it compiles the policy.
     pub fn adopt(&self, managed: Arc<Managed>) -> Result<(), AuthzError> {
@@ -205,7 +202,6 @@ impl Access {
     }
 
     /// The same for all teams in which it has one.
-    #[doc(hidden)]
     pub fn roles(&self, principal: &Principal) -> BTreeMap<String, Role> {
         let managed = self.managed();
         let teams = managed.teams.names();
@@ -218,7 +214,6 @@ impl Access {
     }
 
     /// Whether a member of the team may pull from a plugin's repository. Administrators do not count.
-    #[doc(hidden)]
     pub async fn is_read_by_team(&self, team: &str, repository: &RepositoryName) -> bool {
         let managed = self.managed();
         let mut names: BTreeSet<_> = managed.teams.members(team).collect();

@@ -14,10 +14,8 @@ pub struct Missing {
     pub principal: Principal,
     pub action: Action,
     /// In place of `action`.
-    #[doc(hidden)]
     pub right: Option<Right>,
     /// For the right `configure`: whether a rule or a token that grants `action` would have been enough.
-    #[doc(hidden)]
     pub is_included: bool,
     /// Further rights that are missing in the same repository.
     pub further: Vec<Action>,
@@ -70,7 +68,6 @@ impl Missing {
     }
 
     /// Whether the principal's access token does not cover the request.
-    #[doc(hidden)]
     pub fn is_beyond_token(&self) -> bool {
         self.principal.restrictions().is_some_and(|restrictions| !restrictions.covers(&self.question()))
     }

@@ -138,7 +138,6 @@ impl Access {
 // === administration ===
 
 /// The caller checks the right, and records what it has done. Names are those of principals.
-#[doc(hidden)]
 impl Access {
     /// Whether anybody has ever had this name of single sign-on.
     pub async fn knows_name(&self, name: &str) -> Result<bool, StoreError> {

@@ -25,32 +25,27 @@ pub(super) struct PartFinder {
 
 impl Access {
     /// Only the first call counts.
-    #[doc(hidden)]
     pub fn find_parts_by(&self, find: impl Fn(&RepositoryName) -> Option<Part> + Send + Sync + 'static) {
         self.parts.part.get_or_init(|| Box::new(find));
     }
 
     /// Only the first call counts.
-    #[doc(hidden)]
     pub fn find_ambiguous_parts_by(&self, find: impl Fn(&RepositoryName) -> bool + Send + Sync + 'static) {
         self.parts.is_ambiguous.get_or_init(|| Box::new(find));
     }
 
     /// None unless `stored` is a part of a repository, and its plugin declares what its parts are.
-    #[doc(hidden)]
     pub fn part(&self, stored: &RepositoryName) -> Option<Part> {
         ask(&self.parts.part, stored)?
     }
 
     /// Whether `stored` is a part of a repository, and its name can also be that of a nested repository.
-    #[doc(hidden)]
     pub fn is_ambiguous_part(&self, stored: &RepositoryName) -> bool {
         let declared = self.part(stored).map(|part| part.is_ambiguous);
         declared.or_else(|| ask(&self.parts.is_ambiguous, stored)).unwrap_or(false)
     }
 
     /// Whether `principal` may perform `action` on a plugin's repository as a whole, as its users name it.
-    #[doc(hidden)]
     pub async fn may_on_whole(
         &self,
         principal: &Principal,
@@ -61,7 +56,6 @@ impl Access {
     }
 
     /// Like [`require`](Self::require), for a plugin's repository as a whole.
-    #[doc(hidden)]
     pub async fn require_on_whole(
         &self,
         principal: &Principal,

@@ -4,7 +4,6 @@ use super::{Access, Action, Principal};
 
 impl Access {
     /// Whether a rule may grant `create` on some name with this prefix. It decides what is offered, and allows nothing.
-    #[doc(hidden)]
     pub fn might_create_below(&self, principal: &Principal, prefix: &str) -> bool {
         if principal.is_anonymous()
             || principal.restrictions().is_some_and(|restrictions| !restrictions.grants(Action::Create))
@@ -19,7 +18,6 @@ impl Access {
     }
 
     /// Every repository that `principal` may pull from begins with one of these, and others may, too.
-    #[doc(hidden)]
     pub fn pull_prefixes(&self, principal: &Principal) -> Vec<String> {
         let rules = self.rules.load();
         let holder = principal.owner();

@@ -22,8 +22,6 @@ const OF_DIRECTORY: &str = "ldap:";
 
 /// The principal on whose behalf a request is made. The listener or `http::authenticate` puts it into the
 /// request's extensions; a request without one is refused.
-///
-/// Programs that embed the server see [`compat::Principal`](super::compat::Principal) instead.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Principal {
     /// The client sent no credentials.
@@ -134,7 +132,6 @@ impl Principal {
     }
 
     /// The groups as teams and rules name them after `group/`. Keycloak's `/dev` is `company//dev` only to policies.
-    #[doc(hidden)]
     pub fn group_names(&self) -> Vec<String> {
         let plain = |group: &String| match group.split_once('/') {
             Some((issuer, path)) => format!("{issuer}/{}", path.strip_prefix('/').unwrap_or(path)),
@@ -156,7 +153,6 @@ impl Principal {
     }
 
     /// For a read that was allowed in a group: a token for the group also reaches the member, if its owner may read that.
-    #[doc(hidden)]
     #[must_use]
     pub fn reaching(&self, member: &RepositoryName) -> Self {
         match (self, self.restrictions()) {
@@ -168,7 +164,6 @@ impl Principal {
     }
 
     /// The principal without the restrictions of any token.
-    #[doc(hidden)]
     pub fn owner(&self) -> Self {
         match self {
             Self::Scoped(scoped) => scoped.holder.owner(),
@@ -196,13 +191,11 @@ impl Principal {
     }
 
     /// Whether it has a token of the token server, with the scopes of Docker's protocol.
-    #[doc(hidden)]
     pub fn is_of_token_server(&self) -> bool {
         matches!(self, Self::Scoped(scoped) if matches!(scoped.token, Token::OfTokenServer { .. }))
     }
 
     /// What its access token is restricted to, if it has one.
-    #[doc(hidden)]
     pub fn restrictions(&self) -> Option<&Restrictions> {
         let Self::Scoped(scoped) = self else { return None };
         match &scoped.token {
@@ -213,7 +206,6 @@ impl Principal {
 
     /// The principal with an access token that has these restrictions, or unchanged if there are none. None for a node
     /// of the mesh, which cannot have a token.
-    #[doc(hidden)]
     pub fn restricted_to(self, restrictions: Option<Restrictions>) -> Option<Self> {
         let Some(restrictions) = restrictions else { return Some(self) };
         Some(Self::with_token(self.as_holder()?, Token::Access(restrictions)))
@@ -241,7 +233,6 @@ impl Principal {
     }
 
     /// What `${user}` stands for in a rule. A name is never changed to fit, because two users could then get the same.
-    #[doc(hidden)]
     pub fn own_namespace(&self) -> Option<String> {
         let Holder::User(user) = self.as_holder()? else { return None };
         let name = if user.kind == UserKind::Oidc { user.name.split_once('/')?.1 } else { &user.name };

@@ -14,8 +14,7 @@ use super::principal::LDAP;
 use super::store::Record;
 use super::tokens::{self, Bearer};
 use super::{
-    Access, Action, AuthenticationError, IssueError, Issued, Login, Principal, Refusal, StoreError, User,
-    UserKind, compat, now, user,
+    Access, Action, IssueError, Issued, Login, Principal, Refusal, StoreError, User, UserKind, now, user,
 };
 
 /// Values of the claim `kind`. They are no principal's, so older cores, which cannot check such tokens, refuse them.
@@ -52,7 +51,6 @@ impl Record for Logout {
 impl Access {
     /// Reduces the requested scopes to what `principal` may do. The protocol leaves the rest out instead of refusing
     /// it.
-    #[doc(hidden)]
     pub async fn grant(&self, principal: &Principal, asked: Vec<Scope>) -> Vec<Scope> {
         let mut granted = Vec::new();
         for scope in asked {
@@ -81,19 +79,8 @@ impl Access {
         self.require(principal, needed, &repository).await.is_ok()
     }
 
-    /// Issues a token for `principal`. Returns `None` if there is no token server, or if `principal` cannot have a
-    /// token.
-    pub fn issue(
-        &self,
-        principal: &compat::Principal,
-        until: Option<u64>,
-        wanted: (Use, Vec<Scope>),
-    ) -> Result<Option<Issued>, IssueError> {
-        self.issue_to(&self.login_of(principal.into(), until), wanted.0, wanted.1)
-    }
-
-    /// Like [`issue`](Self::issue). The token ends with the login's credential and session.
-    #[doc(hidden)]
+    /// Issues a token that ends with the login's credential and session. None if there is no token server, or if the
+    /// principal cannot have a token.
     pub fn issue_to(
         &self,
         login: &Login,
@@ -109,7 +96,6 @@ impl Access {
     }
 
     /// A token with all rights of a login, which ends with its credential.
-    #[doc(hidden)]
     pub fn begin_session(&self, login: &Login) -> Result<Option<Issued>, IssueError> {
         let tokens = self.tokens.as_ref().filter(|_| !login.principal.is_anonymous());
         let Some((tokens, mut bearer)) = tokens.zip(bearer(login)) else { return Ok(None) };
@@ -124,7 +110,6 @@ impl Access {
     }
 
     /// Ends a session at every core, with the tokens that were issued to it. False if the login is no session.
-    #[doc(hidden)]
     pub async fn end_session(&self, login: &Login) -> Result<bool, StoreError> {
         let session = login.session.as_ref().filter(|_| !login.principal.is_of_token_server());
         let Some((id, until)) = session.zip(login.until) else { return Ok(false) };
@@ -190,24 +175,11 @@ impl Access {
         })
     }
 
-    /// Like [`refresh`](Self::refresh), also for a token that was issued to a session.
-    #[doc(hidden)]
+    /// The login that a refresh token was issued to.
     pub async fn by_refresh_token(&self, text: &str) -> Result<Login, Refusal> {
         let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
         let login = self.issued_to(&claims).await.map_err(|refusal| refusal.of_account(&claims.sub))?;
         self.admit(Login { until: login.until.filter(|_| login.session.is_some()), ..login })
-    }
-
-    /// The principal that a refresh token was issued to.
-    pub fn refresh(&self, text: &str) -> Result<compat::Principal, AuthenticationError> {
-        let checked = || {
-            let claims = self.token_server().ok_or(Refused::Issuer)?.verify(text, Use::Refresh)?;
-            // Whether a session has ended cannot be found out without waiting.
-            let name = claims.sub.strip_prefix("user/").filter(|_| tokens::session_id(&claims).is_none());
-            self.rules.load().managed.check_issued(&claims.sub, claims.iat)?;
-            self.stamped_account(name.ok_or(Refused::Claim("sub"))?, claims.stamp.as_deref())
-        };
-        checked().map(|principal| compat::Principal::from(&principal)).map_err(Refusal::into_released)
     }
 
     /// The login to which a verified token was issued, as it is now.

@@ -17,7 +17,6 @@ pub(super) const OWN_NAMESPACE: &str = "${user}";
 /// The `[access]` table.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Settings {
     /// With `private`, a client needs rights for what it does. With `open`, everyone may do everything, and the core
     /// starts only if `listen` is a loopback address.
@@ -30,21 +29,17 @@ pub struct Settings {
     pub accounts: Option<PathBuf>,
     /// The user of the accounts file whom the core moves into the catalog when it first starts, as `gossamer init` asks.
     /// Changes to that user's line in the file still count. Example: `"ada"`.
-    #[doc(hidden)]
     pub first_user: Option<String>,
     /// The end of the hash that `gossamer init` has written for that user. This password never replaces the one in the
     /// catalog, so `init` can be run for each of several cores. Example: `"b2R5IGlz"`.
-    #[doc(hidden)]
     pub first_hash_end: Option<String>,
     /// A core that starts on a registry without users adds the user `admin`, and a rule that allows the group `admins`
     /// everything. The user's temporary password is in this file, which the core creates if it is missing. Example:
     /// `"/var/lib/gossamer/admin.password"`.
-    #[doc(hidden)]
     pub first_password_file: Option<PathBuf>,
     /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
     /// takes the right `configure`. A team's role never gets settings through `update`. `gossamer doctor` warns
     /// while it is `true`.
-    #[doc(hidden)]
     pub update_includes_configure: bool,
     /// The grants that the policy reads.
     pub rules: Vec<Rule>,
@@ -56,7 +51,6 @@ pub struct Settings {
     /// The issuers at which people sign in.
     pub sso: Vec<sso::Config>,
     /// The directories whose users log in with their password. The first that has a name decides.
-    #[doc(hidden)]
     pub ldap: Vec<ldap::Config>,
     /// The longest lifetime of a new access token. With 0, nobody can create access tokens.
     pub token_days_max: TokenDays,
@@ -81,7 +75,6 @@ impl Default for TokenDays {
 /// One grant. It applies to each of the principals in each of the repositories. The policy reads it in `data.rules`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Rule {
     /// Who gets the rights: `user/NAME`, `robot/NAME`, `group/NAME`, `oidc/ISSUER/SUBJECT`, `ldap/DIRECTORY/NAME`,
     /// `group/ISSUER/GROUP`, `certificate/NAME`, `anonymous`, or `authenticated` for every user. Names may contain `*`
@@ -102,7 +95,6 @@ pub struct Rule {
 /// What a rule grants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Right {
     Pull,
     /// `create` and `update`.
@@ -121,7 +113,6 @@ pub enum Right {
     /// Read the admin API.
     Observe,
     /// Change the settings of a repository, and promote into it. Implies `push` and `pull`.
-    #[doc(hidden)]
     Configure,
     /// All but `administer`, `observe` and `deploy`.
     #[serde(rename = "*")]
@@ -133,7 +124,6 @@ pub type Issuer = Extended<oidc::Issuer, IssuerExtras>;
 
 /// The keys of an issuer that [`oidc::Issuer`] lacks.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[non_exhaustive]
 pub struct IssuerExtras {
     /// A file with a bearer token, if the issuer demands one for its keys. The core reads the file for every fetch.
     /// Example: `"/run/secrets/token"`.
@@ -157,7 +147,6 @@ impl Right {
         }
     }
 
-    #[doc(hidden)]
     pub fn from_word(word: &str) -> Option<Self> {
         Self::deserialize(value::StrDeserializer::<value::Error>::new(word)).ok()
     }

@@ -155,13 +155,11 @@ impl From<FlowError> for Refusal {
 
 impl Access {
     /// The names of the issuers at which people can sign in.
-    #[doc(hidden)]
     pub fn sso_issuers(&self) -> Vec<String> {
         self.rules.load().providers.iter().map(|provider| provider.config.issuer.clone()).collect()
     }
 
     /// Why providers cannot be used: they do not respond, or there are users about whom they cannot be asked.
-    #[doc(hidden)]
     pub async fn provider_outages(&self) -> Vec<String> {
         let rules = self.rules.load_full();
         let probes: Vec<_> = rules.providers.iter().map(|provider| provider.client.probe()).collect();
@@ -185,7 +183,6 @@ impl Access {
     }
 
     /// Where a browser signs in.
-    #[doc(hidden)]
     pub async fn sign_in_url(&self, issuer: &str, flow: Flow<'_>, state: &str) -> Result<Url, Refusal> {
         let rules = self.rules.load_full();
         let Provider { client, config, .. } = rules.provider(issuer)?;
@@ -193,7 +190,6 @@ impl Access {
     }
 
     /// Finishes a sign-in. From now on, all sessions and access tokens of the user have the groups that it names.
-    #[doc(hidden)]
     pub async fn sign_in(
         &self,
         issuer: &str,

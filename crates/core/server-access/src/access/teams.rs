@@ -11,7 +11,6 @@ use super::settings::{Right, Rule};
 use super::{Action, Principal, Restrictions};
 
 /// Among a repository's readers, this and a team's name stand for its members.
-#[doc(hidden)]
 pub const TEAM: &str = "team/";
 pub const AUTHENTICATED: &str = "authenticated";
 /// A reader that stands for everybody with a login, apart from the robots of teams.
@@ -168,7 +167,6 @@ impl Teams {
 
     /// Puts the members of each team in its place in the rule for a repository's readers, and lets the robots among
     /// them leave their team for that repository. No other rule does that.
-    #[doc(hidden)]
     pub fn share(&mut self, mut readers: Rule) -> Rule {
         let teams: BTreeSet<_> =
             readers.principals.extract_if(.., |reader| reader.starts_with(TEAM)).collect();

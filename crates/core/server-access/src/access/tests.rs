@@ -1,18 +1,17 @@
 //! Tests of principals, credentials, the admin token and remembered decisions.
-#![expect(clippy::disallowed_methods, reason = "these tests also cover the released, blocking functions")]
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use super::compat::{Principal, Scoped};
+use super::settings::{Right, Rule, Settings};
 use super::*;
 
 #[test]
 fn open_mode_is_for_loopback_only() {
-    let open = Config { mode: Mode::Open, ..Config::default() };
+    let open = Settings { mode: Mode::Open, ..Settings::default() };
     assert!(open.check("127.0.0.1:8080".parse().unwrap()).is_ok());
     assert!(open.check("[::1]:8080".parse().unwrap()).is_ok());
     assert!(matches!(open.check("0.0.0.0:8080".parse().unwrap()), Err(AccessError::OpenToTheWorld(_))));
-    assert!(Config::default().check("0.0.0.0:8080".parse().unwrap()).is_ok());
+    assert!(Settings::default().check("0.0.0.0:8080".parse().unwrap()).is_ok());
 }
 
 #[test]
@@ -72,37 +71,37 @@ fn repository(name: &str) -> RepositoryName {
 
 #[tokio::test]
 async fn strangers_pull_only_where_they_may_and_never_push() {
-    let closed = crate::testing::access(&Config::default()).await;
-    let public = crate::testing::access(&Config { anonymous_pull: true, ..Config::default() }).await;
+    let closed = crate::testing::access(&Settings::default()).await;
+    let public = crate::testing::access(&Settings { anonymous_pull: true, ..Settings::default() }).await;
     let library = repository("library/alpine");
-    assert!(!closed.allows(&Principal::Anonymous, Action::Pull, &library));
-    assert!(public.allows(&Principal::Anonymous, Action::Pull, &library));
+    assert!(!closed.may(&Principal::Anonymous, Action::Pull, &library).await);
+    assert!(public.may(&Principal::Anonymous, Action::Pull, &library).await);
     for action in [Action::Push, Action::Delete] {
-        assert!(!public.allows(&Principal::Anonymous, action, &library), "{action:?}");
-        assert!(public.allows(&Principal::Admin, action, &library), "{action:?}");
+        assert!(!public.may(&Principal::Anonymous, action, &library).await, "{action:?}");
+        assert!(public.may(&Principal::Admin, action, &library).await, "{action:?}");
     }
     for action in [Action::List, Action::Administer] {
-        assert!(!public.allows_everywhere(&Principal::Anonymous, action), "{action:?}");
-        assert!(public.allows_everywhere(&Principal::Admin, action), "{action:?}");
+        assert!(!public.may_everywhere(&Principal::Anonymous, action).await, "{action:?}");
+        assert!(public.may_everywhere(&Principal::Admin, action).await, "{action:?}");
     }
 }
 
 #[tokio::test]
 async fn a_plugin_writes_to_its_own_repositories_only() {
-    let access = crate::testing::access(&Config::default()).await;
+    let access = crate::testing::access(&Settings::default()).await;
     let yum = Principal::Plugin("yum".parse().unwrap());
-    assert!(access.allows(&yum, Action::Push, &repository("artifacts/yum/epel/packages")));
-    assert!(!access.allows(&yum, Action::Push, &repository("artifacts/static/docs/files")));
-    assert!(!access.allows(&yum, Action::Push, &repository("artifacts/yum-extra/epel")));
-    assert!(!access.allows(&yum, Action::Pull, &repository("library/alpine")));
-    assert!(!access.allows_everywhere(&yum, Action::Administer));
+    assert!(access.may(&yum, Action::Push, &repository("artifacts/yum/epel/packages")).await);
+    assert!(!access.may(&yum, Action::Push, &repository("artifacts/static/docs/files")).await);
+    assert!(!access.may(&yum, Action::Push, &repository("artifacts/yum-extra/epel")).await);
+    assert!(!access.may(&yum, Action::Pull, &repository("library/alpine")).await);
+    assert!(!access.may_everywhere(&yum, Action::Administer).await);
 }
 
 #[tokio::test]
 async fn open_mode_lets_everybody_do_everything() {
-    let access = crate::testing::access(&Config { mode: Mode::Open, ..Config::default() }).await;
-    assert!(access.allows(&Principal::Anonymous, Action::Delete, &repository("library/alpine")));
-    assert!(access.allows_everywhere(&Principal::Anonymous, Action::Administer));
+    let access = crate::testing::access(&Settings { mode: Mode::Open, ..Settings::default() }).await;
+    assert!(access.may(&Principal::Anonymous, Action::Delete, &repository("library/alpine")).await);
+    assert!(access.may_everywhere(&Principal::Anonymous, Action::Administer).await);
 }
 
 #[test]
@@ -128,7 +127,18 @@ fn user(name: &str, groups: &[&str]) -> Principal {
     Principal::User(Arc::new(User { kind: UserKind::Password, name: name.to_owned(), groups }))
 }
 
-fn rule(principals: &[&str], repositories: &[&str], actions: &[RuleAction]) -> Rule {
+/// Those of the repositories that the principal may pull.
+async fn allowed<'a>(access: &Access, principal: &Principal, names: &[&'a str]) -> Vec<&'a str> {
+    let mut allowed = Vec::new();
+    for name in names {
+        if access.may(principal, Action::Pull, &repository(name)).await {
+            allowed.push(*name);
+        }
+    }
+    allowed
+}
+
+fn rule(principals: &[&str], repositories: &[&str], actions: &[Right]) -> Rule {
     let own = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     Rule { principals: own(principals), repositories: own(repositories), actions: actions.to_vec() }
 }
@@ -152,38 +162,36 @@ async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
         ["a", "ab", "a/b", "a/c", "b/b", "b/c", "a/b/c", "artifacts/a", "artifacts/a/b", "artifacts/c/b"];
     let rules = (0..)
         .zip(patterns)
-        .map(|(number, pattern)| rule(&[&format!("user/u{number}")], &[pattern], &[RuleAction::Pull]))
+        .map(|(number, pattern)| rule(&[&format!("user/u{number}")], &[pattern], &[Right::Pull]))
         .collect();
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let users = (0..patterns.len()).map(|number| user(&format!("u{number}"), &[]));
     for principal in users.chain([Principal::Admin, Principal::Plugin("yum".parse().unwrap())]) {
-        let prefixes = access.pull_prefixes(&(&principal).into());
-        for name in names.iter().filter(|name| access.allows(&principal, Action::Pull, &repository(name))) {
+        let prefixes = access.pull_prefixes(&principal);
+        for name in allowed(&access, &principal, &names).await {
             assert!(
                 prefixes.iter().any(|prefix| name.starts_with(prefix)),
                 "{principal:?} {name} {prefixes:?}"
             );
         }
     }
-    let rules = vec![
-        rule(&["user/ann"], &["**"], &[RuleAction::Pull]),
-        rule(&["user/bob"], &["b/**"], &[RuleAction::Pull]),
-    ];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
-    assert_eq!(access.pull_prefixes(&(&user("bob", &[])).into()), ["b"]);
+    let rules =
+        vec![rule(&["user/ann"], &["**"], &[Right::Pull]), rule(&["user/bob"], &["b/**"], &[Right::Pull])];
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    assert_eq!(access.pull_prefixes(&user("bob", &[])), ["b"]);
 }
 
 #[tokio::test]
 async fn rules_grant_what_they_say_and_no_more() {
     let rules = vec![
-        rule(&["group/dev"], &["team/**"], &[RuleAction::Pull, RuleAction::Push]),
-        rule(&["user/ci-*"], &["team/*/ci"], &[RuleAction::Create]),
-        rule(&["authenticated"], &["library/*"], &[RuleAction::Pull]),
-        rule(&["anonymous"], &["public/**"], &[RuleAction::Pull]),
-        rule(&["oidc/github/*"], &["**"], &[RuleAction::All]),
-        rule(&["user/operator"], &[], &[RuleAction::Administer]),
+        rule(&["group/dev"], &["team/**"], &[Right::Pull, Right::Push]),
+        rule(&["user/ci-*"], &["team/*/ci"], &[Right::Create]),
+        rule(&["authenticated"], &["library/*"], &[Right::Pull]),
+        rule(&["anonymous"], &["public/**"], &[Right::Pull]),
+        rule(&["oidc/github/*"], &["**"], &[Right::All]),
+        rule(&["user/operator"], &[], &[Right::Administer]),
     ];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let alice = user("alice", &["dev"]);
     let eve = user("eve", &["de", "developers"]);
     let robot = user("ci-1", &[]);
@@ -215,39 +223,38 @@ async fn rules_grant_what_they_say_and_no_more() {
     ];
     for (principal, action, name, expected) in rows {
         assert_eq!(
-            access.allows(principal, action, &repository(name)),
+            access.may(principal, action, &repository(name)).await,
             expected,
             "{principal:?} {action:?} {name}"
         );
     }
-    assert!(access.allows_everywhere(&"user/operator".parse().unwrap(), Action::Administer));
-    assert!(!access.allows_everywhere(&"oidc/github/someone".parse().unwrap(), Action::Administer));
-    assert!(!access.allows_everywhere(&alice, Action::Administer));
-    assert!(access.allows_everywhere(&eve, Action::List));
+    assert!(access.may_everywhere(&"user/operator".parse().unwrap(), Action::Administer).await);
+    assert!(!access.may_everywhere(&"oidc/github/someone".parse().unwrap(), Action::Administer).await);
+    assert!(!access.may_everywhere(&alice, Action::Administer).await);
+    assert!(access.may_everywhere(&eve, Action::List).await);
 }
 
 #[tokio::test]
 async fn a_token_narrows_and_never_widens() {
-    let rules = vec![rule(&["user/alice"], &["team/app"], &[RuleAction::Pull, RuleAction::Push])];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let rules = vec![rule(&["user/alice"], &["team/app"], &[Right::Pull, Right::Push])];
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let scoped = |texts: &[&str]| {
         let access = gossamer_access::scope::parse(texts.iter().copied()).unwrap();
-        let Principal::User(alice) = user("alice", &[]) else { unreachable!() };
-        Principal::Scoped(Arc::new(Scoped { holder: Holder::User(alice), access }))
+        user("alice", &[]).scoped_to(&access).unwrap()
     };
     let pull = scoped(&["repository:team/app:pull"]);
-    assert!(access.allows(&pull, Action::Pull, &repository("team/app")));
-    assert!(!access.allows(&pull, Action::Push, &repository("team/app")));
-    assert!(!access.allows(&pull, Action::Pull, &repository("team/other")));
+    assert!(access.may(&pull, Action::Pull, &repository("team/app")).await);
+    assert!(!access.may(&pull, Action::Push, &repository("team/app")).await);
+    assert!(!access.may(&pull, Action::Pull, &repository("team/other")).await);
     let greedy = scoped(&["repository:team/app:*", "repository:secret:pull", "registry:catalog:*"]);
-    assert!(access.allows(&greedy, Action::Update, &repository("team/app")));
-    assert!(!access.allows(&greedy, Action::Delete, &repository("team/app")));
-    assert!(!access.allows(&greedy, Action::Pull, &repository("secret")));
-    assert!(access.allows_everywhere(&greedy, Action::List));
-    assert!(!access.allows_everywhere(&pull, Action::List));
-    assert!(access.allows_everywhere(&pull, Action::Pull));
-    let admin = Principal::Scoped(Arc::new(Scoped { holder: Holder::Admin, access: Vec::new() }));
-    assert!(!access.allows_everywhere(&admin, Action::Administer));
+    assert!(access.may(&greedy, Action::Update, &repository("team/app")).await);
+    assert!(!access.may(&greedy, Action::Delete, &repository("team/app")).await);
+    assert!(!access.may(&greedy, Action::Pull, &repository("secret")).await);
+    assert!(access.may_everywhere(&greedy, Action::List).await);
+    assert!(!access.may_everywhere(&pull, Action::List).await);
+    assert!(access.may_everywhere(&pull, Action::Pull).await);
+    let admin = Principal::Admin.scoped_to(&[]).unwrap();
+    assert!(!access.may_everywhere(&admin, Action::Administer).await);
     assert_eq!((pull.name(), pull.kind()), ("user/alice".into(), "password"));
 }
 
@@ -271,68 +278,64 @@ is_frozen if {
 }
 "#;
     std::fs::write(&policy, text).unwrap();
-    let access = crate::testing::access(&Config { policy: Some(policy), ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { policy: Some(policy), ..Settings::default() }).await;
     let alice = user("alice", &["dev"]);
     let app = repository("team/app");
     let tag = |text: &str| text.parse().unwrap();
-    assert!(access.allows_tag(&alice, Action::Create, &app, &tag("v1")));
-    assert!(!access.allows_tag(&alice, Action::Update, &app, &tag("v1")));
-    assert!(access.allows_tag(&alice, Action::Update, &app, &tag("latest")));
-    assert!(!access.allows(&user("alice", &[]), Action::Pull, &app));
-    assert!(!access.allows(&Principal::Admin, Action::Pull, &app));
+    assert!(access.may_tag(&alice, Action::Create, &app, &tag("v1")).await);
+    assert!(!access.may_tag(&alice, Action::Update, &app, &tag("v1")).await);
+    assert!(access.may_tag(&alice, Action::Update, &app, &tag("latest")).await);
+    assert!(!access.may(&user("alice", &[]), Action::Pull, &app).await);
+    assert!(!access.may(&Principal::Admin, Action::Pull, &app).await);
 }
 
 #[tokio::test]
 async fn names_of_groups_are_patterns_too() {
     let rules = vec![
-        rule(&["group/dev-*"], &["a"], &[RuleAction::Pull]),
-        rule(&["group/*"], &["b"], &[RuleAction::Pull]),
-        rule(&["group/idp/**"], &["c"], &[RuleAction::Pull]),
-        rule(&["*/dev-web"], &["d"], &[RuleAction::Pull]),
+        rule(&["group/dev-*"], &["a"], &[Right::Pull]),
+        rule(&["group/*"], &["b"], &[Right::Pull]),
+        rule(&["group/idp/**"], &["c"], &[Right::Pull]),
+        rule(&["*/dev-web"], &["d"], &[Right::Pull]),
     ];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     for (groups, expected) in [(&["dev-web"][..], "ab"), (&["dev"], "b"), (&["idp/dev-a/b"], "c"), (&[], "")]
     {
         let ann = user("ann", groups);
-        let allowed = ["a", "b", "c", "d"]
-            .into_iter()
-            .filter(|name| access.allows(&ann, Action::Pull, &repository(name)));
-        assert_eq!(allowed.collect::<String>(), expected, "{groups:?}");
+        assert_eq!(allowed(&access, &ann, &["a", "b", "c", "d"]).await.concat(), expected, "{groups:?}");
     }
 }
 
 #[tokio::test]
 async fn a_rule_names_the_path_of_a_group_with_or_without_its_first_slash() {
     let rules = vec![
-        rule(&["group/idp/dev"], &["a"], &[RuleAction::Pull]),
-        rule(&["group/idp//dev"], &["b"], &[RuleAction::Pull]),
-        rule(&["group/idp/sales/*"], &["c"], &[RuleAction::Pull]),
+        rule(&["group/idp/dev"], &["a"], &[Right::Pull]),
+        rule(&["group/idp//dev"], &["b"], &[Right::Pull]),
+        rule(&["group/idp/sales/*"], &["c"], &[Right::Pull]),
     ];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     for (group, expected) in [("dev", "a"), ("/dev", "ab"), ("/sales/dev", "c"), ("sales//dev", "")] {
         let groups = vec![format!("idp/{group}")];
         let ann =
             Principal::User(Arc::new(User { kind: UserKind::Oidc, name: "idp/ann".to_owned(), groups }));
-        let allowed =
-            ["a", "b", "c"].into_iter().filter(|name| access.allows(&ann, Action::Pull, &repository(name)));
-        assert_eq!(allowed.collect::<String>(), expected, "{group}");
+        assert_eq!(allowed(&access, &ann, &["a", "b", "c"]).await.concat(), expected, "{group}");
     }
 }
 
 #[tokio::test]
 async fn the_code_of_plugins_is_for_administrators_even_in_a_public_registry() {
     let rules = vec![
-        rule(&["user/bob", "plugin/scan"], &["**"], &[RuleAction::All]),
-        rule(&["user/ada"], &[], &[RuleAction::Administer]),
+        rule(&["user/bob", "plugin/scan"], &["**"], &[Right::All]),
+        rule(&["user/ada"], &[], &[Right::Administer]),
     ];
-    let access = crate::testing::access(&Config { rules, anonymous_pull: true, ..Config::default() }).await;
+    let access =
+        crate::testing::access(&Settings { rules, anonymous_pull: true, ..Settings::default() }).await;
     let code = repository(gossamer_oci::PLUGIN_ARCHIVES);
     let scan = Principal::Plugin("scan".parse().unwrap());
     for action in [Action::Pull, Action::Push] {
-        assert!(!access.allows(&Principal::Anonymous, action, &code));
-        assert!(!access.allows(&user("bob", &[]), action, &code));
-        assert!(access.allows(&user("ada", &[]), action, &code));
-        assert_eq!(access.allows(&scan, action, &code), action == Action::Pull);
+        assert!(!access.may(&Principal::Anonymous, action, &code).await);
+        assert!(!access.may(&user("bob", &[]), action, &code).await);
+        assert!(access.may(&user("ada", &[]), action, &code).await);
+        assert_eq!(access.may(&scan, action, &code).await, action == Action::Pull);
     }
 }
 
@@ -341,10 +344,10 @@ async fn only_a_rule_for_all_repositories_opens_the_admin_api() {
     for (repositories, is_global) in
         [(&[][..], true), (&["**"], true), (&["a", "**"], true), (&["team/**"], false), (&["*"], false)]
     {
-        let rules = vec![rule(&["user/lead"], repositories, &[RuleAction::All, RuleAction::Administer])];
-        let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+        let rules = vec![rule(&["user/lead"], repositories, &[Right::All, Right::Administer])];
+        let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
         assert_eq!(
-            access.allows_everywhere(&user("lead", &[]), Action::Administer),
+            access.may_everywhere(&user("lead", &[]), Action::Administer).await,
             is_global,
             "{repositories:?}"
         );
@@ -361,15 +364,13 @@ allowed("time") if time.now_ns() > 0
 allowed("blob") if oci.blob("BLOB") == "yes"
 allowed("plain") := true"#;
     std::fs::write(&policy, text.replace("BLOB", &blob)).unwrap();
-    let config = Config { policy: Some(policy), ..Config::default() };
+    let config = Settings { policy: Some(policy), ..Settings::default() };
     let access = crate::testing::access(&config).await;
     let fixtures = serde_json::json!({ "blobs": { blob: "yes" } }).to_string();
     access.read_blobs_from(Arc::new(gossamer_policy::suite::Fixtures::parse(&fixtures).unwrap()));
-    access
-        .replace(Rules::new(crate::testing::evaluator::policies().await, &config.into(), true).unwrap())
-        .unwrap();
+    access.replace(Rules::new(crate::testing::evaluator::policies().await, &config, true).unwrap()).unwrap();
     for (name, remembered) in [("time", None), ("blob", None), ("plain", Some(true))] {
-        let alice = super::Principal::from(&user("alice", &[]));
+        let alice = user("alice", &[]);
         let name = repository(name);
         assert!(access.may(&alice, Action::Pull, &name).await, "{name}");
         assert_eq!(

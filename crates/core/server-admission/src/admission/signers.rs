@@ -17,7 +17,6 @@ pub struct Signers {
     pub predicate_type: Option<String>,
 }
 
-#[doc(hidden)]
 impl Admission {
     pub fn has_keys(&self) -> bool {
         self.0.compiled.load().as_ref().is_some_and(|compiled| compiled.verifier.has_keys())

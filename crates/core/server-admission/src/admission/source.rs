@@ -17,7 +17,6 @@ pub enum Source<'a> {
     /// Also its tags, referrers and indexes, and all that the policy looks up beside it.
     Everything(&'a RepositoryName),
     /// Its blobs, its attachments and the manifests below it. They count in addition to what the target has.
-    #[doc(hidden)]
     Coming(Coming<'a>),
 }
 

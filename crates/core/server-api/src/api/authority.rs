@@ -87,9 +87,6 @@ requests! {
         ttl_seconds: Option<u64>,
         #[serde(skip_serializing_if = "Option::is_none")]
         uses: Option<Uses>,
-        /// Leaves out the DNS names of the cores, which nodes of 0.1.0 cannot read.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        no_names: Option<bool>,
     }
 }
 

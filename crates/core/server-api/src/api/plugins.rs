@@ -109,8 +109,6 @@ answers! {
         node: String,
         /// Why the rest is unknown.
         reason: Option<String>,
-        /// Whether the reason is that the agent is older than 0.4.0.
-        is_older: bool,
         name: String,
         platform: String,
         /// Whether it has opted in to running the catalog's plugins.

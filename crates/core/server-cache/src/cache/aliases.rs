@@ -14,7 +14,6 @@ pub struct Alias {
 
 impl Caches {
     /// The prefix of each cache, and whether its options say that clients have it as a mirror.
-    #[doc(hidden)]
     pub fn prefixes(&self) -> Vec<(RepositoryName, bool)> {
         let is_mirror = |cache: &Cache| cache.config.at_root || !cache.config.mirror_of.is_empty();
         self.0.iter().map(|cache| (cache.config.prefix.clone(), is_mirror(cache))).collect()

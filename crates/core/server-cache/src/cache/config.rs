@@ -121,7 +121,6 @@ impl Config {
     }
 
     /// Why one core cannot have both.
-    #[doc(hidden)]
     pub fn conflict(&self, other: &Self) -> Option<&'static str> {
         let is_mirrored = |host: &String| self.mirror_of.iter().any(|own| own.eq_ignore_ascii_case(host));
         if self.prefix == other.prefix || other.below(&self.prefix).is_some() {

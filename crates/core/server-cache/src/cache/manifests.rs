@@ -71,7 +71,6 @@ impl Proxied {
     }
 
     /// Whether the upstream has a repository of this name. `asked` is a manifest that it may have.
-    #[doc(hidden)]
     pub fn is_at_upstream<'a>(&'a self, asked: Option<&'a Reference>) -> BoxFuture<'a, Result<bool, Miss>> {
         Box::pin(async move {
             if let Some(reference) = asked {
@@ -91,7 +90,6 @@ impl Proxied {
     }
 
     /// Stores a manifest that another proxy has fetched. What the upstream itself has said of a tag stays.
-    #[doc(hidden)]
     pub async fn import(&self, reference: &Reference, manifest: &StoredManifest) -> Result<(), Miss> {
         let is_known = self.stored(reference).await?.is_some();
         let reference = if is_known { manifest.digest.into() } else { reference.clone() };

@@ -23,7 +23,6 @@ pub fn own_upstream(settings: &api::UpstreamSettings) -> OwnUpstream {
 
 impl Config {
     /// Checks all but the login and the certificates. The error does not name the cache.
-    #[doc(hidden)]
     pub fn of_resource(resource: &api::RepositoryResource) -> Result<Self, String> {
         let upstream = resource.upstream.as_ref().ok_or("a cache needs an upstream")?;
         let parse = |table: &Map<String, Value>| serde_json::from_value::<Self>(table.clone().into());
@@ -50,7 +49,6 @@ impl Config {
     }
 
     /// As the API shows a table of the file.
-    #[doc(hidden)]
     pub fn to_resource(&self) -> api::RepositoryResource {
         let mut upstream = api::UpstreamSettings::default();
         upstream.url.clone_from(&self.url);

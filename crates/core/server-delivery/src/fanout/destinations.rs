@@ -24,13 +24,11 @@ pub trait Destinations: Send + Sync + 'static {
     fn wanted(&self, plugin: &PluginName) -> EventsWanted;
 
     /// Returns where the plugin's events begin if the log does not know it.
-    #[doc(hidden)]
     fn events_from(&self, _plugin: &PluginName) -> EventsFrom {
         EventsFrom::Log
     }
 
     /// Returns what the plugin claims.
-    #[doc(hidden)]
     fn media_types(&self, _plugin: &PluginName) -> BTreeSet<MediaType> {
         BTreeSet::new()
     }
@@ -44,43 +42,36 @@ pub trait Destinations: Send + Sync + 'static {
     fn plugin_of(&self, head: &Head) -> Option<PluginName>;
 
     /// Returns the plugin in whose path the event's repository is.
-    #[doc(hidden)]
     fn plugin_of_path(&self, head: &Head) -> Option<PluginName> {
         head.repository.plugin()
     }
 
     /// Whether the event is for the plugin, as far as its head tells.
-    #[doc(hidden)]
     fn is_for(&self, plugin: &PluginName, head: &Head) -> bool {
         self.is_claimed_by(plugin, head)
     }
 
     /// Whether the plugin gets the event by a claim.
-    #[doc(hidden)]
     fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
         self.plugin_of(head).as_ref() == Some(plugin)
     }
 
     /// Returns what the plugin subscribes to.
-    #[doc(hidden)]
     fn subscribed(&self, _plugin: &PluginName) -> Option<&Subscribed> {
         None
     }
 
     /// Whether the subscription asks for the event, as far as its head tells.
-    #[doc(hidden)]
     fn selects(&self, _subscribed: &Subscribed, _head: &Head) -> bool {
         false
     }
 
     /// Whether an event that is for the plugin is sent to it, now that all of it is read.
-    #[doc(hidden)]
     fn takes(&self, _plugin: &PluginName, _event: &Event, _summary: &Summary) -> bool {
         true
     }
 
     /// What the event means to users, without the user behind a plugin.
-    #[doc(hidden)]
     fn summary(&self, event: &Event) -> Summary {
         Summary::of(event)
     }

@@ -43,7 +43,6 @@ impl Fanout {
     }
 
     /// Answers another core.
-    #[doc(hidden)]
     pub async fn answer(&self, request: &[u8]) -> Result<Bytes, Refusal> {
         let DeliveryRequest { log, give_up } = DeliveryRequest::decode(request)
             .map_err(|error| Refusal::new(RefusalKind::Invalid, error.to_string()))?;

@@ -72,7 +72,6 @@ struct Plan {
 // === impl Config ===
 
 impl Config {
-    #[doc(hidden)]
     pub fn has_limit(&self) -> bool {
         self.age_seconds.is_some() || self.bytes.is_some() || self.events.is_some()
     }
@@ -94,7 +93,6 @@ impl Trimmer {
     }
 
     /// Applies the default limits while `applies` says so, unless the configuration has a limit.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_default_limits(self, applies: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         Self { has_default_limits: Arc::new(applies), ..self }

@@ -40,31 +40,26 @@ pub trait Subscriber: Send + Sync + 'static {
     }
 
     /// It gets no live event up to this one.
-    #[doc(hidden)]
     fn begins_after(&self) -> Sequence {
         Sequence::ZERO
     }
 
     /// Asked before each attempt, since a repository can change hands while its events wait.
-    #[doc(hidden)]
     fn may_read(&self, _repository: &RepositoryName) -> bool {
         true
     }
 
     /// Whether the event has waited for so long that it is given up. A letter still gets one attempt.
-    #[doc(hidden)]
     fn is_overdue(&self, _event: &Event) -> bool {
         false
     }
 
     /// Whether an event that it [wants](Self::wants) is sent to it, now that all of it is read.
-    #[doc(hidden)]
     fn takes(&self, _summary: &Summary) -> bool {
         true
     }
 
     /// Like [`deliver_in`](Self::deliver_in), with what the event means to users.
-    #[doc(hidden)]
     fn deliver_summarised(
         &self,
         log: LogId,

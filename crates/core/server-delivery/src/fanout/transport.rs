@@ -49,7 +49,6 @@ pub trait Transport: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = Result<HandedBack, Failure>> + Send;
 
     /// As [`change_ownership`](Self::change_ownership), with the attempts at the events that are handed back.
-    #[doc(hidden)]
     fn change_ownership_for_attempts(
         &self,
         to: &Instance,
@@ -68,7 +67,6 @@ pub trait Transport: Clone + Send + Sync + 'static {
     }
 
     /// As [`post_batch_for_receipt`](Self::post_batch_for_receipt), with an encoded summary for each delivery.
-    #[doc(hidden)]
     fn post_summarised(
         &self,
         to: &Instance,

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 const EVENTS_MAX: usize = 50;
 
 /// The last attempt at an event. Cores tell each other of it.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LastAttempt {

@@ -52,7 +52,6 @@ pub(super) struct StoredSink {
 
 impl Sinks {
     /// Has `fanout` deliver to these webhooks of the catalog, and no longer to its others.
-    #[doc(hidden)]
     pub async fn adopt(&self, webhooks: Vec<StoredWebhook>, mesh: &MeshName, fanout: &Fanout) {
         let mut outdated = self.stored().clone();
         for webhook in webhooks {
@@ -79,18 +78,15 @@ impl Sinks {
     }
 
     /// The names of the catalog's webhooks.
-    #[doc(hidden)]
     pub fn stored_names(&self) -> Vec<SubscriberName> {
         self.stored().keys().cloned().collect()
     }
 
-    #[doc(hidden)]
     pub fn is_of_team(&self, name: &SubscriberName) -> bool {
         self.stored().get(name).is_some_and(|subscriber| subscriber.team.is_some())
     }
 
     /// Whether it is a webhook of the catalog that belongs to no team.
-    #[doc(hidden)]
     pub fn is_of_registry(&self, name: &SubscriberName) -> bool {
         self.stored().get(name).is_some_and(|subscriber| subscriber.team.is_none())
     }
@@ -100,7 +96,6 @@ impl Sinks {
     }
 
     /// Drops the oldest dead letters of each team's webhook that has too many.
-    #[doc(hidden)]
     pub async fn limit_letters(&self, registry: &Registry) -> Result<(), gossamer_registry::Error> {
         let mut of_teams = self.stored().clone();
         of_teams.retain(|_, subscriber| subscriber.team.is_some());

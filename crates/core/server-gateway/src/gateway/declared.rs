@@ -13,14 +13,12 @@ use super::{Gateway, input};
 
 impl Gateway {
     /// How the console shows the plugin's repositories, by its active version.
-    #[doc(hidden)]
     pub fn presentation(&self, plugin: &str) -> Option<Arc<Presentation>> {
         let plugin: PluginName = plugin.parse().ok()?;
         self.directory.snapshot().plugins().get(&plugin)?.active.as_ref()?.policy.presentation()
     }
 
     /// What the request asks for, if it matches a route `login` or `logout`.
-    #[doc(hidden)]
     pub fn token_call<B>(&self, request: &Request<B>) -> Option<TokenCall> {
         if request.method().is_safe() {
             return None;
@@ -30,7 +28,6 @@ impl Gateway {
     }
 
     /// How the client expects a refusal, unless as a problem.
-    #[doc(hidden)]
     pub fn refusals<B>(&self, request: &Request<B>) -> Option<Refusals> {
         self.refusals_at(address(request))
     }

@@ -16,7 +16,6 @@ pub(super) struct Mounted {
 
 impl Gateway {
     /// Gives such a request the repository's own path, so that all checks see that. Returns whether it was one.
-    #[doc(hidden)]
     pub fn resolve_repository_mount<B>(&self, request: &mut Request<B>) -> bool {
         let path = request.uri().path();
         if path.starts_with("/artifacts/") {

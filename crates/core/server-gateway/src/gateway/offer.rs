@@ -65,7 +65,6 @@ impl Gateway {
     /// inspected.
     ///
     /// A digest that the registry has is also declined, because every correct answer would be the same.
-    #[doc(hidden)]
     pub async fn offer_read(&self, request: Request<Body>) -> Offer {
         if !matches!(*request.method(), Method::GET | Method::HEAD)
             || self.directory.snapshot().plugins().is_empty()
@@ -83,7 +82,6 @@ impl Gateway {
     ///
     /// Boxed, so that it is compiled once, here, and not in each crate that awaits it.
     #[inline(never)]
-    #[doc(hidden)]
     pub fn dry_offer<'a>(&'a self, head: &'a Parts) -> BoxFuture<'a, Result<Record, Declined>> {
         Box::pin(async move {
             let Wanted { instances, mut record, .. } = self.wanted(head, RecordBuilder::for_dry_run).await?;

@@ -42,7 +42,6 @@ impl Formats for Gateway {
 }
 
 impl Gateway {
-    #[doc(hidden)]
     pub fn guards(self: &Arc<Self>, in_force: impl Fn() -> Arc<GuardSet> + Send + Sync + 'static) -> Guards {
         let formats: Arc<dyn Formats> = Arc::<Self>::clone(self);
         Guards::new(&self.registry, &self.access, &self.directory, &formats, in_force)
@@ -60,7 +59,7 @@ impl Gateway {
             failure = match answer.ok().flatten() {
                 Some((StatusCode::OK, body)) => return Ok(body),
                 Some((StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, _)) => {
-                    "it is older than 0.3.0, or no package format".to_owned()
+                    "it is no package format".to_owned()
                 }
                 Some((status, body)) => {
                     format!("it answers {status}: {:.200}", String::from_utf8_lossy(&body))

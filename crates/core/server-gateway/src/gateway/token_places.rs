@@ -11,7 +11,6 @@ use crate::listeners::path_token::{CONCEALED, PathToken};
 
 impl Gateway {
     /// If the token was in the path, returns the prefix with which another path of the plugin has it.
-    #[doc(hidden)]
     pub fn move_token<B>(&self, request: &mut Request<B>) -> Option<String> {
         let snapshot = self.directory.snapshot();
         let mut prefix = None;

@@ -12,7 +12,7 @@ use axum::response::IntoResponse;
 use gossamer_node::link::Link;
 use gossamer_node::serve::Stream;
 use gossamer_oci::refusal::Code;
-use gossamer_server_access::access::{LastLogin, Principal, compat};
+use gossamer_server_access::access::{LastLogin, Principal};
 use gossamer_server_base::extensions::ClientAddress;
 use http::header::{CONNECTION, HeaderMap, HeaderValue};
 use http::{Request, Response, StatusCode, Version};
@@ -88,8 +88,6 @@ impl Origin {
         extensions.insert(ClientAddress(client));
         if let Some(principal) = self.principal.clone() {
             extensions.insert(principal);
-            // The router may be one of a program that embeds the server.
-            compat::export_principal(extensions);
         }
         if let Some(end) = self.certificate_end {
             extensions.insert(end);

@@ -16,7 +16,6 @@ pub struct PathToken(pub String);
 
 impl PathToken {
     /// Moves an access token into the extensions, and the request's bearer token if it ends the path of a DELETE.
-    #[doc(hidden)]
     pub fn conceal<B>(request: &mut Request<B>) {
         let path = request.uri().path();
         // These have their own answer to that mistake.

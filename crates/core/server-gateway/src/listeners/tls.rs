@@ -83,7 +83,6 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 impl Config {
     /// Reads the files. Returns `None` if TLS is not configured.
-    #[doc(hidden)]
     pub fn open(&self) -> Result<Option<Tls>, TlsError> {
         let Self { certificate, key, client_authorities, clients, name_from } = self.clone();
         let mut files = match (certificate, key) {
@@ -105,13 +104,11 @@ impl Config {
 
 impl Tls {
     /// Those of the certificates that clients get now, the core's own first.
-    #[doc(hidden)]
     pub fn validities(&self) -> Vec<Validity> {
         self.server.get().validities.clone()
     }
 
     /// In DER, as clients get it.
-    #[doc(hidden)]
     pub fn chain(&self) -> Vec<Vec<u8>> {
         self.server.get().chain.iter().map(|certificate| certificate.to_vec()).collect()
     }

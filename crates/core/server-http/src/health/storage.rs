@@ -34,7 +34,6 @@ struct Probed {
 }
 
 impl Storage {
-    #[doc(hidden)]
     pub fn new(backup_overdue: Option<Duration>) -> Self {
         Self { last: Arc::default(), backup_overdue }
     }

@@ -36,6 +36,6 @@ async fn answer(
         Some(team) => gateway.access.is_read_by_team(team.as_str(), &member).await,
         None => true,
     };
-    // An answer without this header is taken for that of an older core.
+    // An answer without this header is taken for that of a registry without this call.
     ([(CALLS_HEADER, "1")], Json(holds)).into_response()
 }

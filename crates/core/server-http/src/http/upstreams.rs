@@ -31,7 +31,7 @@ async fn show(
     principal: Option<Extension<Principal>>,
     Path(repository): Path<RepositoryName>,
 ) -> Response {
-    // An answer without this header is taken for that of an older core.
+    // An answer without this header is taken for that of a registry without this call.
     let known = [(CALLS_HEADER, "1")];
     if !principal.is_some_and(|principal| is_its_plugin(&principal, &repository)) {
         let problem =

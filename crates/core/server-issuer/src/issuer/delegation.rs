@@ -72,7 +72,6 @@ impl Issuer {
     }
 
     /// When the root before the newest one is retired, if the core that holds the root has the overlap of this one.
-    #[doc(hidden)]
     pub fn expected_retirement(&self) -> Option<OffsetDateTime> {
         let rotated = self.state.authority.load().root_validity().ok()?.issued();
         let overlap = time::Duration::try_from(self.state.lifetimes.overlap).ok()?;

@@ -36,7 +36,7 @@ impl Issuer {
         }
         info!(agent = %peer.id.node, %plugin, "An agent enrols a process");
         let asked = Grant { role: Role::Plugin(plugin), media_types };
-        let grant = self.completed_for_node(asked).map_err(invalid)?;
+        let grant = self.completed(asked).map_err(invalid)?;
         let token = self.create_token(grant, TTL).await.map_err(|error| refusal(&error))?;
         Ok(EnrolResponse { token: token.reveal() }.encode())
     }

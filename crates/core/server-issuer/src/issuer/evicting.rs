@@ -74,7 +74,6 @@ impl Issuer {
     }
 
     /// Returns a receiver that is notified of changes of roots and evictions.
-    #[doc(hidden)]
     pub fn news(&self) -> watch::Receiver<u64> {
         self.state.news.subscribe()
     }

@@ -64,13 +64,11 @@ impl Issuer {
     }
 
     /// Whether the holder of the root is out of sight, and a known address of a core shows an unknown root.
-    #[doc(hidden)]
     pub fn has_met_unknown_root(&self) -> bool {
         self.state.has_met_unknown_root.load(Ordering::Relaxed)
     }
 
     /// Whether this core is alone because it has missed a rotation of the root.
-    #[doc(hidden)]
     pub fn is_left_behind(&self) -> bool {
         // Anybody can show an unknown root, so that alone must not take a core with members out of service.
         let is_alone = |cluster: &Cluster| cluster.view().others().next().is_none();

@@ -36,19 +36,16 @@ impl Issuer {
     }
 
     /// The caller limits the lifetime of a token with several uses.
-    #[doc(hidden)]
     pub async fn create_token_with(&self, grant: Grant, terms: Terms) -> Result<JoinToken, TokenError> {
         self.run_blocking(move |state| state.create_token(grant, terms)).await.ok_or(TokenError::Stopped)?
     }
 
-    #[doc(hidden)]
     pub async fn tokens(&self) -> Vec<OpenToken> {
         let list = |state: &IssuerState| state.ledger(|file| file.ledger().list(OffsetDateTime::now_utc()));
         self.run_blocking(list).await.unwrap_or_default()
     }
 
     /// Returns whether this core knows the token. Nodes that have joined with it stay.
-    #[doc(hidden)]
     pub async fn revoke(&self, id: TokenId) -> Result<bool, TokenError> {
         let revoke =
             move |state: &IssuerState| state.ledger(|file| file.update(|ledger| Ok(ledger.revoke(id))));

@@ -52,7 +52,6 @@ pub struct Workloads {
 }
 
 impl Config {
-    #[doc(hidden)]
     pub fn open(&self) -> Result<Workloads, InvalidJoin> {
         for rule in &self.rules {
             let issuer = self.issuers.iter().find(|issuer| issuer.name == rule.issuer);
@@ -93,7 +92,6 @@ impl Workloads {
 }
 
 impl Issuer {
-    #[doc(hidden)]
     pub fn admit_workloads(&self, workloads: Workloads) {
         self.state.workloads.store(workloads.into());
     }
@@ -106,7 +104,7 @@ impl Issuer {
             metrics::counter!("gossamer_identity_refused_total").increment(1);
             warn!(%refusal, "No certificate issued");
         })?;
-        let grant = self.completed_for_node(grant).map_err(|reason| {
+        let grant = self.completed(grant).map_err(|reason| {
             warn!(reason, "No certificate issued, because an entry of join.rules grants too much");
             Refusal::new(
                 RefusalKind::Forbidden,

@@ -245,7 +245,7 @@ async fn read_settings(client: &dyn Client, repository: &RepositoryName) -> Resu
         let answer = find(client, repository, SETTINGS, json!({ "defaults": true })).await?;
         return Ok(serde_json::from_value(answer).ok());
     };
-    let answer = find(client, repository, SETTINGS, json!({ "defaults": true, "mirror": true })).await?;
+    let answer = find(client, repository, SETTINGS, json!({ "defaults": true })).await?;
     if let Ok(settings) = serde_json::from_value(answer) {
         return Ok(Some(settings));
     }

@@ -25,12 +25,10 @@ impl InForce {
     }
 
     /// The groups, caches and hosts of images.
-    #[doc(hidden)]
     pub fn layout(&self) -> Arc<Layout> {
         Arc::clone(&self.0.layout)
     }
 
-    #[doc(hidden)]
     pub fn immutable(&self) -> Arc<ImmutableRules> {
         Arc::clone(&self.0.immutable)
     }

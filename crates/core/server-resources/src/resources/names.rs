@@ -47,7 +47,6 @@ impl Resources {
     }
 
     /// Lets the next person who signs in with a name have it, with its roles.
-    #[doc(hidden)]
     pub async fn rebind(&self, by: &Principal, name: &str) -> Result<api::ResourceChanges, Error> {
         self.change(Request::of(by), &|_, caller| caller.require_administrator("bind names anew")).await?;
         let note = self.open_names(name).await?;

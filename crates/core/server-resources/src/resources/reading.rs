@@ -206,7 +206,6 @@ impl Resources {
 
 impl Resources {
     /// Whether the catalog has settings of this repository.
-    #[doc(hidden)]
     pub fn has_settings(&self, name: &str) -> bool {
         self.in_force().0.entry(Kind::Repository, name).is_some()
     }

@@ -60,7 +60,6 @@ pub(super) fn parse_name(name: &str) -> Result<RepositoryName, Error> {
 }
 
 /// The resource in a record of a backup's catalog, without its secrets.
-#[doc(hidden)]
 pub fn repository_of_record(name: &str, record: &str) -> serde_json::Result<api::RepositoryResource> {
     Ok(serde_json::from_str::<Repository>(record)?.document(name, None))
 }

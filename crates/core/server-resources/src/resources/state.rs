@@ -236,7 +236,7 @@ impl State {
     /// What access control decides by.
     pub(super) fn managed(&self) -> Managed {
         let teams = Teams::new(self.teams().map(|(name, team)| (name.to_owned(), team.for_access())));
-        let mut managed = Managed { teams, is_in_use: !self.entries.is_empty(), ..Managed::default() };
+        let mut managed = Managed { teams, ..Managed::default() };
         for ((kind, name), entry) in &self.entries {
             match &*entry.record {
                 Record::User(user) => user.add_to(name, &mut managed),

@@ -47,7 +47,6 @@ impl Joining {
 
 impl Directory {
     /// Returns the plugins once `plugin` has an instance, or none is about to be admitted.
-    #[doc(hidden)]
     pub async fn await_instance(&self, plugin: &PluginName) -> Arc<Snapshot> {
         if let Ok(_permit) = self.waiters.try_acquire() {
             let _elapsed = timeout(WAITING_MAX, self.follow_arrivals(plugin)).await;

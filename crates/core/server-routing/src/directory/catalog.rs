@@ -40,7 +40,6 @@ const RETRY_LONGEST: Duration = Duration::from_secs(10);
 const COMPARE_EVERY: Duration = Duration::from_secs(60);
 
 /// Writes what this core knows of plugins to the catalog. Routing never waits for it.
-#[doc(hidden)]
 pub struct Recorder {
     registry: Registry,
     wanted: watch::Receiver<Records>,
@@ -73,7 +72,6 @@ pub(super) async fn load(registry: &Registry) -> Result<Records, Error> {
 }
 
 /// Writes what operators want of a plugin, such as its removal. It is durable when this returns.
-#[doc(hidden)]
 pub async fn record_plan(registry: &Registry, plugin: &PluginName, plans: &Plans) -> Result<(), Error> {
     store(registry, plugin, &Record::of_plan(plugin, &plans.table())).await
 }

@@ -7,20 +7,17 @@ use gossamer_oci::{MediaType, PluginName, RepositoryName, media_type};
 use super::Snapshot;
 
 /// Whether this is the media type of an index that does not name the type of what it lists.
-#[doc(hidden)]
 pub fn is_index(media_type: &MediaType) -> bool {
     [media_type::IMAGE_INDEX, media_type::DOCKER_MANIFEST_LIST].contains(&media_type.as_str())
 }
 
 impl Snapshot {
     /// The plugin in whose path `stored` is. A push below `artifacts/` creates none.
-    #[doc(hidden)]
     pub fn plugin_of_path(&self, stored: &RepositoryName) -> Option<PluginName> {
         stored.plugin().filter(|plugin| self.plugins().contains_key(plugin))
     }
 
     /// Whether the plugin gets the event by a claim. If several plugins claim a media type, each of them does.
-    #[doc(hidden)]
     pub fn is_claimed_by(&self, plugin: &PluginName, head: &Head) -> bool {
         let media_type = head.media_type.as_ref();
         let is_claimed = match self.plugin_of_path(&head.repository) {
@@ -44,7 +41,6 @@ impl Snapshot {
     }
 
     /// Whether the event is for the plugin, as far as its head tells. [`Self::takes`] has the last word.
-    #[doc(hidden)]
     pub fn is_for(&self, plugin: &PluginName, head: &Head) -> bool {
         self.is_claimed_by(plugin, head)
             || self.subscribed(plugin).is_some_and(|subscribed| self.selects(subscribed, head))
@@ -74,7 +70,6 @@ impl Snapshot {
     }
 
     /// Whether the subscription asks for the event, as far as its head tells.
-    #[doc(hidden)]
     pub fn selects(&self, subscribed: &Subscribed, head: &Head) -> bool {
         subscribed.matches(head, self.repository_name(&head.repository))
             && (subscribed.subscription.derived
@@ -82,7 +77,6 @@ impl Snapshot {
     }
 
     /// Whether an event that [is for](Self::is_for) the plugin is delivered to it.
-    #[doc(hidden)]
     pub fn takes(&self, plugin: &PluginName, event: &Event, summary: &Summary) -> bool {
         let Some(subscribed) = self.subscribed(plugin) else { return true };
         // A subscriber that attaches a report to each artifact would otherwise report on its own reports for ever.

@@ -26,7 +26,6 @@ static OF_PYPI: LazyLock<Option<Arc<Parts>>> = LazyLock::new(|| {
 
 impl Snapshot {
     /// None unless `stored` is a part of a repository, and its plugin declares what its parts are.
-    #[doc(hidden)]
     pub fn part(&self, stored: &RepositoryName) -> Option<Part> {
         let (repository, name) = split(stored)?;
         let plugin = stored.plugin()?;
@@ -50,7 +49,6 @@ impl Snapshot {
     }
 
     /// Whether its plugin presents `stored` as a part of a repository, and a nested repository can have that name too.
-    #[doc(hidden)]
     pub fn presents_ambiguous_part(&self, stored: &RepositoryName) -> bool {
         let (Some((_, name)), Some(Active { policy, .. })) = (split(stored), self.declaring(stored)) else {
             return false;
@@ -59,13 +57,11 @@ impl Snapshot {
     }
 
     /// Whether `stored` is a part that has packages, settings or indexes, by what its plugin declares or presents.
-    #[doc(hidden)]
     pub fn keeps_tags(&self, stored: &RepositoryName) -> bool {
         self.is_hidden(stored) || self.part(stored).is_some_and(|part| part.is_declared())
     }
 
     /// What the event means to users, by what the plugin of its repository declares and presents.
-    #[doc(hidden)]
     pub fn summary(&self, event: &Event) -> Summary {
         let stored = &event.repository;
         let mut summary = Summary::of(event);
@@ -103,7 +99,6 @@ impl Snapshot {
     }
 
     /// What `stored` holds.
-    #[doc(hidden)]
     pub fn kind_of_part(&self, stored: &RepositoryName) -> ContentKind {
         let part = self.part(stored);
         let is_settings = |part: &Part| part.is_declared() && !part.is_immutable();

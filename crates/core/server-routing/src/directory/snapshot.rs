@@ -132,7 +132,6 @@ impl Snapshot {
         self
     }
 
-    #[doc(hidden)]
     pub fn repository_mounts(&self) -> &[RepositoryMount] {
         &self.repository_mounts
     }
@@ -150,7 +149,6 @@ impl Snapshot {
     }
 
     /// Returns what the active version of the plugin subscribes to.
-    #[doc(hidden)]
     pub fn subscribed(&self, plugin: &PluginName) -> Option<&Subscribed> {
         self.subscribed.get(plugin)
     }
@@ -175,26 +173,22 @@ impl Snapshot {
     }
 
     /// Returns the admitted instances of all plugins, whether or not they can be reached.
-    #[doc(hidden)]
     pub fn admitted(&self) -> &[Instance] {
         &self.admitted
     }
 
     /// Whether this core has found that it cannot reach the instance.
-    #[doc(hidden)]
     pub fn is_unreachable(&self, instance: &Instance) -> bool {
         self.unreachable.from_here.contains(&instance.announcement)
     }
 
     /// Whether another core has found that it cannot reach the instance.
-    #[doc(hidden)]
     pub fn is_unreachable_elsewhere(&self, instance: &Instance) -> bool {
         self.unreachable.from_elsewhere.contains(&instance.announcement)
     }
 
     /// Returns what this core tells other cores of the instances that it cannot reach, admitted or not. If it reaches no
     /// instance of a plugin, the fault is likely its own, and it says nothing of that plugin.
-    #[doc(hidden)]
     pub fn unreachable_report(&self) -> Bytes {
         let is_reached =
             |plugin: &&Plugin| plugin.instances.iter().any(|instance| !self.is_unreachable(instance));
@@ -220,7 +214,6 @@ impl Snapshot {
     }
 
     /// Returns the plugins that have been routed to, and that no operator has removed or forgotten.
-    #[doc(hidden)]
     pub fn expected(&self) -> impl Iterator<Item = &PluginName> {
         self.expected.keys()
     }
@@ -270,7 +263,6 @@ impl Snapshot {
 
     /// What selects the instance for a request's or a repository's key. Where requests are told apart by one segment, all
     /// that is stored below it goes with them.
-    #[doc(hidden)]
     pub fn placement_key<'k>(&self, plugin: &PluginName, key: &'k str) -> &'k str {
         let below = key.strip_prefix("artifacts/").and_then(|rest| rest.splitn(3, '/').nth(2));
         let active = || self.plugins.get(plugin)?.active.as_ref();

@@ -44,7 +44,6 @@ pub const USER: HeaderName = HeaderName::from_static("gossamer-user");
 pub const RETRY: HeaderName = HeaderName::from_static("gossamer-retry");
 
 /// From a sidecar to the gateway, with 429: the call is refused because it has crashed the program.
-#[doc(hidden)]
 pub const REFUSED_CALL: HeaderName = HeaderName::from_static("gossamer-refused-call");
 
 const FORWARDED: HeaderName = header::FORWARDED;

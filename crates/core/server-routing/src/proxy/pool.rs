@@ -177,7 +177,6 @@ impl Pool {
     }
 
     /// Like [`Pool::send`], but returns `None` once it has waited for `limit` while the link was not delayed.
-    #[doc(hidden)]
     pub async fn send_within(
         &self,
         instance: &Instance,
@@ -199,7 +198,6 @@ impl Pool {
 
     /// Whether the instance answers `/livez` with any status within a few seconds, is at its limit of requests, or makes
     /// progress on a connection meanwhile. Does not change its standing.
-    #[doc(hidden)]
     pub async fn reaches(&self, instance: &Instance) -> bool {
         // A new connection needs two handshakes.
         let patience = 2 * self.shared.config.connect_timeout() + PROBE_TIMEOUT;

@@ -56,7 +56,6 @@ impl Shadows {
     }
 
     /// The same, as Rust values.
-    #[doc(hidden)]
     pub fn comparisons(&self, plugin: &PluginName) -> Vec<Comparison> {
         self.notes().comparisons(plugin)
     }

@@ -19,7 +19,6 @@ const UNIT_LOGS: &str = "/var/log/gossamer";
 impl Setup {
     /// What [`check`](Self::check) has no error for, but would stop the core or leave a part of it useless. `token` is as
     /// for [`start`](Self::start).
-    #[doc(hidden)]
     pub fn mistakes(&self, token: Option<&str>) -> Vec<String> {
         let mut mistakes = self.impossible_values();
         mistakes.extend(self.tls_expiry(true));

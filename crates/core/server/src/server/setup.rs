@@ -82,20 +82,6 @@ impl Settings {
 }
 
 impl Setup {
-    /// For settings that name none of the files that [`Setup::prepare`] reads.
-    pub(crate) fn new(settings: Settings, listen: Addresses) -> Self {
-        Self {
-            settings,
-            listen,
-            also_listen: Vec::new(),
-            metrics_listen: None,
-            root: None,
-            administrators: None,
-            workloads: Workloads::default(),
-            upstreams: Vec::new(),
-        }
-    }
-
     /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
     pub(crate) fn prepare(settings: Settings, token: Option<&str>) -> Result<Self, InvalidSetup> {
         let token = entering::token(token, settings.join_file.as_deref()).map_err(StartError::from)?;

@@ -27,11 +27,13 @@ use crate::health::ServedCertificate;
 use crate::issuer::entering;
 use crate::listeners::{Listener, ListenerKind, descriptors};
 use crate::settings::Settings;
-use crate::{directory, http, maintenance};
+use crate::{http, maintenance};
 
 impl Setup {
-    /// Like [`Config::start_joining`](crate::Config::start_joining). Boxed, so that the core is compiled in this crate,
-    /// and optimised even if its caller is not.
+    /// Starts a core, and returns once it accepts connections and has the routes of its last run. With `token`, a further
+    /// core joins the mesh at its first start.
+    ///
+    /// Boxed, so that the core is compiled in this crate, and optimised even if its caller is not.
     #[inline(never)]
     pub fn start(
         self,
@@ -41,11 +43,7 @@ impl Setup {
         Box::pin(self.start_in_order(token, own))
     }
 
-    pub(crate) async fn start_in_order(
-        self,
-        token: Option<&str>,
-        own: OwnRegistry,
-    ) -> Result<Server, StartError> {
+    async fn start_in_order(self, token: Option<&str>, own: OwnRegistry) -> Result<Server, StartError> {
         let settings = &self.settings;
         let listen = self.listen;
         self.check_access()?;
@@ -104,7 +102,9 @@ async fn serve(
     background.run(keep::administrators(Arc::clone(&local.access), local.issuer.clone(), cores));
     background.run(secret_keys::keep(Arc::clone(&local.resources), cluster.clone()));
     start_maintenance(&local, &background);
-    background.tasks().spawn(directory::Scanner::of(&state.gateway).run(background.closing()));
+    background
+        .tasks()
+        .spawn(gossamer_server_gateway::overlaps::Scanner::of(&state.gateway).run(background.closing()));
     let subsystems = start_subsystems(&mut local, &state, &background);
 
     let [for_clients, for_nodes, for_cores] = http::routers(state.clone(), &subsystems, metrics.is_none());

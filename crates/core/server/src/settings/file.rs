@@ -25,10 +25,11 @@ impl Settings {
         settings.find_beside(path);
         Ok(settings)
     }
-}
 
-pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<T, ConfigError> {
-    parse_from(path, &read_text(path)?)
+    /// Reads TOML that is in no file yet.
+    pub fn parse(text: &str) -> Result<Self, toml::de::Error> {
+        parse(text)
+    }
 }
 
 fn read_text(path: &Path) -> Result<String, ConfigError> {

@@ -70,7 +70,6 @@ impl Settings {
     }
 
     /// The files that the settings name, unless every backup has them.
-    #[doc(hidden)]
     pub fn files_outside_data(&self) -> Vec<PathBuf> {
         let in_data: Vec<_> = self.files_in_data().iter().map(|name| self.data.join(name)).collect();
         self.files_in_use().into_iter().map(|(_, file)| file).filter(|file| !in_data.contains(file)).collect()

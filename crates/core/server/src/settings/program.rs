@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossamer_identity::GrantPattern;
+use gossamer_node::Address;
 use gossamer_oci::{Digest, PluginName};
 use gossamer_wire::MeshName;
 
@@ -58,6 +59,23 @@ impl Settings {
         self.tls.certificate.is_some()
     }
 
+    /// The certificate and the key for clients.
+    pub fn tls_files(&self) -> Option<(&Path, &Path)> {
+        self.tls.certificate.as_deref().zip(self.tls.key.as_deref())
+    }
+
+    /// Where the core listens for clients.
+    pub fn listen(&self) -> SocketAddr {
+        without_name(&self.listen)
+    }
+
+    /// Where the core gossips, if other nodes know it only by the address that its machine has at the moment.
+    pub fn unnamed_cluster_listen(&self) -> Option<SocketAddr> {
+        let Address::Ip(listen) = self.cluster.listen else { return None };
+        let is_unnamed = self.cluster.advertise.is_none() && self.cluster.seeds.is_empty();
+        (is_unnamed && listen.ip().is_unspecified()).then_some(listen)
+    }
+
     /// How long the core may take to stop.
     pub fn grace(&self) -> Duration {
         Duration::from_millis(self.grace_ms)
@@ -81,5 +99,13 @@ impl Settings {
     /// Sets the media types that a plugin is granted by its name.
     pub fn set_default_grant(&mut self, plugin: PluginName, media_types: Vec<GrantPattern>) {
         self.program.bundled.insert(plugin, media_types);
+    }
+}
+
+/// The core listens on this machine, so loopback stands in for a name, which is not looked up.
+pub(crate) fn without_name(listen: &Address) -> SocketAddr {
+    match listen {
+        Address::Ip(address) => *address,
+        Address::Name { port, .. } => SocketAddr::from((Ipv4Addr::LOCALHOST, *port)),
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use super::file::parse;
 use super::*;
 use crate::access::settings::Right;
 

@@ -9,7 +9,6 @@ use super::{Signing, Webhook, WebhookConfig};
 use crate::signature::Secrets;
 
 /// All that its delivery depends on.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq)]
 pub struct StoredWebhook {
     /// Its files are not used.

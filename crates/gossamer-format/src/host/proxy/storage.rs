@@ -97,17 +97,13 @@ impl Remote {
 
 impl Remote {
     pub(super) async fn find_record(&self, name: &str) -> Result<Option<Row>> {
-        match self.host.row(self.repository.metadata(), &self.prefixed(name)).await {
-            Err(error) if error.is_of_older_cores() => Ok(None),
-            row => Ok(row?.map(|row| self.without_prefix(row))),
-        }
+        let row = self.host.row(self.repository.metadata(), &self.prefixed(name)).await?;
+        Ok(row.map(|row| self.without_prefix(row)))
     }
 
     pub(super) async fn records(&self, package: &str, beginning: &str) -> Result<Vec<Row>> {
-        match self.host.rows(self.repository.metadata(), package, &self.prefixed(beginning)).await {
-            Err(error) if error.is_of_older_cores() => Ok(Vec::new()),
-            rows => Ok(rows?.all.iter().map(|row| self.without_prefix(row.clone())).collect()),
-        }
+        let rows = self.host.rows(self.repository.metadata(), package, &self.prefixed(beginning)).await?;
+        Ok(rows.all.iter().map(|row| self.without_prefix(row.clone())).collect())
     }
 
     pub(super) async fn put_record(&self, record: File, content: Bytes) -> Result<()> {

@@ -54,7 +54,7 @@ impl RegistryClient {
         Ok(all)
     }
 
-    /// Like [`check_copies`](Self::check_copies). A core of 0.2.0 checks only those that have a tag.
+    /// Like [`check_copies`](Self::check_copies).
     pub(crate) async fn check_attachments(
         &self,
         (from, to): (&RepositoryName, &RepositoryName),

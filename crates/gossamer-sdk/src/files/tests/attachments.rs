@@ -1,4 +1,4 @@
-//! Promotions and snapshots take along what is attached to their files, with the cores of any release.
+//! Promotions and snapshots take along what is attached to their files.
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -7,21 +7,13 @@ use gossamer_oci::attachments::name_of;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
-use super::{Core, DOCS, NEW, OLD, Sample, World, count, image, is_commit, numbers, refusal};
+use super::{Core, DOCS, NEW, Sample, World, count, image, is_commit, numbers, refusal};
 use crate::Digest;
 use crate::files::FileFormat as _;
 
 const COPY: &str = "artifacts/static/copy/files";
 const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
 const REPORT: &str = "application/vnd.gossamer.report.v1+json";
-
-/// It has the calls for files, but cannot list subjects.
-const RELEASED: Core = |calls| {
-    calls
-        .last()?
-        .contains("?subjects=")
-        .then(|| refusal(StatusCode::BAD_REQUEST, "UNSUPPORTED", "unknown field"))
-};
 
 fn file(name: &str) -> Digest {
     Digest::sha256(&image(name).manifest())
@@ -79,25 +71,23 @@ impl World {
 
 #[tokio::test]
 async fn a_named_file_follows_its_own_attachments_at_any_depth() {
-    for core in [NEW, RELEASED, OLD] {
-        let world = World::for_attachments(core, &["a", "b"]).await;
-        let sbom = world.refer(file("a"), "application/spdx+json");
-        let own = [sbom, world.refer(sbom, BUNDLE), world.sign(DOCS, file("a"), &["ann"])];
-        let others = [world.refer(file("b"), BUNDLE), world.sign(DOCS, file("b"), &["ann"])];
-        let expected = (200, json!({ "copied": 1, "present": 0, "attachments": 3 }));
-        assert_eq!(world.promote(json!({ "names": ["a"], "dry_run": true })).await, expected);
-        assert_eq!(world.calls("PUT "), 0);
-        assert_eq!(world.promote(json!({ "names": ["a"] })).await, expected);
-        for digest in own {
-            assert!(world.has_copied(digest).await);
-        }
-        for digest in others {
-            assert!(!world.has_copied(digest).await);
-        }
-        let calls = world.calls.lock().unwrap().clone();
-        let first_commit = calls.iter().position(|call| is_commit(call)).unwrap();
-        assert_eq!(count(&calls[..first_commit], "PUT "), 3);
+    let world = World::for_attachments(NEW, &["a", "b"]).await;
+    let sbom = world.refer(file("a"), "application/spdx+json");
+    let own = [sbom, world.refer(sbom, BUNDLE), world.sign(DOCS, file("a"), &["ann"])];
+    let others = [world.refer(file("b"), BUNDLE), world.sign(DOCS, file("b"), &["ann"])];
+    let expected = (200, json!({ "copied": 1, "present": 0, "attachments": 3 }));
+    assert_eq!(world.promote(json!({ "names": ["a"], "dry_run": true })).await, expected);
+    assert_eq!(world.calls("PUT "), 0);
+    assert_eq!(world.promote(json!({ "names": ["a"] })).await, expected);
+    for digest in own {
+        assert!(world.has_copied(digest).await);
     }
+    for digest in others {
+        assert!(!world.has_copied(digest).await);
+    }
+    let calls = world.calls.lock().unwrap().clone();
+    let first_commit = calls.iter().position(|call| is_commit(call)).unwrap();
+    assert_eq!(count(&calls[..first_commit], "PUT "), 3);
 }
 
 #[tokio::test]
@@ -120,13 +110,11 @@ async fn a_repeated_promotion_brings_new_signatures_and_loses_none() {
 
 #[tokio::test]
 async fn a_snapshot_has_the_attachments_of_all_files() {
-    for core in [NEW, RELEASED] {
-        let world = World::for_attachments(core, &["a", "index"]).await;
-        let attached = [world.refer(file("index"), BUNDLE), world.sign(DOCS, file("a"), &["ann"])];
-        assert_eq!(world.copy("snapshot").await, (200, json!({ "copied": 2, "attachments": 2 })));
-        for digest in attached {
-            assert!(world.has_copied(digest).await);
-        }
+    let world = World::for_attachments(NEW, &["a", "index"]).await;
+    let attached = [world.refer(file("index"), BUNDLE), world.sign(DOCS, file("a"), &["ann"])];
+    assert_eq!(world.copy("snapshot").await, (200, json!({ "copied": 2, "attachments": 2 })));
+    for digest in attached {
+        assert!(world.has_copied(digest).await);
     }
 }
 

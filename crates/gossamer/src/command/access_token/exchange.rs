@@ -10,7 +10,6 @@ use serde::Deserialize;
 use crate::api::Api;
 use crate::cli::{AccessTokenExchange, Output};
 use crate::command::answer::date;
-use crate::command::resource;
 use crate::duration::seconds;
 use crate::exit::{Class, Failure};
 
@@ -34,8 +33,7 @@ pub(super) async fn run(options: AccessTokenExchange, api: &Api, output: Output)
         None => of_github_actions(&audience.map_or_else(|| host(api), Ok)?).await?,
     };
     // An earlier token that has expired would be refused before the call is read.
-    let answer =
-        resource::call(api, api.unauthenticated(Method::POST, "/api/v1/exchange").json(&call)).await?;
+    let answer = api.call(api.unauthenticated(Method::POST, "/api/v1/exchange").json(&call)).await?;
     answer.print(output, |AccessToken { owner, expires, token, .. }| {
         eprintln!("This token of {owner} is valid until {}.", date(*expires));
         println!("{}", token.as_deref().unwrap_or_default());

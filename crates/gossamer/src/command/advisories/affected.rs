@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::api::{Answer, Api};
 use crate::cli::{GuardScope, Output};
 use crate::command::guard;
-use crate::command::resource::{self, Resource};
+use crate::command::resource::{Resource};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
@@ -92,7 +92,7 @@ async fn query_in(api: &Api, scope: Scope<'_>) -> AffectedQuery {
 }
 
 async fn ask(api: &Api, query: &AffectedQuery) -> anyhow::Result<Answer<Affected>> {
-    resource::call(api, api.request(Method::GET, "/api/v1/affected").query(query)).await
+    api.call(api.request(Method::GET, "/api/v1/affected").query(query)).await
 }
 
 fn table(versions: &[AffectedVersion]) {

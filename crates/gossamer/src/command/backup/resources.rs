@@ -144,14 +144,9 @@ pub(super) async fn restore(
     old: &RepositoryResource,
     Remarks { notes, left_out }: &mut Remarks,
 ) -> anyhow::Result<bool> {
-    // A core of 0.3.0 keeps only the login of a mirror, and refuses its settings.
-    let is_released = names::resolve(api, &old.name).await?.is_guessed;
     let edit = |present: &mut Fields| {
         anyhow::ensure!(!is_stored(present), "somebody has set others meanwhile");
         complete(present, old);
-        if is_released && MirrorKind::of(&old.name).is_some() {
-            present.remove("settings");
-        }
         Ok(())
     };
     let written = writing::change(api, &old.name, Intent::Whole, &edit);

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
 use gossamer_egress::{Client, Guard, Settings};
-use gossamer_node::{Deployment, Options, joining};
+use gossamer_node::{Options, joining};
 
 use super::{Verdict, agent};
 use crate::{logging, print};
@@ -39,7 +39,7 @@ pub(super) fn report() -> anyhow::Result<()> {
 fn check() -> Verdict {
     let options = Options::from_environment()?;
     joining::token(options.join.as_deref(), options.join_file.as_deref())?;
-    if let Some(workload) = Deployment::from_environment()?.workload {
+    if let Some(workload) = &options.workload {
         gossamer_disk::text::read(&workload.token_file)
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }

@@ -10,7 +10,6 @@ use tokio::time::{sleep, timeout};
 use super::{resolve, row};
 use crate::api::Api;
 use crate::cli::{EventsTail, Output};
-use crate::duration::moment;
 use crate::exit::{Class, Failure};
 use crate::print::visible;
 
@@ -88,7 +87,7 @@ impl Tail {
         query.name = which.name.clone();
         query.derived = which.no_derived.then_some(false);
         query.after = self.after;
-        query.since = self.options.since.clone().filter(|_| self.after.is_none()).map(moment);
+        query.since = self.options.since.clone().filter(|_| self.after.is_none());
         let request = api.request(Method::GET, "/api/v1/events/tail").query(&query);
         let answer = api.send(request.header(SEEN, self.seen.join(","))).await?;
         let header = |name| answer.headers().get(name).and_then(|value| value.to_str().ok());

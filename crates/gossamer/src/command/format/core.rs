@@ -2,12 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use gossamer_identity::{Grant, GrantPattern};
+use gossamer_server::Settings;
 use gossamer_server::api::NewToken;
-use gossamer_server::{Config, ConfigFile};
 
 use crate::api::Api;
 use crate::command::plugin::remove::forget_once_gone;
@@ -18,13 +18,13 @@ use crate::logins::Login;
 const WEEK_SECONDS: u64 = 7 * 86_400;
 
 pub(super) struct Core {
-    config: Config,
+    config: Settings,
     /// None unless it runs.
     api: Option<Api>,
 }
 
-fn own_address(config: &Config) -> SocketAddr {
-    let mut listen = config.listen;
+fn own_address(config: &Settings) -> SocketAddr {
+    let mut listen = config.listen();
     if listen.ip().is_unspecified() {
         listen.set_ip(Ipv4Addr::LOCALHOST.into());
     }
@@ -32,13 +32,13 @@ fn own_address(config: &Config) -> SocketAddr {
 }
 
 /// With the administrator's token from the core's data. None if the core does not answer to that.
-pub(in crate::command) async fn own_api(config: &Config) -> anyhow::Result<Option<Api>> {
-    let read = |file: &PathBuf| {
+pub(in crate::command) async fn own_api(config: &Settings) -> anyhow::Result<Option<Api>> {
+    let read = |file: &Path| {
         gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))
     };
-    let ca = config.tls.certificate.as_ref().map(read).transpose()?;
+    let ca = config.tls_files().map(|(certificate, _)| read(certificate)).transpose()?;
     let own = format!("{}://{}", if ca.is_some() { "https" } else { "http" }, own_address(config));
-    let token = read(&config.data.join("admin.token")).ok().map(|token| token.trim().to_owned());
+    let token = read(&config.data().join("admin.token")).ok().map(|token| token.trim().to_owned());
     let own = Api::with(&own, Login { token, ca, is_session: false })?;
     Ok(own.get("/api/v1/ca").await.is_ok().then_some(own))
 }
@@ -46,7 +46,7 @@ pub(in crate::command) async fn own_api(config: &Config) -> anyhow::Result<Optio
 impl Core {
     /// `address` is for a core whose certificate does not name this machine's own address.
     pub(super) async fn of(directory: &Path, address: &str) -> anyhow::Result<Self> {
-        let config = ConfigFile::read(&core_config(directory)?)?.config;
+        let config = Settings::read(&core_config(directory)?)?;
         let listen = own_address(&config);
         if listen.port() != 0 && tokio::net::TcpStream::connect(listen).await.is_err() {
             return Ok(Self { config, api: None });
@@ -56,7 +56,7 @@ impl Core {
         }
         let api = Api::new(address)?;
         let members = api.get("/api/v1/members").await.context("log in to this core as an administrator")?;
-        let key = gossamer_identity::NodeKey::load(&config.data.join("identity"))?
+        let key = gossamer_identity::NodeKey::load(&config.data().join("identity"))?
             .context("the core has never run")?;
         ensure!(
             members.to_string().contains(&key.node().to_string()),
@@ -66,7 +66,7 @@ impl Core {
     }
 
     pub(super) fn data(&self) -> &Path {
-        &self.config.data
+        self.config.data()
     }
 
     pub(super) async fn token_for_agent(&self, media_types: Vec<GrantPattern>) -> anyhow::Result<String> {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use gossamer_identity::{read_self_signed, renew_self_signed};
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use serde_json::json;
 use time::OffsetDateTime;
 
@@ -67,7 +67,7 @@ pub(in crate::command) async fn prepare(directory: &Path, given: Vec<String>) ->
 }
 
 fn reachable_host(config: &Path, hosts: Vec<String>) -> anyhow::Result<Option<String>> {
-    let listen = ConfigFile::read(config)?.config.listen;
+    let listen = Settings::read(config)?.listen();
     match hosts.into_iter().next() {
         Some(host) if listen.ip().is_loopback() && host != LOCALHOST && host != listen.ip().to_string() => {
             let config = config.display();
@@ -105,7 +105,7 @@ async fn set_up(layout: &Layout, hosts: &[String]) -> anyhow::Result<()> {
     // The hosts are for clients, and may change or not resolve here.
     let reach = Reach::of(&[LOCALHOST.to_owned()], PORT).await;
     let core = super::core(layout, MESH, &first_user, PORT, &reach);
-    let config = ConfigFile::parse(&core).context("cannot use these options")?.config;
+    let config = Settings::parse(&core).context("cannot use these options")?;
     let setup = Setup { core, config, first_user, hosts, plugins: &formats, is_dedicated: true };
     super::write(layout, setup).await
 }
@@ -129,9 +129,9 @@ fn refuse_data(directory: &Path) -> anyhow::Result<()> {
 
 /// If it lacks a host or has expired. The certificate of another issuer is left to that issuer.
 fn renew_certificate(config: &Path, hosts: &[String]) -> anyhow::Result<()> {
-    let tls = ConfigFile::read(config)?.config.tls;
-    let Some((certificate, key)) = tls.certificate.zip(tls.key) else { return Ok(()) };
-    let Ok((named, end)) = read_self_signed(&certificate, &key) else { return Ok(()) };
+    let settings = Settings::read(config)?;
+    let Some((certificate, key)) = settings.tls_files() else { return Ok(()) };
+    let Ok((named, end)) = read_self_signed(certificate, key) else { return Ok(()) };
     let is_same = |one: &String, other: &String| {
         one.eq_ignore_ascii_case(other) || one.parse::<IpAddr>().is_ok_and(|ip| other.parse() == Ok(ip))
     };
@@ -139,7 +139,7 @@ fn renew_certificate(config: &Path, hosts: &[String]) -> anyhow::Result<()> {
     if has_all && OffsetDateTime::now_utc() < end {
         return Ok(());
     }
-    let all = renew_self_signed(hosts, &certificate, &key)
+    let all = renew_self_signed(hosts, certificate, key)
         .with_context(|| format!("cannot renew {}", certificate.display()))?;
     eprintln!("Renewed {} for {}. Every client needs the new file.", certificate.display(), all.join(", "));
     Ok(())

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use gossamer_disk::{Readers, ReplaceOptions};
 use gossamer_identity::{Grant, GrantPattern, Identity};
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use serde_json::json;
 
 use super::layout::Layout;
@@ -50,7 +50,7 @@ pub(in crate::command) async fn admit_agent_to_new_mesh(core_config: &Path) -> a
 }
 
 async fn write_token(core_config: &Path, grant: Grant, file: &Path) -> anyhow::Result<()> {
-    let token = ConfigFile::read(core_config)?.config.found(grant).await?;
+    let token = Settings::read(core_config)?.found(grant).await?;
     Ok(ReplaceOptions::new(Readers::Owner).keep_owner().replace(file, token.reveal().as_bytes())?)
 }
 

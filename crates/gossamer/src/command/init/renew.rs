@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use gossamer_identity::renew_self_signed;
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use serde_json::json;
 
 use crate::cli::Output;
@@ -12,12 +12,11 @@ use crate::print;
 
 pub(super) fn run(directory: &Path, more_hosts: &[String], output: Output) -> anyhow::Result<()> {
     let file = directory.join("core.toml");
-    let tls = ConfigFile::read(&file)?.config.tls;
-    let (certificate, key) = tls
-        .certificate
-        .zip(tls.key)
+    let settings = Settings::read(&file)?;
+    let (certificate, key) = settings
+        .tls_files()
         .with_context(|| format!("{} has no `tls`, so there is nothing to renew", file.display()))?;
-    let hosts = renew_self_signed(more_hosts, &certificate, &key)
+    let hosts = renew_self_signed(more_hosts, certificate, key)
         .with_context(|| format!("cannot renew {} with {}", certificate.display(), key.display()))?;
     if output == Output::Json {
         return print::json(&json!({ "ca": certificate, "hosts": hosts }));

@@ -215,7 +215,7 @@ pub(super) fn is_outage(error: &anyhow::Error) -> bool {
 fn judge(agents: &[AgentState], plugin: &str, goal: Goal<'_>) -> Verdict {
     let mut open = Vec::new();
     let mut has_instances = false;
-    for agent in agents.iter().filter(|agent| !agent.is_older) {
+    for agent in agents {
         let assigned = agent.catalog_plugins.iter().find(|assigned| assigned.name == plugin);
         match judge_agent(agent, plugin, assigned, goal) {
             Verdict::Reached => has_instances = true,

@@ -66,12 +66,7 @@ pub(super) async fn push(
     let (mut uploaded, replacements) = progress.during(add_all(api, &place, objects, &progress)).await?;
     changes.splice(..0, replacements);
     uploaded += changes.iter().filter(|(_, name)| !name.starts_with("summar")).count();
-    let probe = api.request(Method::GET, "/artifacts/ostree/api/v1/repository/push");
-    let mut answer = if api.find(probe.query(&[("repository", &repository.name)])).await?.is_some() {
-        progress.during(publish(api, &repository, config, changes, &progress)).await?
-    } else {
-        progress.during(publish_singly(api, &repository, config, changes, &progress)).await?
-    };
+    let mut answer = progress.during(publish(api, &repository, config, changes, &progress)).await?;
     drop(progress);
     show_warning(&answer);
     if let Some(answer) = answer.as_object_mut() {
@@ -167,35 +162,6 @@ async fn publish(
         |(file, name): File| async move { put(api, &(file, below(place, &name)), progress).await.map(drop) };
     stream::iter(changes).map(upload).buffer_unordered(JOBS).try_collect::<()>().await?;
     repository.call(Method::POST, "/push", fields).await
-}
-
-/// For a plugin of an earlier release.
-async fn publish_singly(
-    api: &Api,
-    repository: &Managed<'_>,
-    config: String,
-    mut changes: Vec<File>,
-    progress: &Progress,
-) -> anyhow::Result<Value> {
-    let place = format!("/{}/repo", repository.name);
-    let has = async |name| {
-        api.find(api.request(Method::HEAD, &below(&place, name))).await.map(|found| found.is_some())
-    };
-    anyhow::ensure!(
-        changes.iter().any(|(_, name)| name == "summary.sig") || !has("summary.sig").await?,
-        "{repository} has a signed summary, and the push has none. Sign it with `ostree summary -u --gpg-sign=KEY`"
-    );
-    // Such a plugin would leave Flatpak's index behind when it writes a summary.
-    anyhow::ensure!(
-        !has("summary.idx").await?,
-        "{repository} has a summary.idx, which this ostree plugin cannot keep current: upgrade it"
-    );
-    changes.retain(|(_, name)| !name.starts_with("summary.idx") && !name.starts_with("summaries/"));
-    api.send(api.request(Method::PUT, &below(&place, "config")).body(config)).await?;
-    for (file, name) in changes {
-        put(api, &(file, below(&place, &name)), progress).await?;
-    }
-    repository.call(Method::POST, "/summary", json!({})).await
 }
 
 /// The section `core` of a `config`. The others have the remotes, whose URLs may be secret.

@@ -6,9 +6,8 @@ mod wide;
 use std::io::IsTerminal as _;
 
 use anyhow::{Context as _, ensure};
-use gossamer_oci::refusal::released;
 use gossamer_policy::Verb;
-use gossamer_server::api::{KeepRule, Version};
+use gossamer_server::api::KeepRule;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -18,11 +17,9 @@ use crate::api::Api;
 use crate::cli::RepoKeep;
 use crate::command::managed::Managed;
 use crate::command::ostree::show_warning;
-use crate::command::resource::{self, Resource};
+use crate::command::resource::{Resource};
 use crate::exit::Failure;
 use crate::names;
-
-const OLDER_PLUGIN: &str = "the plugin is older than 0.3.0, and knows only a number of versions: upgrade it";
 
 /// Who stores and applies the rule.
 enum Keeper<'a> {
@@ -97,7 +94,7 @@ pub(in crate::command) async fn pattern_of(api: &Api, given: &str) -> anyhow::Re
     crate::command::guard::name_of(api, given).await
 }
 
-/// For an import or a restore, whose images keep their dates unless the core is older or `are_dated` is false. They would
+/// For an import or a restore, whose images keep their dates unless `are_dated` is false. They would
 /// then count as the newest, and a rule with a number would delete the others.
 pub(in crate::command) async fn check_for_old_images(
     api: &Api,
@@ -119,7 +116,7 @@ pub(in crate::command) async fn check_for_old_images(
     if rule.keeps_all_versions() {
         return Ok(());
     }
-    if are_dated && takes_dates(api).await? {
+    if are_dated {
         eprintln!(
             "Warning: {name} keeps {rule}. These images keep their dates, so its clean-up may delete some."
         );
@@ -130,11 +127,6 @@ pub(in crate::command) async fn check_for_old_images(
         "{name} keeps only {rule}, and these images would count as the newest: first run `gossamer repo keep {name} --protect '*'`"
     );
     Ok(())
-}
-
-async fn takes_dates(api: &Api) -> anyhow::Result<bool> {
-    let version = api.read::<Version>("/api/v1/version").await?.typed.version;
-    Ok(!["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older)))
 }
 
 /// None if the rule is only asked for.
@@ -245,25 +237,13 @@ async fn set(api: &Api, name: &str, rule: &KeepRule) -> anyhow::Result<Value> {
 }
 
 async fn clean_up(api: &Api, body: Value) -> anyhow::Result<Value> {
-    Ok(resource::call(api, api.request(Method::POST, "/api/v1/clean-up").json(&body)).await?.typed)
+    Ok(api.call(api.request(Method::POST, "/api/v1/clean-up").json(&body)).await?.typed)
 }
 
-/// A count is sent as every release takes it. Any other rule is sent without it, so an older plugin refuses the call.
 async fn put(repository: &Managed<'_>, rule: &KeepRule, is_dry_run: bool) -> anyhow::Result<Value> {
-    if let Some(count) = rule.as_count() {
-        return repository
-            .call(Method::PUT, "/retention", json!({ "keep_versions": count, "dry_run": is_dry_run }))
-            .await;
-    }
-    let answer =
-        repository.call(Method::PUT, "/retention", json!({ "keep": rule, "dry_run": is_dry_run })).await;
-    let answer = answer.map_err(|error| {
-        if released::is_about_field(&format!("{error:#}"), "keep_versions") {
-            error.context(OLDER_PLUGIN)
-        } else {
-            error
-        }
-    })?;
-    ensure!(rule_in(&answer)? == *rule, OLDER_PLUGIN);
-    Ok(answer)
+    let fields = match rule.as_count() {
+        Some(count) => json!({ "keep_versions": count, "dry_run": is_dry_run }),
+        None => json!({ "keep": rule, "dry_run": is_dry_run }),
+    };
+    repository.call(Method::PUT, "/retention", fields).await
 }

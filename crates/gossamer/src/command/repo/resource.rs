@@ -134,7 +134,7 @@ pub(super) async fn try_upstream(api: &Api, name: &str) -> Option<Value> {
             }
             Some(answer.json)
         }
-        // Older cores and plugins have no such call.
+        // A plugin need not have this call.
         Err(error)
             if matches!(Failure::status_of(&error), Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)) =>
         {

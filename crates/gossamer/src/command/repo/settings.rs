@@ -150,7 +150,7 @@ async fn is_for_images(api: &Api, change: &RepoSet) -> anyhow::Result<bool> {
     names::is_image(api, given).await
 }
 
-/// None at an older core, and for a user who may only read what the format keeps.
+/// None for a user who may only read what the format keeps.
 pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Option<Settings>> {
     match Resource::new(api, "repository", name).read().await {
         Ok(answer) => Ok(Some(answer.typed)),
@@ -159,7 +159,7 @@ pub(super) async fn find_resource(api: &Api, name: &str) -> anyhow::Result<Optio
     }
 }
 
-/// An older or a third party's plugin may have no settings, which is an error only if there is nothing else to show.
+/// A third party's plugin may have no settings, which is an error only if there is nothing else to show.
 async fn settings_beside(
     repository: &Managed<'_>,
     resource: Option<&Settings>,

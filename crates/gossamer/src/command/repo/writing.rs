@@ -44,14 +44,6 @@ pub(in crate::command) async fn change(
     let query = format!("warnings=true&create={}", intent == Intent::Settings);
     let has_fallback = intent == Intent::Settings && name.starts_with("artifacts/");
     match Resource::new(api, "repository", name).with_query(&query).change(edit).await {
-        // A core of 0.3.0 ignores the query, so the format must create the repository and give the warnings.
-        Ok(answer) if has_fallback && !answer.typed.contains_key("warnings") => {
-            let repository = Managed::parse(api, name)?;
-            if MirrorKind::of(name).is_some() && repository.properties().await?.is_some() {
-                return Ok(Written { resource: Some(answer.typed), warnings: Vec::new() });
-            }
-            change_in_format(&repository, &|_| Ok(())).await
-        }
         Ok(mut answer) => {
             answer.typed.remove("warnings");
             Ok(Written { warnings: warnings(&answer.json), resource: Some(answer.typed) })
@@ -63,7 +55,7 @@ pub(in crate::command) async fn change(
     }
 }
 
-/// Resources need a core and a plugin of 0.3.0. They also refuse some users whom a format lets change its settings:
+/// Resources refuse some users whom a format lets change its settings:
 /// visitors of an open registry, the users of a token server, and those with a right on the settings alone.
 fn may_suit_format(name: &str, error: &anyhow::Error) -> bool {
     match Failure::status_of(error) {

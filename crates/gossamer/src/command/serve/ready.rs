@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossamer_agent::Config;
-use gossamer_server::ConfigFile;
+use gossamer_server::Settings;
 use gossamer_server::api::Plugins;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -54,7 +54,7 @@ async fn until_ready(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
     }
     let agent = Config::read(&file)?;
     let client = AgentClient::of(&agent)?;
-    let core = own_api(&ConfigFile::read(&directory.join("core.toml"))?.config).await.ok().flatten();
+    let core = own_api(&Settings::read(&directory.join("core.toml"))?).await.ok().flatten();
     let mut deadline = Some(Instant::now() + PATIENCE);
     loop {
         match processes(&agent, &client, core.as_ref()).await {

@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 
 use crate::api::Api;
 use crate::command::answer::{items, text};
-use crate::command::resource;
 use crate::{names, print};
 
 const TRIALS_AT_ONCE: usize = 8;
@@ -21,7 +20,7 @@ pub(super) async fn warn_of_losses(api: &Api, patterns: &[String]) {
     if patterns.is_empty() {
         return;
     }
-    let exported = match resource::call::<Value>(api, api.request(Method::GET, "/api/v1/export")).await {
+    let exported = match api.call::<Value>(api.request(Method::GET, "/api/v1/export")).await {
         Ok(exported) => exported.json,
         Err(error) => {
             return eprintln!("Warning: cannot check whether the team's caches still work: {error:#}");

@@ -73,8 +73,7 @@ pub(super) async fn run(
             let mut call = ImportUsers::default();
             call.accounts = accounts.map(read).transpose()?;
             call.dry_run = dry_run;
-            let answer =
-                resource::call(api, api.request(Method::POST, "/api/v1/import-users").json(&call)).await?;
+            let answer = api.call(api.request(Method::POST, "/api/v1/import-users").json(&call)).await?;
             resource::print_changes(&answer, dry_run, output)
         }
     }
@@ -193,7 +192,7 @@ pub(in crate::command) async fn change_own(
     old.clone_into(&mut call.password);
     new.clone_into(&mut call.new_password);
     let request = api.unauthenticated(Method::POST, "/api/v1/password").json(&call);
-    resource::call::<ResourceChanges>(api, request).await.map(drop)
+    api.call::<ResourceChanges>(request).await.map(drop)
 }
 
 /// The stored login ends with the old password.
@@ -208,7 +207,7 @@ async fn log_in_again(api: &Api, name: &str, password: &str) -> anyhow::Result<(
 }
 
 async fn list(api: &Api, output: Output) -> anyhow::Result<()> {
-    resource::call(api, api.request(Method::GET, "/api/v1/users")).await?.print(output, |all: &Value| {
+    api.call(api.request(Method::GET, "/api/v1/users")).await?.print(output, |all: &Value| {
         let row = |user: &Value| {
             let is = |key, value: bool| user.get(key) == Some(&value.into());
             let states = [

@@ -6,7 +6,6 @@ use reqwest::Method;
 
 use crate::api::Api;
 use crate::cli::Output;
-use crate::command::resource;
 use crate::exit::{Class, Failure};
 use crate::print;
 
@@ -17,7 +16,7 @@ pub(super) async fn run(api: &Api, name: String, output: Output) -> anyhow::Resu
     let is_principal = name.starts_with("ldap/") || name.starts_with("user/");
     query.name = name.rsplit('/').next().filter(|_| is_principal).unwrap_or(&name).to_owned();
     let request = api.request(Method::GET, "/api/v1/lookup-user").query(&query);
-    let answer = resource::call::<UserLookup>(api, request).await?;
+    let answer = api.call::<UserLookup>(request).await?;
     if let Some(found) = &answer.typed.principal
         && is_principal
         && found.to_lowercase() != name.to_lowercase()

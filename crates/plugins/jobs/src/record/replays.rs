@@ -43,7 +43,6 @@ impl Run {
     }
 
     /// The earlier result, as long as the replay has not begun.
-    #[doc(hidden)]
     pub fn standing(&self) -> Option<&Self> {
         self.earlier.first().filter(|_| self.state == State::Waiting && self.attempts == 0)
     }

@@ -198,6 +198,5 @@ impl Lister {
 }
 
 fn unlisted(error: ClientError) -> String {
-    let advice = if error.status().is_client_error() { "; it needs a core of 0.3.0 or later" } else { "" };
-    format!("cannot list what is stored: {}{advice}", error.reason())
+    format!("cannot list what is stored: {}", error.reason())
 }

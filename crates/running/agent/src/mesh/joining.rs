@@ -32,10 +32,12 @@ impl Mesh {
 
     /// Joins, however long that takes, and then announces `drivers`. Processes are looked after in the meantime.
     pub(crate) async fn join(self, data: PathBuf, handler: RequestHandler, drivers: Drivers) {
-        let Options { bind, health, .. } = Options::from_environment().unwrap_or_default(); // checked at the start
-        let mut options = Options { bind, health, ..Options::default() };
+        let mut options = Options::from_environment().unwrap_or_default(); // checked at the start
+        // An agent has its token in the file that its configuration names.
+        options.join = None;
+        options.data = None;
         // Held across the attempts, so that /readyz can say what is missing. An attempt reports a failure to listen.
-        let health = Health::hold(health).await.ok();
+        let health = Health::hold(options.health).await.ok();
         let mut pause = JOIN_AGAIN;
         loop {
             let tried = self.token_text().await;

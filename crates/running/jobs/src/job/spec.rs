@@ -44,7 +44,6 @@ pub struct Spec {
     pub resources: Resources,
     /// `metadata.kubernetes.service_account`.
     pub service_account: Option<String>,
-    #[doc(hidden)]
     pub notify: Notify,
     /// In place of the job's window.
     pub(crate) window: Option<Calendar>,
@@ -116,7 +115,6 @@ impl Spec {
     }
 
     /// Takes an empty `truncate_to` of version 1 for an absent one, as 0.1.0 did.
-    #[doc(hidden)]
     pub fn truncate_by_default(&mut self) {
         self.is_untruncated = false;
     }

@@ -36,7 +36,6 @@ impl Trigger {
         self.follows(repository) && (self.media_types.is_empty() || self.media_types.iter().any(fits))
     }
 
-    #[doc(hidden)]
     pub fn follows(&self, repository: &RepositoryName) -> bool {
         // Cores keep their own records there, beside the images of a cache or a snapshot.
         let is_internal =
@@ -44,12 +43,10 @@ impl Trigger {
         !is_internal && self.repositories.iter().any(|pattern| pattern.matches(repository))
     }
 
-    #[doc(hidden)]
     pub fn sweep_interval(&self) -> Option<&Interval> {
         self.sweep.interval.as_ref()
     }
 
-    #[doc(hidden)]
     pub fn sweep_concurrency(&self) -> u16 {
         self.sweep.concurrency.map_or(SWEEP_CONCURRENCY, NonZeroU16::get)
     }

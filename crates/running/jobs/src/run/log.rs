@@ -14,7 +14,6 @@ const MARKS_MAX: usize = 100;
 const MARK_CHARS_MAX: usize = 300;
 
 /// Says that a step began or ended at a place in the log. It is no part of the output, which programs read.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Mark {
@@ -88,7 +87,6 @@ impl Log {
         self.write(format!("{line_break}gossamer: {text}\n").as_bytes());
     }
 
-    #[doc(hidden)]
     pub fn mark(&self, text: &str) {
         let mut kept = self.kept();
         if kept.marks.len() >= MARKS_MAX {
@@ -100,14 +98,12 @@ impl Log {
     }
 
     /// With their offsets in [`whole`](Self::whole).
-    #[doc(hidden)]
     pub fn marks(&self) -> Vec<Mark> {
         let kept = self.kept();
         kept.marks.iter().map(|mark| mark.moved(kept.left_out, kept.gap().len())).collect()
     }
 
     /// Takes the [`marks`](Self::marks) of the log that this one continues.
-    #[doc(hidden)]
     pub fn continue_marks(&self, marks: &[Mark]) {
         let mut kept = self.kept();
         kept.marks = marks.iter().map(|mark| mark.moved(kept.gap().len(), kept.left_out)).collect();

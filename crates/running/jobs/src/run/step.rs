@@ -116,7 +116,6 @@ impl Run<'_> {
         Ok((manifest, task))
     }
 
-    #[doc(hidden)]
     pub async fn manifest(&self, step: &Step) -> Result<(&Schema, Manifest), StepError> {
         let plugin = self.runtime.plugins().get(step.kind, &step.name).await?;
         let version = self.runtime.spec().plugin_versions.get(&(step.kind, step.name.clone()));

@@ -5,7 +5,7 @@
 (umask 077; openssl rand -hex 16 >ada.password)
 gossamer init depot --host registry.example.org --plugins static,npm,pypi --user ada --password-file ada.password
 (umask 077; openssl rand -hex 16 >bob.password)
-gossamer user add bob --group dev --accounts depot/accounts --password-file bob.password
+gossamer user create bob --group dev --accounts depot/accounts --password-file bob.password
 rule='{ principals = ["group/dev"], repositories = ["team/**", "artifacts/*/team/**"], actions = ["pull", "push"] }'
 sed -i "s|^rules = \[|&\n  $rule,\n  |" depot/core.toml
 gossamer config check depot/core.toml

@@ -138,7 +138,7 @@ with_yum() {
   rpmsign -D "__gpg $(command -v gpg)" -D '_gpg_name packager@example.org' --addsign ~/hello-*.rpm
   gpgconf --kill gpg-agent
   gossamer push yum --repo team/9 ~/hello-*.rpm
-  gossamer yum settings team/9 --key ~/packager.asc
+  gossamer yum set team/9 --key ~/packager.asc
   open artifacts/yum/team/9
   GOSSAMER_TOKEN=$reader paste setup {}
   chmod 644 ~/repos/*.repo # as if the repository had been public

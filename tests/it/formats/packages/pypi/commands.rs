@@ -12,9 +12,8 @@ fn the_commands_need_rights_only_on_the_repository_and_lose_no_concurrent_change
         echo export GOSSAMER_TOKEN_FILE=narrow >>env",
     );
     let reserved = |format: &str| {
-        world.sh(&format!(
-            "gossamer repo settings {format}/team --output json | jq '.settings.reserved | length'"
-        ))
+        world
+            .sh(&format!("gossamer repo show {format}/team --output json | jq '.settings.reserved | length'"))
     };
     for format in ["pypi", "go"] {
         let set = format!("gossamer repo set {format}/team");

@@ -126,7 +126,6 @@ fn is_credential(option: &str) -> bool {
 
 impl ObjectsConfig {
     /// The options that a running registry does not read again, one a line.
-    #[doc(hidden)]
     pub fn fixed_options(&self) -> Result<String, Cause> {
         let options = self.all_options()?;
         let fixed = options.iter().filter(|(name, _)| !is_credential(name));

@@ -15,7 +15,6 @@ use crate::{CollectionPolicy, Error, Registry};
 impl Registry {
     /// Removes the images that the rule with this name does not keep, and nothing else. A repository without a rule
     /// gets the one that it inherits. Without that either, a dry run shows what the configuration's rule removes.
-    #[doc(hidden)]
     pub async fn clean_up(
         &self,
         name: &str,

@@ -32,7 +32,6 @@ impl Workload {
     }
 }
 
-#[doc(hidden)]
 impl Access {
     /// The caller logs a refusal.
     pub async fn workload(&self, text: &str) -> Result<Workload, Refusal> {

@@ -48,10 +48,8 @@ pub enum TokenError {
     #[error("{0}")]
     Forbidden(String),
     #[error("{0}")]
-    #[doc(hidden)]
     Missing(Box<Missing>),
     #[error("{0}")]
-    #[doc(hidden)]
     NoBinding(String),
     #[error("there is no such access token: see `gossamer access-token list`")]
     Unknown,
@@ -82,7 +80,6 @@ fn is_in_person(principal: &Principal, owner: &str) -> bool {
 
 impl Access {
     /// Returns the token with its text, which is stored nowhere.
-    #[doc(hidden)]
     pub async fn create_access_token(
         &self,
         login: &Login,
@@ -134,7 +131,6 @@ impl Access {
     }
 
     /// Checks all but who asks. Returns the seconds for which the token would last.
-    #[doc(hidden)]
     pub fn check_new_token(&self, new: &NewToken) -> Result<u64, TokenError> {
         let NewToken { name, robot, repositories, rights, ttl_seconds } = new;
         for text in robot.iter().flat_map(|robot| robot.splitn(2, '/')).chain([name.as_str()]) {
@@ -237,7 +233,6 @@ impl Access {
     }
 
     /// One page in the order of the ids, and the id after which the next begins.
-    #[doc(hidden)]
     pub async fn access_tokens(
         &self,
         principal: &Principal,
@@ -287,7 +282,6 @@ impl Access {
     }
 
     /// The tokens of robots that are in the last quarter of their time, and end within two weeks.
-    #[doc(hidden)]
     pub async fn ending_robot_tokens(&self) -> Result<Vec<AccessToken>, StoreError> {
         let mut ending = Vec::new();
         let mut after = String::new();
@@ -304,7 +298,6 @@ impl Access {
     }
 
     /// The access token with which `principal` has come.
-    #[doc(hidden)]
     pub async fn access_token_of(&self, principal: &Principal) -> Option<Listed> {
         let id = principal.restrictions()?.id();
         let token = self.store.recent::<AccessToken>(id).await.ok()??;
@@ -333,7 +326,6 @@ impl Access {
     }
 
     /// Its owner, an administrator and the token itself may revoke it. For others it does not exist.
-    #[doc(hidden)]
     pub async fn revoke_access_token(
         &self,
         principal: &Principal,

@@ -17,7 +17,6 @@ const OPEN_ROBOT: &str = "dev";
 impl Access {
     /// Like [`by_password`](Self::by_password). An open core without accounts takes any, because npm publishes only with
     /// a token.
-    #[doc(hidden)]
     pub async fn by_package_login(
         &self,
         name: &str,
@@ -36,7 +35,6 @@ impl Access {
     }
 
     /// A token for one repository of a plugin, and its text.
-    #[doc(hidden)]
     pub async fn create_login_token(
         &self,
         login: &Login,
@@ -71,7 +69,6 @@ impl Access {
     }
 
     /// Revokes the token with this text if a login has made it. Any other may be shared, and yarn logs out by itself.
-    #[doc(hidden)]
     pub async fn revoke_login_token(&self, text: &str) -> Result<Option<Listed>, StoreError> {
         let Some(Secret { id, hash }) = Secret::parse(text) else { return Ok(None) };
         let token = self.store.get::<AccessToken>(id).await?.map(|stored| stored.record);

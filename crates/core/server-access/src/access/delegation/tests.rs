@@ -1,7 +1,8 @@
 //! Tests of what a plugin may do for a user, and of the header that names the user.
 
 use super::*;
-use crate::access::{Config, UserKind};
+use crate::access::UserKind;
+use crate::access::settings::Settings;
 
 const RULES: &str = r#"rules = [
   { principals = ["group/ci"], repositories = ["artifacts/p/a/**", "artifacts/p/b/**"], actions = ["create"] },
@@ -12,7 +13,7 @@ const RULES: &str = r#"rules = [
 ]"#;
 
 async fn access() -> Access {
-    crate::testing::access(&toml::from_str::<Config>(RULES).unwrap()).await
+    crate::testing::access(&toml::from_str::<Settings>(RULES).unwrap()).await
 }
 
 fn user(name: &str, groups: &[String]) -> Arc<User> {

@@ -27,7 +27,6 @@ pub struct Lookup {
 
 impl Access {
     /// The caller checks the right. It changes nothing, and no remembered answer counts.
-    #[doc(hidden)]
     pub async fn look_up(&self, name: &str) -> Result<Lookup, StoreError> {
         let rules = self.rules.load_full();
         let failed = |reason: &str| Lookup { failure: Some((NAME, reason.to_owned())), ..Lookup::default() };
@@ -67,7 +66,6 @@ impl Access {
     }
 
     /// The user with the groups that their provider or directory gives them. Anybody else stays as they are.
-    #[doc(hidden)]
     pub async fn with_groups(&self, principal: Principal) -> Principal {
         let name = principal.name();
         if let Ok(user) = self.signed_in(&name).await {

@@ -8,7 +8,8 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
-use crate::access::{Config, Rule, RuleAction, User, UserKind};
+use crate::access::settings::{Right, Rule, Settings};
+use crate::access::{User, UserKind};
 
 const PRINCIPALS: &str = "anonymous authenticated admin user/ann user/a* user/*n user/** ** */ann user/{ann,bob}* user/[a]nn \
                           user/a?n group/dev group/d* group/** group/idp/* oidc/idp/** oidc/idp/a[1] plugin/yum plugin/*";
@@ -16,8 +17,8 @@ const PATTERNS: &str = "a a/b a/* a/** a** ** * */b **/b a/*/b a/**/b {a,b}/* [a
                         artifacts/*/a/** artifacts/{p,q}/** artifacts/p artifacts/** [ a/b/ {a,{b,c}}/{b,c} {a/b,b} {[ab],c}/b a\\* a}";
 const NAMES: &str =
     "a ab b a/b a/c b/b a/b/b ab/c artifacts artifacts/p artifacts/p/a artifacts/q/a/b artifacts/yum/a";
-const GIVEN: [RuleAction; 8] = {
-    use RuleAction::{Administer, All, Create, Delete, List, Pull, Push, Update};
+const GIVEN: [Right; 8] = {
+    use Right::{Administer, All, Create, Delete, List, Pull, Push, Update};
     [Pull, Push, Create, Update, Delete, List, Administer, All]
 };
 const ASKED: [Action; 7] = {
@@ -53,9 +54,9 @@ async fn the_index_changes_no_decision() {
             repositories: some_of(PATTERNS, random),
             actions: vec![*GIVEN.choose(random).unwrap()],
         };
-        let config = Config { rules: (0..4 + 3 * seed).map(rule).collect(), ..Config::default() };
+        let config = Settings { rules: (0..4 + 3 * seed).map(rule).collect(), ..Settings::default() };
         let indexed = crate::testing::access(&config).await;
-        let whole = crate::testing::access(&Config { policy: Some(own.clone()), ..config }).await;
+        let whole = crate::testing::access(&Settings { policy: Some(own.clone()), ..config }).await;
         for _ in 0..250 {
             let principal = principals.choose(random).unwrap();
             let action = *ASKED.choose(random).unwrap();
@@ -92,9 +93,9 @@ fn of_thousands_of_rules_only_the_one_that_applies_is_a_candidate() {
         let rule = |number: usize| Rule {
             principals: vec![principals.replace('#', &format!("{number:04}"))],
             repositories: vec![repositories.replace('#', &format!("{number:04}"))],
-            actions: vec![RuleAction::Pull],
+            actions: vec![Right::Pull],
         };
-        let index = RuleIndex::new(&(0..3000).map(|number| rule(number).into()).collect::<Vec<_>>());
+        let index = RuleIndex::new(&(0..3000).map(rule).collect::<Vec<_>>());
         let found = |action| {
             index.candidates(&Question::of(&principal, action, Some(&repository))).collect::<Vec<_>>()
         };

@@ -7,7 +7,6 @@ use crate::access::settings::{OWN_NAMESPACE, Rule};
 
 impl Rule {
     /// The end of a sentence that begins with the rule's name. None if the user's name makes no difference to it.
-    #[doc(hidden)]
     pub fn left_to(&self, user: &Principal) -> Option<String> {
         let name = user.name();
         if self.principals.iter().any(|meant| *meant == name) {

@@ -35,7 +35,11 @@ impl Catalog {
 
     /// One that remembers nothing yet.
     fn core(&self) -> Access {
-        let administrators = Administrators::of_own(AdminToken::of(crate::testing::ADMIN_TOKEN));
+        let administrators = Administrators::OfCores {
+            own: AdminToken::of(crate::testing::ADMIN_TOKEN),
+            others: Default::default(),
+            file: None,
+        };
         let access = Access::with(self.rules.clone(), &TokensConfig::default(), administrators, None);
         access.storing_in(self.registry.clone())
     }

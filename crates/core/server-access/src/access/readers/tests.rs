@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::super::managed::Managed;
 use super::super::settings::Right;
-use super::super::{Action, Config, Principal};
+use super::super::settings::Settings;
+use super::super::{Action, Principal};
 use super::*;
 
 fn readers(repository: &str, principal: &str) -> Rule {
@@ -19,7 +20,7 @@ fn readers(repository: &str, principal: &str) -> Rule {
 async fn readers_get_their_repository_with_its_parts_and_nothing_else_under_any_policy() {
     let own_policy = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../policies/authz.rego");
     for policy in [None, Some(own_policy.into())] {
-        let access = crate::testing::access(&Config { policy, ..Config::default() }).await;
+        let access = crate::testing::access(&Settings { policy, ..Settings::default() }).await;
         let readers = vec![
             readers("static/data", "anonymous"),
             readers("static/data/internal", "user/ann"),

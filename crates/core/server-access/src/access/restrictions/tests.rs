@@ -6,7 +6,8 @@ use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
 use super::*;
-use crate::access::{Config, Delegation, Principal};
+use crate::access::settings::Settings;
+use crate::access::{Delegation, Principal};
 
 const PATTERNS: [&str; 7] = ["**", "*", "a/**", "a/*", "a**", "artifacts/p/a/**", "artifacts/*/b/**"];
 const RIGHTS: [&str; 7] = ["pull", "push", "create", "update", "delete", "administer", "*"];
@@ -25,7 +26,7 @@ async fn a_token_allows_what_both_its_owner_and_a_rule_with_its_scope_may_do() {
     let robot = |number: usize| format!("robot/{number}").parse::<Principal>().unwrap();
     let rule = |(number, (repositories, rights)): (usize, &(_, _))| json!({ "principals": [robot(number).name()], "repositories": repositories, "actions": rights });
     let rules = serde_json::from_value(scopes.iter().enumerate().map(rule).collect()).unwrap();
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let names = NAMES.map(|name| name.parse().unwrap());
     let tag = "1".parse().unwrap();
     let places = names.iter().flat_map(|name| [(Some(name), None), (Some(name), Some(&tag))]);
@@ -47,21 +48,21 @@ async fn a_token_allows_what_both_its_owner_and_a_rule_with_its_scope_may_do() {
 }
 
 #[tokio::test]
-async fn a_delegation_keeps_the_scope_and_restricts_an_older_core_to_one_repository() {
-    let access = crate::testing::access(&Config::default()).await;
+async fn a_delegation_keeps_what_restricts_an_access_token() {
+    let access = crate::testing::access(&Settings::default()).await;
     let token = with_token(&Principal::Admin, &["artifacts/p/a/**".into()], &["pull".into()]);
     let delegation =
         Delegation::new(&token, "artifacts/p/a".parse().unwrap()).with_client("[::1]:0".parse().ok());
     let text = delegation.encode(&access);
-    assert!(text.contains("&scope=pull&"), "{text}");
+    assert!(text.contains("&token=right%3Apull&"), "{text}");
     assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));
 }
 
 #[tokio::test]
 async fn a_delegation_with_an_access_token_has_the_released_text() {
-    let released = "repository=artifacts%2Fp%2Fa&scope=pull+push+create&purpose=other&unscoped=1&token=id%3A1\
+    let released = "repository=artifacts%2Fp%2Fa&purpose=other&token=id%3A1\
                     &token=right%3Apull&token=right%3Acreate&token=in%3Aartifacts%2Fp%2Fa%2F**&user=admin";
-    let access = crate::testing::access(&Config::default()).await;
+    let access = crate::testing::access(&Settings::default()).await;
     let token =
         with_token(&Principal::Admin, &["artifacts/p/a/**".into()], &["pull".into(), "create".into()]);
     let delegation = Delegation::new(&token, "artifacts/p/a".parse().unwrap());
@@ -107,7 +108,7 @@ async fn every_kind_of_token_pulls_what_visitors_may_and_gains_nothing_else() {
         { "principals": ["anonymous"], "repositories": ["artifacts/p/open/**"], "actions": ["pull", "push"] },
     ]);
     let rules = serde_json::from_value(rules).unwrap();
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let robot: Principal = "robot/ci".parse().unwrap();
     let access_token = with_token(&robot, &["team/**".into()], &["pull".into(), "push".into()]);
     let scopes = gossamer_access::scope::parse(["repository:team/app:pull"].into_iter()).unwrap();

@@ -36,7 +36,6 @@ pub struct Config {
     /// Lets only the members of these groups of the provider in, or everybody if the list is empty. Needs the issuer's
     /// `groups_claim`. Example: `["developers"]`.
     #[serde(default)]
-    #[doc(hidden)]
     pub groups: Vec<String>,
     /// Further parameters for the provider's sign-in page. Without this key, the scope `offline_access` adds
     /// `prompt=consent`. Set an empty table if users may not give that consent themselves. Example:

@@ -33,7 +33,6 @@ impl Record for HasJobs {
 impl Access {
     /// What tells a deployer who has used single sign-on from a later namesake. None for all other deployers. There is no
     /// login if a plugin acts for the user.
-    #[doc(hidden)]
     pub async fn deployer_stamp(
         &self,
         principal: &Principal,
@@ -61,7 +60,6 @@ impl Access {
 
     /// Like [`current`](Self::current), for a deployer with that stamp. Fails while the provider does not confirm them,
     /// since they may sign in again.
-    #[doc(hidden)]
     pub async fn current_signed_in(
         &self,
         deployer: &Principal,
@@ -83,7 +81,6 @@ impl Access {
     }
 
     /// Like [`current`](Self::current), for a deployer without a stamp. Their jobs never get a later namesake's rights.
-    #[doc(hidden)]
     pub async fn current_deployer(
         &self,
         deployer: &Principal,

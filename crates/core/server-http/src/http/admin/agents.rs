@@ -10,7 +10,7 @@ use axum::routing::get;
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use futures::future::join_all;
-use gossamer_cluster::{CallError, Cluster, Refusal, RefusalKind};
+use gossamer_cluster::{Cluster, };
 use gossamer_oci::PluginName;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api, texts};
@@ -40,10 +40,7 @@ type WithResources = State<(Arc<Admin>, Arc<Resources>)>;
 struct Cursor(BTreeMap<NodeId, BTreeMap<u16, u64>>);
 
 /// Why an agent has not answered.
-enum Unheard {
-    Older,
-    Failed(String),
-}
+type Unheard = String;
 
 pub(in crate::http) fn router(admin: &Arc<Admin>, resources: &Arc<Resources>) -> Router {
     let state = (Arc::clone(admin), Arc::clone(resources));
@@ -73,15 +70,14 @@ async fn statuses(cluster: &Cluster) -> Vec<(NodeId, Result<AgentStatus, Unheard
 
 async fn status(cluster: &Cluster, agent: NodeId) -> Result<AgentStatus, Unheard> {
     let answer = call(cluster, agent, method::AGENT_STATUS, Bytes::new()).await?;
-    AgentStatus::decode(&answer).map_err(|error| Unheard::Failed(error.to_string()))
+    AgentStatus::decode(&answer).map_err(|error| error.to_string())
 }
 
 async fn call(cluster: &Cluster, agent: NodeId, method: &str, request: Bytes) -> Result<Bytes, Unheard> {
     match timeout(ANSWER_MAX, cluster.call_having(agent, Role::Agent, method, request)).await {
         Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(CallError::Refused(Refusal { kind: RefusalKind::UnknownMethod, .. }))) => Err(Unheard::Older),
-        Ok(Err(error)) => Err(Unheard::Failed(gossamer_node::Chain(&error).to_string())),
-        Err(_) => Err(Unheard::Failed("it did not answer in time".to_owned())),
+        Ok(Err(error)) => Err(gossamer_node::Chain(&error).to_string()),
+        Err(_) => Err("it did not answer in time".to_owned()),
     }
 }
 
@@ -102,11 +98,7 @@ fn state(node: NodeId, status: Result<AgentStatus, Unheard>) -> api::AgentState 
             state.file_plugins = file_plugins;
             state.catalog_plugins = plugins.into_iter().map(assigned).collect();
         }
-        Err(Unheard::Older) => {
-            state.is_older = true;
-            state.reason = Some("it is older than 0.4.0".to_owned());
-        }
-        Err(Unheard::Failed(reason)) => state.reason = Some(reason),
+        Err(reason) => state.reason = Some(reason),
     }
     state
 }
@@ -145,8 +137,8 @@ async fn log(
                 let cluster = &admin.cluster;
                 reads.push(async move { (node, status.name, read_log(cluster, node, request).await) });
             }
-            Ok(_) | Err(Unheard::Older) => {}
-            Err(Unheard::Failed(_)) => unheard.push(node),
+            Ok(_) => {}
+            Err(_) => unheard.push(node),
         }
     }
     let mut lines = Vec::new();

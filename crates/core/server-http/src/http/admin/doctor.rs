@@ -55,7 +55,7 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, "this core has not joined the cluster yet")
     })?;
     let health = extensions.get::<Arc<Health>>().map(Arc::as_ref);
-    let (observations, of_plugins, providers, directories, of_members, of_tokens, of_cores, of_resources) = tokio::join!(
+    let (observations, of_plugins, providers, directories, of_members, of_tokens, of_cores) = tokio::join!(
         consult(&admin.cluster, examiner),
         plugins::findings(&admin),
         admin.gateway.access.provider_outages(),
@@ -63,12 +63,11 @@ async fn diagnosis(admin: Arc<Admin>, extensions: Extensions) -> Result<api::Dia
         members::reports(&admin, caches, health),
         tokens::warnings(&admin),
         async { cores::finding(&admin.cluster, Arc::clone(&health?.configuration)).await },
-        resources::faults(&admin),
     );
     let starved = observations.starved();
     let mut warnings = members::warnings(of_members, &starved);
     let mut findings: Vec<_> = warnings.extract_if(.., |warning| members::is_fault(warning)).collect();
-    findings.extend(of_cores.into_iter().chain(of_resources));
+    findings.extend(of_cores.into_iter().chain(resources::faults(&admin)));
     warnings.extend(resources::warnings(&admin, resources));
     warnings.extend(resources::idle_plugins(&admin, resources).await);
     warnings.extend(resources::contested_images(&admin, resources).await);

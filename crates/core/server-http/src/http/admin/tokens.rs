@@ -40,7 +40,7 @@ pub(super) async fn create(
     body: Bytes,
 ) -> Result<(StatusCode, Extension<Change>, Json<api::CreatedToken>), Problem> {
     let refuse = |detail: String| Problem::new(StatusCode::BAD_REQUEST, detail);
-    let Fields::<api::NewToken> { plugin, core, agent, media_types, ttl_seconds, uses, no_names } =
+    let Fields::<api::NewToken> { plugin, core, agent, media_types, ttl_seconds, uses } =
         serde_json::from_slice::<api::NewToken>(&body).map_err(|error| refuse(error.to_string()))?.into();
     let (plugin, ttl_seconds): (Option<PluginName>, _) =
         (field("plugin", &plugin)?, ttl_seconds.unwrap_or(TTL_SECONDS_DEFAULT));
@@ -59,7 +59,7 @@ pub(super) async fn create(
         )));
     }
     let grant = tokens::grant(role.clone(), &agent.unwrap_or_default(), &media_types).map_err(refuse)?;
-    let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: no_names != Some(true) };
+    let terms = Terms { ttl: Duration::from_secs(ttl_seconds), uses, has_names: true };
     let grant = admin.issuer.completed(grant).map_err(refuse)?;
     let token = admin.issuer.create_token_with(grant, terms).await;
     let token = token.map_err(|error| refusal(&error))?;

@@ -1,4 +1,4 @@
-//! What a grant lists and what it implies, among current cores and beside an older one.
+//! What a grant lists and what it implies.
 
 use std::time::Duration;
 
@@ -31,30 +31,17 @@ fn lists(grant: &Grant, plugin: &str) -> bool {
 fn the_media_types_of_bundled_plugins_take_no_room() {
     let helm = Role::Plugin("helm".parse().unwrap());
     for full in [grant(Role::Agent, &["helm", "npm", "yum"], 29), grant(helm, &[], 32)] {
-        let completed = complete(full.clone(), &bundled(), None).unwrap();
-        assert_eq!((completed.grant, completed.shortfall), (full, None));
+        let completed = complete(full.clone(), &bundled()).unwrap();
+        assert_eq!(completed, full);
     }
-    let refused = complete(grant(Role::Agent, &["*"], 32), &bundled(), None).unwrap_err();
+    let refused = complete(grant(Role::Agent, &["*"], 32), &bundled()).unwrap_err();
     assert!(refused.contains("at most 32"), "{refused}");
 }
 
 #[test]
 fn where_there_is_room_an_agents_other_plugins_may_claim_them_too() {
-    let completed = complete(grant(Role::Agent, &["yum", "indexer"], 1), &bundled(), None).unwrap();
-    assert!(lists(&completed.grant, "yum") && !lists(&completed.grant, "npm"));
-}
-
-#[test]
-fn an_older_core_gets_them_listed_and_what_does_not_fit_is_named() {
-    let older = Some(NodeId::from_bytes([1; 16]));
-    let roomy = complete(grant(Role::Agent, &["helm", "yum"], 1), &bundled(), older).unwrap();
-    assert_eq!(["helm", "npm", "yum"].map(|plugin| lists(&roomy.grant, plugin)), [true, false, true]);
-    assert_eq!(roomy.shortfall, None);
-
-    let tight = complete(grant(Role::Agent, &["*"], 30), &bundled(), older).unwrap();
-    assert!(lists(&tight.grant, "yum"));
-    let shortfall = tight.shortfall.unwrap();
-    assert!(shortfall.contains("those of npm, helm do not fit"), "{shortfall}");
+    let completed = complete(grant(Role::Agent, &["yum", "indexer"], 1), &bundled()).unwrap();
+    assert!(lists(&completed, "yum") && !lists(&completed, "npm"));
 }
 
 #[tokio::test]

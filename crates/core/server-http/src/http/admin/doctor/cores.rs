@@ -8,14 +8,13 @@ use axum::{Json, Router};
 use gossamer_cluster::Cluster;
 use gossamer_oci::Digest;
 use gossamer_server_api::api;
-use gossamer_wire::{NodeId, Role};
 use serde::{Deserialize, Serialize};
 
 use super::finding_of;
 use crate::health::{Configuration, shared_settings};
 use crate::http::admin::other_cores;
 
-/// Served only to other cores. Those of 0.2.0 answer 404, and are not compared.
+/// Served only to other cores.
 const PATH: &str = "/api/v1/shared-settings";
 
 /// Digests of the settings that one core has in force, by their keys.
@@ -59,15 +58,6 @@ pub(super) async fn finding(
     finding.nodes = cores.into_iter().map(|core| core.node).collect();
     finding.nodes.sort();
     Some(finding)
-}
-
-/// The cores that have answered that they do not know this call.
-pub(super) async fn older(cluster: &Cluster) -> Vec<NodeId> {
-    let view = cluster.view();
-    let answers = other_cores::read::<Shared>(cluster, PATH).await;
-    let has_answered = |core: &NodeId| answers.found.iter().any(|found| found.node == core.to_string());
-    let others = view.having(&Role::Core).map(|core| core.node).filter(|core| *core != view.me());
-    others.filter(|core| !has_answered(core) && !answers.unheard.contains(core)).collect()
 }
 
 /// One line for each key on which the cores differ, with the cores that agree in groups.

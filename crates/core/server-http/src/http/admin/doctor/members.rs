@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use gossamer_cluster::{CallError, Cluster, RefusalKind};
+use gossamer_cluster::{CallError, Cluster};
 use gossamer_node::Chain;
 use gossamer_server_api::api;
 use gossamer_server_cache::cache::Caches;
@@ -83,11 +83,6 @@ async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {
         },
         // It is of 0.1.0, or of 0.2.0 and has no caches.
         Ok(Err(CallError::Refused(_))) if *role == Role::Core => return Vec::new(),
-        Ok(Err(CallError::Refused(refusal))) if refusal.kind == RefusalKind::UnknownMethod => {
-            let evidence =
-                "it is of release 0.1.0, which neither confines jobs nor binds credentials".to_owned();
-            return vec![Finding::new("member-unchecked", vec![evidence], "Upgrade it.")];
-        }
         Ok(Err(CallError::TimedOut)) | Err(_) => return timed_out(),
         Ok(Err(error)) => Chain(&error).to_string(),
     };
@@ -101,7 +96,7 @@ fn timed_out() -> Vec<Finding> {
 /// A member that fails to answer is named, so that its silence does not pass for good health.
 fn unchecked(reason: String) -> Vec<Finding> {
     let advice = "Its own warnings are missing here. Look at its log, and ask again.";
-    // Warning `member-unchecked`: A member did not answer, is too old to report anything, or could not read its
+    // Warning `member-unchecked`: A member did not answer, or could not read its
     // configuration in time. Its own findings are therefore missing.
     vec![Finding::new("member-unchecked", vec![reason], advice)]
 }

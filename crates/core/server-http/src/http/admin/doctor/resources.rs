@@ -6,24 +6,17 @@ use gossamer_server_api::api;
 use gossamer_server_resources::resources::Resources;
 use gossamer_wire::agent_status::AssignmentState;
 
-use super::{Admin, cores, finding_of};
+use super::{Admin, finding_of};
 use crate::http::admin::agents;
 use crate::image_groups;
 
 const CONTESTED: &str = "name-contested";
 
-pub(super) async fn faults(admin: &Admin) -> Vec<api::Finding> {
+pub(super) fn faults(admin: &Admin) -> Vec<api::Finding> {
     let access = &admin.gateway.access;
     let managed = access.managed();
     let here = [admin.cluster.node()];
     let mut faults = Vec::new();
-    let older = if managed.is_in_use { cores::older(&admin.cluster).await } else { Vec::new() };
-    if !older.is_empty() {
-        let evidence = "these cores refuse the catalog's users, admit disabled ones, and know no teams, rules, guards, caches or webhooks of it";
-        // Fault `resources-unknown`: An older core is in the mesh, and knows nothing of the catalog's users,
-        // teams and rules.
-        faults.push(finding_of(&older, "resources-unknown", &[evidence.to_owned()], "Upgrade them."));
-    }
     if !managed.unreadable.is_empty() {
         let advice = "Upgrade this core if a later release has written it. Otherwise replace or delete it.";
         // Fault `resource-unreadable`: The core cannot read a resource of the catalog. It grants nothing,

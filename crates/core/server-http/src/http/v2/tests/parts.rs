@@ -4,7 +4,8 @@ use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::files::Naming;
 use gossamer_policy::parts::{Part, Parts};
-use gossamer_server_access::access::{Config, Rule, RuleAction, User, UserKind};
+use gossamer_server_access::access::settings::{Right, Rule, Settings};
+use gossamer_server_access::access::{User, UserKind};
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
@@ -16,8 +17,8 @@ const SETTINGS: &str = "artifacts/notes/team/settings";
 
 /// A plugin `notes` with the parts of a format, and with nested repositories. Users are named after their rights.
 async fn notes() -> Client {
-    use RuleAction::{All, Create, Delete, Pull, Push};
-    let rule = |user: &str, repositories: &str, actions: &[RuleAction]| Rule {
+    use Right::{All, Create, Delete, Pull, Push};
+    let rule = |user: &str, repositories: &str, actions: &[Right]| Rule {
         principals: vec![format!("user/{user}")],
         repositories: vec![repositories.to_owned()],
         actions: actions.to_vec(),
@@ -31,7 +32,7 @@ async fn notes() -> Client {
         rule("nested", "artifacts/notes/team/files/**", &[Pull, Push, Delete]),
         rule("nested", "artifacts/other/team/files/**", &[Pull]),
     ];
-    let access = crate::testing::access(&Config { rules, ..Config::default() }).await;
+    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
     let written =
         serde_json::from_str(include_str!("../../../../../../../policies/format.parts.json")).unwrap();
     let declared = Arc::new(Parts::read(&written).unwrap());

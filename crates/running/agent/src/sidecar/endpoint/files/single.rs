@@ -1,7 +1,6 @@
 //! The calls about one file, which its name or its tag selects: get, put and delete.
 //!
-//! A put and a delete are commits of one change. They go through `/v2` instead while all cores are of 0.1.0, and with a
-//! name that is no [`Name`], which that release accepts.
+//! A put and a delete are commits of one change. With a name that is no [`Name`], they go through `/v2` instead.
 
 use axum::Json;
 use axum::body::Body;
@@ -98,10 +97,8 @@ impl Call<'_> {
             put.facts = facts;
             put.tag = Some(tag.clone());
             put.expected = expected(precondition);
-            match self.commit_one(Commit::new(artifact.config_media_type.clone()), put.into()).await {
-                Err(error) if is_plain && are_cores_older(&error) => {}
-                outcome => manifest = outcome?.manifest,
-            }
+            manifest =
+                self.commit_one(Commit::new(artifact.config_media_type.clone()), put.into()).await?.manifest;
         }
         if manifest.is_none() {
             let tagged = self
@@ -133,10 +130,7 @@ impl Call<'_> {
             delete.expected = expected(precondition);
             let mut commit = Commit::default();
             commit.naming = naming;
-            match self.commit_one(commit, delete.into()).await {
-                Err(error) if is_plain && are_cores_older(&error) => {}
-                committed => outcome = Some(committed?),
-            }
+            outcome = Some(self.commit_one(commit, delete.into()).await?);
         }
         let was_there = match outcome {
             Some(outcome) => outcome.changed,
@@ -163,10 +157,6 @@ fn expected(precondition: Precondition) -> Option<Expected> {
         Precondition::Nothing => Some(Expected::Absent),
         Precondition::Only(manifest) => Some(Expected::Manifest(manifest)),
     }
-}
-
-fn are_cores_older(error: &ClientError) -> bool {
-    matches!(error, ClientError::Refused { status: StatusCode::NOT_IMPLEMENTED, .. })
 }
 
 fn not_found(name: &str) -> ApiError {

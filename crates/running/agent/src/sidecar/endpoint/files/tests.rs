@@ -1,4 +1,4 @@
-//! Tests of the calls with the SDK's registry in memory, also in the role of a core of 0.1.0.
+//! Tests of the calls with the SDK's registry in memory.
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -38,30 +38,6 @@ async fn files_are_put_listed_in_pages_committed_and_deleted() {
     let (status, refused) = call(&core, "POST", "", &delete("b").to_string()).await;
     assert_eq!((status, &refused["error"]["unmet"]), (412, &json!({ "revision": "p" })));
     assert_eq!(call(&core, "GET", "?name=a", "").await.0, 404);
-}
-
-#[tokio::test]
-async fn with_older_cores_single_files_are_put_and_deleted_and_the_other_calls_say_why_they_fail() {
-    let registry = Registry::default();
-    let older = registry.router().layer(from_fn(async |request: Request, next: Next| {
-        if request.uri().path().starts_with("/v2/_gossamer/") {
-            StatusCode::NOT_FOUND.into_response()
-        } else {
-            next.run(request).await
-        }
-    }));
-    let put = call(&older, "PUT", "?name=a", "content").await;
-    assert_eq!(put, call(&Registry::default().router(), "PUT", "?name=a", "content").await);
-    assert_eq!(put.0, 201);
-    for (method, query) in [("GET", ""), ("GET", "?name=a"), ("PUT", "?name=b&package=p")] {
-        let (status, said) = call(&older, method, query, "").await;
-        assert!(
-            status == 503 && said.to_string().contains("upgrade one of them"),
-            "{method} {query}: {said}"
-        );
-    }
-    assert_eq!(call(&older, "DELETE", "?name=b", "").await.0, 404);
-    assert!(!registry.is_empty());
 }
 
 #[tokio::test]
