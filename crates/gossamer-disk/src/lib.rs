@@ -2,13 +2,11 @@
 
 mod atomic;
 pub mod duration;
-mod extended;
 mod format;
 mod locked;
 pub mod text;
 
 pub use atomic::{Readers, ReplaceOptions, replace, sync_directory};
-pub use extended::Extended;
 pub use format::{Format, NewerFormat};
 #[doc(hidden)]
 pub use locked::Locked;

@@ -115,7 +115,7 @@ impl<'a> Unverified<'a> {
     }
 
     /// Whether the header has this field, whatever its type.
-    pub fn has_header(&self, name: &str) -> bool {
+    pub(crate) fn has_header(&self, name: &str) -> bool {
         self.header.contains_key(name)
     }
 

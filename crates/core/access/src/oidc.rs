@@ -6,8 +6,6 @@ mod config;
 mod fetch;
 mod keys;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
@@ -50,33 +48,20 @@ pub struct Issuers {
 impl Issuers {
     /// Fails if the configuration is invalid. Does not contact any issuer yet.
     pub fn new(issuers: Vec<Issuer>) -> Result<Self, InvalidIssuer> {
-        Self::with_token_files(issuers, &BTreeMap::new())
+        Self::checked(issuers, Issuer::check)
     }
 
-    /// Like [`Issuers::new`]. `token_files` has, by the name of an issuer, the file with the bearer token that the
-    /// issuer demands for its keys.
-    pub fn with_token_files(
-        issuers: Vec<Issuer>,
-        token_files: &BTreeMap<String, PathBuf>,
-    ) -> Result<Self, InvalidIssuer> {
-        Self::checked(issuers, token_files, Issuer::check)
-    }
-
-    /// Like [`Issuers::with_token_files`], for schedulers. Their keys may also come over plain HTTP from this machine.
-    pub fn of_workloads(
-        issuers: Vec<Issuer>,
-        token_files: &BTreeMap<String, PathBuf>,
-    ) -> Result<Self, InvalidIssuer> {
-        Self::with_local(issuers, token_files, |_| true)
+    /// Like [`Issuers::new`], for schedulers. Their keys may also come over plain HTTP from this machine.
+    pub fn of_workloads(issuers: Vec<Issuer>) -> Result<Self, InvalidIssuer> {
+        Self::with_local(issuers, |_| true)
     }
 
     /// Like [`Issuers::of_workloads`], for the issuers whose names `may_be_local` accepts.
     pub fn with_local(
         issuers: Vec<Issuer>,
-        token_files: &BTreeMap<String, PathBuf>,
         may_be_local: impl Fn(&str) -> bool,
     ) -> Result<Self, InvalidIssuer> {
-        Self::checked(issuers, token_files, |issuer| match issuer.check() {
+        Self::checked(issuers, |issuer| match issuer.check() {
             Err(InvalidIssuer::NotHttps { .. })
                 if issuer.is_plain_on_loopback() && may_be_local(&issuer.name) =>
             {
@@ -88,7 +73,6 @@ impl Issuers {
 
     fn checked(
         issuers: Vec<Issuer>,
-        token_files: &BTreeMap<String, PathBuf>,
         check: impl Fn(&Issuer) -> Result<(), InvalidIssuer>,
     ) -> Result<Self, InvalidIssuer> {
         for (index, issuer) in issuers.iter().enumerate() {
@@ -98,10 +82,7 @@ impl Issuers {
                 return Err(InvalidIssuer::Repeated(issuer.name.clone()));
             }
         }
-        let sources = issuers.into_iter().map(|issuer| {
-            let token_file = token_files.get(&issuer.name).cloned();
-            Source::new(issuer, token_file).map(Arc::new)
-        });
+        let sources = issuers.into_iter().map(|issuer| Source::new(issuer).map(Arc::new));
         Ok(Self { sources: sources.collect::<Result<_, _>>()? })
     }
 

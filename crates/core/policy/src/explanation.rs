@@ -70,5 +70,5 @@ pub struct SourceLine {
 
 impl Explanation {
     /// Enough for a person to read.
-    pub const PRINTS_MAX: usize = 100;
+    pub(crate) const PRINTS_MAX: usize = 100;
 }

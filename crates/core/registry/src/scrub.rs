@@ -45,7 +45,7 @@ impl Registry {
     ///
     /// # Errors
     /// [`Error::Damaged`] after it was moved or if it is missing; [`Error::BlobUnknown`].
-    pub async fn scrub_blob(&self, digest: &Digest) -> Result<u64, Error> {
+    pub(crate) async fn scrub_blob(&self, digest: &Digest) -> Result<u64, Error> {
         let digest = *digest;
         let stored = self.query(move |catalog| catalog.stored(&digest)).await?;
         let stored = stored.ok_or(Error::BlobUnknown(digest))?;

@@ -163,11 +163,6 @@ impl Decisions {
         self.mask.secrets(record, description);
     }
 
-    /// Whether decisions are written to a log.
-    pub fn has_log(&self) -> bool {
-        self.log.is_some()
-    }
-
     /// Reopens the log file, after it was moved away.
     pub fn reopen_log(&self) {
         if let Some(log) = &self.log {

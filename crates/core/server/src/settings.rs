@@ -2,9 +2,7 @@
 //!
 //! To add a setting, add a field here (for `[access]`, in `gossamer-server-access`), its default to `Settings::new`, and
 //! a doc comment, whose first paragraph becomes its row in `docs/reference/settings.md` (see `reference_tests` of the crate
-//! `gossamer`). If the setting names a file, also list it in `paths`. Some tables are read straight into the released
-//! struct of the part that uses them, which may not gain a field: give such a table the type
-//! `gossamer_disk::Extended`, as `Issuer` has.
+//! `gossamer`). If the setting names a file, also list it in `paths`.
 
 mod file;
 mod paths;
@@ -27,7 +25,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gossamer_disk::Extended;
+use gossamer_access::oidc::Issuer;
 use gossamer_events::SubscriberName;
 use gossamer_events::subscription::Limits as SubscriptionLimits;
 use gossamer_node::Address;
@@ -38,7 +36,6 @@ use gossamer_wire::MeshName;
 use semver::Version;
 use serde::Deserialize;
 
-use crate::access::settings::{Issuer, oidc_issuers, token_files};
 use crate::directory::Conflicts;
 use crate::fanout::retention;
 use crate::gateway::BlobAnswers;
@@ -146,10 +143,10 @@ pub struct Settings {
     pub(crate) connections: listeners::Config,
     /// Webhooks that receive events, outside the mesh.
     #[serde(default)]
-    pub(crate) webhooks: Vec<Webhook>,
+    pub(crate) webhooks: Vec<gossamer_sinks::WebhookConfig>,
     /// NATS servers that receive events.
     #[serde(default)]
-    pub(crate) nats: Vec<Nats>,
+    pub(crate) nats: Vec<gossamer_sinks::NatsConfig>,
     /// How long the core may take to stop. A value below five seconds counts as five. Running requests may use all of
     /// this time except the last five seconds, and always at least half of it.
     #[serde(default = "default_grace_ms")]
@@ -215,7 +212,7 @@ pub(crate) struct Gateway {
     /// `redirect`, the core answers 307 with the blob's URL below `/v2`.
     pub(crate) blobs: BlobAnswers,
     /// Additional hosts and paths that lead to a plugin, besides `/artifacts/<plugin>/`.
-    pub(crate) mounts: Vec<Extended<Mount, MountExtras>>,
+    pub(crate) mounts: Vec<Mount>,
     /// Keeps these plugins at one version, even when newer versions join the mesh. Example: `{ yum = "1.4.2" }`.
     pub(crate) pins: BTreeMap<PluginName, Version>,
     /// What happens when a plugin claims a media type that belongs to another plugin. With `hold`, the newcomer is held
@@ -230,29 +227,6 @@ pub(crate) struct Gateway {
     /// subscribe to everything, just as it may pull everything. Must be the same on all cores. Example:
     /// `{ scan = { repositories = ["shop/**"] }, "*" = { repositories = [] } }`.
     pub(crate) subscriptions: SubscriptionLimits,
-}
-
-/// The keys of a mount that its released struct lacks.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct MountExtras {
-    /// One repository of the plugin, to which the mount then leads. It also answers at the paths that Nexus and
-    /// Artifactory have below a repository. Example: `"team"`.
-    pub(crate) repository: Option<gossamer_oci::RepositoryName>,
-}
-
-/// An entry of `[[webhooks]]`.
-pub(crate) type Webhook = Extended<gossamer_sinks::WebhookConfig, SinkExtras>;
-
-/// An entry of `[[nats]]`.
-pub(crate) type Nats = Extended<gossamer_sinks::NatsConfig, SinkExtras>;
-
-/// The keys of a sink that its released struct lacks.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(default)]
-pub(crate) struct SinkExtras {
-    /// With `false`, no events are sent for what formats keep for themselves, such as indexes.
-    pub(crate) derived: bool,
 }
 
 /// The `[policies]` table: how the policies of plugins are evaluated.
@@ -360,17 +334,14 @@ impl Settings {
 
     /// The webhooks and NATS servers, as they are opened.
     pub(crate) fn sink_config(&self) -> gossamer_sinks::Config {
-        gossamer_sinks::Config {
-            webhooks: self.webhooks.iter().map(|webhook| webhook.base.clone()).collect(),
-            nats: self.nats.iter().map(|nats| nats.base.clone()).collect(),
-        }
+        gossamer_sinks::Config { webhooks: self.webhooks.clone(), nats: self.nats.clone() }
     }
 
     /// The sinks that leave out what formats keep for themselves.
     pub(crate) fn sinks_without_derived(&self) -> BTreeSet<SubscriberName> {
-        let webhooks = self.webhooks.iter().map(|webhook| (&webhook.base.name, &webhook.extra));
-        let nats = self.nats.iter().map(|nats| (&nats.base.name, &nats.extra));
-        webhooks.chain(nats).filter(|(_, extra)| !extra.derived).map(|(name, _)| name.subscriber()).collect()
+        let webhooks = self.webhooks.iter().map(|webhook| (&webhook.name, webhook.derived));
+        let nats = self.nats.iter().map(|nats| (&nats.name, nats.derived));
+        webhooks.chain(nats).filter(|(_, derived)| !derived).map(|(name, _)| name.subscriber()).collect()
     }
 
     /// How long the certificates of this core are valid, and how long two roots are trusted side by side.
@@ -387,8 +358,7 @@ impl Join {
     /// The table as the certificate issuer takes it.
     pub(crate) fn workloads(&self) -> workloads::Config {
         let mut config = workloads::Config::default();
-        config.issuers = oidc_issuers(&self.issuers);
-        config.token_files = token_files(&self.issuers);
+        config.issuers.clone_from(&self.issuers);
         config.rules.clone_from(&self.rules);
         config
     }
@@ -442,12 +412,6 @@ impl Default for Gateway {
             claims: BTreeMap::new(),
             subscriptions: SubscriptionLimits::default(),
         }
-    }
-}
-
-impl Default for SinkExtras {
-    fn default() -> Self {
-        Self { derived: true }
     }
 }
 

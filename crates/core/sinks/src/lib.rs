@@ -21,3 +21,7 @@ pub use sink::{DeliveryError, OpenError, Sink};
 pub use subject::{InvalidTemplate, Template};
 pub use webhook::{StoredWebhook, without_path};
 pub use webhook::{Webhook, WebhookConfig};
+
+fn takes_derived() -> bool {
+    true
+}

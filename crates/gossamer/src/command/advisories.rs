@@ -13,7 +13,7 @@ use serde::Deserialize;
 use tokio::time::Instant;
 
 use super::answer::date;
-use super::{guard, };
+use super::guard;
 use crate::api::{Answer, Api};
 use crate::cli::{Advisories, Output};
 use crate::exit::{Class, Failure};

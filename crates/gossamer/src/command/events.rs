@@ -10,7 +10,7 @@ use gossamer_server::api::{
     self, Event, EventDetails, EventsQuery, Forgotten, GivenUp, Lane, Lanes, LanesQuery, ReplayEvents,
     Replayed, Subscriber,
 };
-use reqwest::{Method, };
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::answer::{cell, short};

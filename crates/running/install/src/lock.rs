@@ -73,7 +73,7 @@ impl Lock {
     }
 
     /// The text of the file, which is the same for equal locks.
-    pub fn to_text(&self) -> String {
+    pub(crate) fn to_text(&self) -> String {
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
         text + "\n"
     }

@@ -250,7 +250,7 @@ impl Step {
     }
 
     /// Whether the step changes the lock.
-    pub fn changes_lock(&self) -> bool {
+    pub(crate) fn changes_lock(&self) -> bool {
         matches!(self, Self::Pin { .. } | Self::Unpin { .. })
     }
 }

@@ -119,7 +119,7 @@ impl Job {
     }
 
     /// Returns `job.yaml`. The assets are not in it: they are files beside it.
-    pub fn to_yaml(&self) -> String {
+    pub(crate) fn to_yaml(&self) -> String {
         write::job(self)
     }
 

@@ -126,7 +126,7 @@ impl Plugin {
     /// # Errors
     ///
     /// The plugin has no such version.
-    pub fn schema_at(&self, version: Option<&str>) -> Result<&Schema, PluginError> {
+    pub(crate) fn schema_at(&self, version: Option<&str>) -> Result<&Schema, PluginError> {
         let Some(version) = version.filter(|version| *version != "default") else { return Ok(self.schema()) };
         let found = if let Self::Declared(plugin) = self { plugin.version(version) } else { None };
         found.ok_or_else(|| {
@@ -158,7 +158,7 @@ impl Plugin {
     }
 
     /// Returns the configuration that follows from `answers`. Hooks are given the task's, too.
-    pub async fn default_config(
+    pub(crate) async fn default_config(
         &self,
         answers: &[Answer],
         task: &[(String, String)],
@@ -170,7 +170,11 @@ impl Plugin {
     }
 
     /// Returns the files that a new job gets. For tasks only. With `dry_run`, answers may be missing.
-    pub async fn default_assets(&self, answers: &[Answer], dry_run: bool) -> Result<Assets, PluginError> {
+    pub(crate) async fn default_assets(
+        &self,
+        answers: &[Answer],
+        dry_run: bool,
+    ) -> Result<Assets, PluginError> {
         match self {
             Self::Declared(plugin) => Ok(plugin.default_assets().clone()),
             Self::Program(plugin) => plugin.default_assets(answers, dry_run).await,
@@ -178,7 +182,7 @@ impl Plugin {
     }
 
     /// Returns the files of one run of `job`. Their templates are filled in later.
-    pub async fn compile_assets(&self, job: &Job, instance: &Instance) -> Result<Assets, PluginError> {
+    pub(crate) async fn compile_assets(&self, job: &Job, instance: &Instance) -> Result<Assets, PluginError> {
         match self {
             Self::Declared(_) => Ok(job.assets.clone()),
             Self::Program(plugin) => plugin.compile_assets(job, instance).await,

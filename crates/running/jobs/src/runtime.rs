@@ -161,7 +161,7 @@ impl Runtime {
     }
 
     /// Fills in every template of the job without running or registering anything, and returns what is wrong with them.
-    pub fn check_templates(&self, scheduled_at: UtcDateTime) -> Vec<ContextError> {
+    pub(crate) fn check_templates(&self, scheduled_at: UtcDateTime) -> Vec<ContextError> {
         let job = self.job();
         let mut errors = Vec::new();
         let Some(instance) = Instance::of(self.spec(), String::new(), scheduled_at, scheduled_at) else {

@@ -67,7 +67,7 @@ impl Civil {
         Ok((Self { month: self.month + 1, ..*self }.seconds()? - self.seconds()?) / DAY_SECONDS)
     }
 
-    pub fn day_of_year(&self) -> i64 {
+    pub(crate) fn day_of_year(&self) -> i64 {
         self.days_since(&Self { month: 1, day: 0, ..*self })
     }
 
@@ -76,7 +76,7 @@ impl Civil {
         name(&WEEKDAYS, self.days_since(&a_sunday).rem_euclid(7))
     }
 
-    pub fn month_name(&self) -> &'static str {
+    pub(crate) fn month_name(&self) -> &'static str {
         name(&MONTHS, self.month - 1)
     }
 

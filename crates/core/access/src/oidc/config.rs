@@ -65,6 +65,10 @@ pub struct Issuer {
     /// A token with an unknown key makes the core fetch the keys early. This is the shortest time between two fetches.
     #[serde(default = "default_refresh_seconds_min")]
     pub refresh_seconds_min: u64,
+    /// A file with a bearer token, if the issuer demands one for its keys. The core reads the file for every fetch.
+    /// Example: `"/run/secrets/token"`.
+    #[serde(default)]
+    pub token_file: Option<PathBuf>,
 }
 
 /// Why an issuer cannot be used.

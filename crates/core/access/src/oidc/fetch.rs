@@ -40,8 +40,6 @@ pub struct Source {
 pub(super) struct Fetcher {
     issuer: Issuer,
     routes: Routes,
-    /// Read for every fetch, because platforms replace such tokens every hour.
-    token_file: Option<PathBuf>,
     current: ArcSwapOption<Fetched>,
 }
 
@@ -80,7 +78,7 @@ pub enum FetchError {
 // === impl Source ===
 
 impl Source {
-    pub(super) fn new(issuer: Issuer, token_file: Option<PathBuf>) -> Result<Self, InvalidIssuer> {
+    pub(super) fn new(issuer: Issuer) -> Result<Self, InvalidIssuer> {
         let is_local = issuer.is_plain_on_loopback();
         let name = issuer.name.clone();
         let unusable = |path: &Path, source: Cause| InvalidIssuer::Authorities {
@@ -90,11 +88,11 @@ impl Source {
         };
         if let Some(path) = issuer.key_file() {
             read_keys(&path).map_err(|source| unusable(&path, source))?;
-            if let Some(unused) = token_file.as_ref().or(issuer.ca.as_ref()) {
+            if let Some(unused) = issuer.token_file.as_ref().or(issuer.ca.as_ref()) {
                 return Err(unusable(unused, "keys in a file need neither ca nor token_file".into()));
             }
         }
-        if let Some(path) = &token_file {
+        if let Some(path) = &issuer.token_file {
             read_token(path).map_err(|source| unusable(path, source))?;
         }
         // No redirects: only the configuration and the issuer determine where the keys are.
@@ -111,7 +109,7 @@ impl Source {
                 .connect_timeout(TIMEOUT)
                 .timeout(TIMEOUT)
         });
-        let fetcher = Fetcher { issuer, routes, token_file, current: ArcSwapOption::empty() };
+        let fetcher = Fetcher { issuer, routes, current: ArcSwapOption::empty() };
         Ok(Self { fetcher: Arc::new(fetcher), asked: Arc::default() })
     }
 
@@ -183,7 +181,8 @@ impl Fetcher {
         if let Some(path) = self.issuer.key_file() {
             return in_file(path, read_keys).await;
         }
-        let token = match self.token_file.clone() {
+        // Platforms replace such tokens every hour.
+        let token = match self.issuer.token_file.clone() {
             Some(path) => Some(in_file(path, read_token).await?),
             None => None,
         };

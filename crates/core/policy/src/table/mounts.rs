@@ -22,6 +22,10 @@ pub struct Mount {
     /// The plugin that answers at this `host`, below this `prefix`, or both. It also still answers below
     /// `/artifacts/PLUGIN/`. Example: `"yum"`.
     pub plugin: PluginName,
+    /// One repository of the plugin, to which the mount then leads. It also answers at the paths that Nexus and
+    /// Artifactory have below a repository. Example: `"team"`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repository: Option<gossamer_oci::RepositoryName>,
 }
 
 impl Mount {

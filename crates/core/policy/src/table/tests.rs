@@ -21,7 +21,12 @@ fn route(name: &str, version: &str, claims: &[&str]) -> Route {
 }
 
 fn mount(host: Option<&str>, prefix: Option<&str>, name: &str) -> Mount {
-    Mount { host: host.map(str::to_owned), prefix: prefix.map(str::to_owned), plugin: plugin(name) }
+    Mount {
+        host: host.map(str::to_owned),
+        prefix: prefix.map(str::to_owned),
+        plugin: plugin(name),
+        repository: None,
+    }
 }
 
 fn table(routes: impl IntoIterator<Item = Route>) -> RouteTable {

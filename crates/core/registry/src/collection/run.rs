@@ -52,7 +52,7 @@ impl Registry {
     }
 
     /// Like [`Registry::collect`], with options and details. Nothing was removed if [`Collection::needs_force`] is set.
-    pub async fn collect_with(&self, options: CollectionOptions) -> Result<Collection, Error> {
+    pub(crate) async fn collect_with(&self, options: CollectionOptions) -> Result<Collection, Error> {
         self.check_store().await?;
         if !options.dry_run {
             // Until then, the deleted repository still has its blobs.

@@ -114,11 +114,6 @@ impl Delegation {
         self.client
     }
 
-    #[must_use]
-    pub fn with_purpose(self, purpose: Purpose) -> Self {
-        Self { purpose: Some(purpose), ..self }
-    }
-
     /// With the purpose of this request. The page of a package is admitted as its download is, but is not counted.
     #[must_use]
     pub fn for_request(self, method: &Method, path: &str) -> Self {

@@ -75,7 +75,7 @@ pub struct DirectoryOutage {
 
 impl Directories {
     pub(super) fn open(settings: &Settings) -> Result<Self, InvalidIssuer> {
-        let mut taken: Vec<_> = settings.issuers.iter().map(|issuer| issuer.base.name.as_str()).collect();
+        let mut taken: Vec<_> = settings.issuers.iter().map(|issuer| issuer.name.as_str()).collect();
         taken.push("certificate");
         let mut all = Vec::new();
         for config in &settings.ldap {

@@ -28,7 +28,7 @@ pub(super) fn mistakes(settings: &Settings, accepts_certificates: bool) -> Vec<S
         };
         found.into_iter().map(move |mistake| format!("rule {number} of access.rules: {mistake}"))
     });
-    let unmet = settings.issuers.iter().map(|issuer| &issuer.base).filter_map(|issuer| {
+    let unmet = settings.issuers.iter().filter_map(|issuer| {
         let claim = issuer.groups_claim.as_ref().filter(|claim| issuer.require.contains_key(*claim))?;
         Some(format!(
             "the issuer {}: `require` never matches a list, which {claim:?} usually is; name the group in rules",
@@ -190,7 +190,7 @@ fn is_limited_admin(rule: &Rule) -> bool {
 }
 
 fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> bool {
-    let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.base.name));
+    let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.name));
     let issuers = issuers.chain(settings.ldap.iter().map(|directory| format!("ldap/{}/a", directory.name)));
     // Beside a directory, there is a local administrator.
     let has_accounts = settings.accounts.is_some() || !settings.ldap.is_empty();
@@ -220,7 +220,7 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
     if kind == "ldap/" || (kind == "group/" && is_nested && is_directory) {
         return why_nobody_in_directory(name, is_directory);
     }
-    let is_issuer = first.contains('*') || settings.issuers.iter().any(|issuer| issuer.base.name == first);
+    let is_issuer = first.contains('*') || settings.issuers.iter().any(|issuer| issuer.name == first);
     let is_account = kind == "user/" || (kind == "group/" && !may_span(name));
     let why = match kind {
         _ if name.is_empty() => "the name is missing".to_owned(),
@@ -243,7 +243,7 @@ fn why_nobody(settings: &Settings, pattern: &str) -> Option<String> {
                 && settings
                     .issuers
                     .iter()
-                    .any(|issuer| issuer.base.name == first && issuer.base.groups_claim.is_none()) =>
+                    .any(|issuer| issuer.name == first && issuer.groups_claim.is_none()) =>
         {
             format!("the issuer {first} has no groups_claim")
         }

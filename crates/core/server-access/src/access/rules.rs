@@ -12,7 +12,7 @@ use super::authz::{Authz, Grants};
 use super::directories::Directories;
 use super::managed::Managed;
 use super::memo::Memo;
-use super::settings::{Right, Settings, oidc_issuers, token_files};
+use super::settings::{Right, Settings};
 use super::sso::Provider;
 use super::{AccessError, AuthzError, Mode, Principal, Refusal, lint};
 
@@ -49,11 +49,7 @@ impl Rules {
             warn!(mistake, "An access rule does not do what it seems to");
         }
         let is_provider = |name: &str| settings.sso.iter().any(|sso| sso.issuer == name);
-        let issuers = Issuers::with_local(
-            oidc_issuers(&settings.issuers),
-            &token_files(&settings.issuers),
-            is_provider,
-        )?;
+        let issuers = Issuers::with_local(settings.issuers.clone(), is_provider)?;
         Ok(Self {
             settings: Arc::new(settings.clone()),
             accepts_certificates,

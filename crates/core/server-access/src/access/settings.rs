@@ -1,11 +1,9 @@
 //! The `[access]` table, as a core reads it.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use gossamer_access::{ldap, oidc};
-use gossamer_disk::Extended;
 use serde::de::value;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -47,7 +45,7 @@ pub struct Settings {
     /// and documents the input. Example: `"/etc/gossamer/authz.rego"`.
     pub policy: Option<PathBuf>,
     /// External issuers whose tokens are accepted.
-    pub issuers: Vec<Issuer>,
+    pub issuers: Vec<oidc::Issuer>,
     /// The issuers at which people sign in.
     pub sso: Vec<sso::Config>,
     /// The directories whose users log in with their password. The first that has a name decides.
@@ -119,17 +117,6 @@ pub enum Right {
     All,
 }
 
-/// An entry of `[[access.issuers]]` or `[[join.issuers]]`.
-pub type Issuer = Extended<oidc::Issuer, IssuerExtras>;
-
-/// The keys of an issuer that [`oidc::Issuer`] lacks.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub struct IssuerExtras {
-    /// A file with a bearer token, if the issuer demands one for its keys. The core reads the file for every fetch.
-    /// Example: `"/run/secrets/token"`.
-    pub token_file: Option<PathBuf>,
-}
-
 impl Right {
     pub fn word(self) -> &'static str {
         match self {
@@ -181,17 +168,6 @@ impl Settings {
         let mut principals = rules.iter().flat_map(|rule| &rule.principals);
         self.mode == Mode::Private && (self.anonymous_pull || principals.any(|name| name == "anonymous"))
     }
-}
-
-/// The issuers as [`oidc::Issuers`] takes them: without their token files, which [`token_files`] returns.
-pub fn oidc_issuers(issuers: &[Issuer]) -> Vec<oidc::Issuer> {
-    issuers.iter().map(|issuer| issuer.base.clone()).collect()
-}
-
-/// The `token_file` of each issuer that has one, by the issuer's name.
-pub fn token_files(issuers: &[Issuer]) -> BTreeMap<String, PathBuf> {
-    let named = |issuer: &Issuer| Some((issuer.base.name.clone(), issuer.extra.token_file.clone()?));
-    issuers.iter().filter_map(named).collect()
 }
 
 /// Spells out what `deploy` and `configure` imply, because an operator's policy may not know these rights. The order of

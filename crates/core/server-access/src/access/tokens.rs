@@ -103,7 +103,7 @@ impl Tokens {
     }
 
     /// Whether refresh tokens are issued.
-    pub fn refreshes(&self) -> bool {
+    pub(crate) fn refreshes(&self) -> bool {
         self.refresh_seconds > 0
     }
 

@@ -8,7 +8,7 @@ use super::{json, more, texts};
 use crate::api;
 
 impl From<&Mount> for api::Mount {
-    fn from(Mount { host, prefix, plugin }: &Mount) -> Self {
+    fn from(Mount { host, prefix, plugin, .. }: &Mount) -> Self {
         Self { host: host.clone(), prefix: prefix.clone(), plugin: plugin.to_string(), repository: None }
     }
 }

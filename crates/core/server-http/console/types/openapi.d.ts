@@ -2188,11 +2188,6 @@ export interface components {
              * @default []
              */
             granted_plugins: string[];
-            /**
-             * @description Whether the reason is that the agent is older than 0.4.0.
-             * @default false
-             */
-            is_older: boolean;
             /** @default  */
             name: string;
             /** @default  */
@@ -4259,7 +4254,6 @@ export interface components {
              * @example guard
              * @example awaiting_verdict
              * @example not_owner
-             * @example core_too_old
              */
             code: string;
             decision?: string | null;
@@ -10398,8 +10392,6 @@ export interface operations {
                      * @default []
                      */
                     media_types?: string[];
-                    /** @description Leaves out the DNS names of the cores, which nodes of 0.1.0 cannot read. */
-                    no_names?: boolean | null;
                     plugin?: string | null;
                     /**
                      * Format: uint64

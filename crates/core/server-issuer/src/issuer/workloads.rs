@@ -2,9 +2,6 @@
 
 mod rules;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
-
 use bytes::Bytes;
 use gossamer_access::jws::{Refused, Unverified};
 use gossamer_access::oidc::{self, InvalidIssuer, Issuers};
@@ -27,9 +24,6 @@ pub use rules::Rule;
 pub struct Config {
     pub issuers: Vec<oidc::Issuer>,
     pub rules: Vec<Rule>,
-    /// `token_file` of the issuers, by their names.
-    #[serde(skip)]
-    pub token_files: BTreeMap<String, PathBuf>,
 }
 
 /// Why the `[join]` table cannot be used.
@@ -62,7 +56,7 @@ impl Config {
                 return Err(InvalidJoin::UnknownAudience(audience.clone()));
             }
         }
-        let issuers = Issuers::of_workloads(self.issuers.clone(), &self.token_files)?;
+        let issuers = Issuers::of_workloads(self.issuers.clone())?;
         Ok(Workloads { issuers, rules: self.rules.clone() })
     }
 }

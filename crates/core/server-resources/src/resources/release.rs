@@ -12,8 +12,8 @@ use super::{Error, users};
 fn of_provider<'a>(files: &'a Files, principal: &'a str) -> Option<(&'a Issuer, &'a str)> {
     let (issuer, subject) = principal.strip_prefix("oidc/")?.split_once('/')?;
     let has_sign_on = files.settings.sso.iter().any(|sso| sso.issuer == issuer);
-    let found = files.settings.issuers.iter().find(|known| has_sign_on && known.base.name == issuer)?;
-    Some((&found.base, subject))
+    let found = files.settings.issuers.iter().find(|known| has_sign_on && known.name == issuer)?;
+    Some((found, subject))
 }
 
 /// Whether such a name is bound to a person: it is one of single sign-on, or of a directory.

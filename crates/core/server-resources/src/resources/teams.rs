@@ -272,7 +272,7 @@ impl Draft<'_> {
     }
 
     fn check_binding(&self, Binding { issuer, claims, .. }: &Binding) -> Result<(), Error> {
-        if !self.files.settings.issuers.iter().any(|known| known.base.name == *issuer) {
+        if !self.files.settings.issuers.iter().any(|known| known.name == *issuer) {
             return Err(Error::invalid(format!("access.issuers has no issuer named {issuer:.80}")));
         } else if claims.iter().map(|(claim, value)| claim.len() + value.len()).sum::<usize>()
             > CLAIMS_BYTES_MAX

@@ -138,11 +138,7 @@ impl Routing {
             proxy: proxy.clone(),
             cache: cache.clone(),
             seal: Seal::new(local.identity.reset_key()),
-            mounts: mounts
-                .clone()
-                .filter(|mount| mount.extra.repository.is_none())
-                .map(|mount| mount.base.clone())
-                .collect(),
+            mounts: mounts.clone().filter(|mount| mount.repository.is_none()).cloned().collect(),
             pins: settings.gateway.pins.clone(),
             rules: Rules { conflicts: settings.gateway.conflicts, given: settings.gateway.claims.clone() },
             plans: trials.plans().clone(),
@@ -153,7 +149,7 @@ impl Routing {
         follower.limit_subscriptions(settings.gateway.subscriptions.clone());
         follower.imply_media_types(settings.program.bundled.clone());
         follower.mount_repositories(
-            mounts.filter_map(|mount| Some((mount.base.clone(), mount.extra.repository.clone()?))).collect(),
+            mounts.filter_map(|mount| Some((mount.clone(), mount.repository.clone()?))).collect(),
         );
         let recorder = follower.remember_with(&local.registry).await?;
         background.tasks().spawn(recorder.run(background.closing()));

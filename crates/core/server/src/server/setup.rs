@@ -155,7 +155,7 @@ impl Setup {
                 "no client is asked for a certificate: tls.clients is not used without tls.certificate",
             ),
             (
-                settings.gateway.mounts.iter().map(|mount| &mount.base).any(|mount| {
+                settings.gateway.mounts.iter().any(|mount| {
                     mount
                         .prefix
                         .as_ref()

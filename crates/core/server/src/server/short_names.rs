@@ -9,12 +9,12 @@ use crate::settings::Settings;
 pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     let mut warnings = Vec::new();
     for webhook in &settings.webhooks {
-        let key = format!("webhook {}", webhook.base.name);
-        warnings.extend(of_list(settings, &key, &texts(&webhook.base.repositories), long_pattern));
+        let key = format!("webhook {}", webhook.name);
+        warnings.extend(of_list(settings, &key, &texts(&webhook.repositories), long_pattern));
     }
     for nats in &settings.nats {
-        let key = format!("nats {}", nats.base.name);
-        warnings.extend(of_list(settings, &key, &texts(&nats.base.repositories), long_pattern));
+        let key = format!("nats {}", nats.name);
+        warnings.extend(of_list(settings, &key, &texts(&nats.repositories), long_pattern));
     }
 
     let quotas = settings.registry.quotas.iter().filter_map(|quota| quota.below.as_ref());

@@ -64,15 +64,15 @@ async fn release(resources: &Resources, sinks: &Sinks, registry: &Registry) -> R
 
 impl Settings {
     pub(super) fn defined_webhooks(&self) -> Vec<api::WebhookResource> {
-        self.webhooks.iter().map(|webhook| document(&webhook.base, webhook.extra.derived)).collect()
+        self.webhooks.iter().map(document).collect()
     }
 
     pub(super) fn other_sinks(&self) -> Vec<String> {
-        self.nats.iter().map(|nats| nats.base.name.to_string()).collect()
+        self.nats.iter().map(|nats| nats.name.to_string()).collect()
     }
 }
 
-fn document(config: &WebhookConfig, derived: bool) -> api::WebhookResource {
+fn document(config: &WebhookConfig) -> api::WebhookResource {
     let mut retry = api::WebhookRetry::default();
     retry.attempts_max = config.retry.attempts_max.map(NonZeroU32::get);
     retry.backoff_min_ms = Some(config.retry.backoff_min_ms);
@@ -83,7 +83,7 @@ fn document(config: &WebhookConfig, derived: bool) -> api::WebhookResource {
     webhook.url = without_path(config.url.as_url().as_str());
     webhook.repositories = config.repositories.iter().map(ToString::to_string).collect();
     webhook.media_types = config.media_types.iter().map(|pattern| pattern.as_str().to_owned()).collect();
-    webhook.derived = Some(derived);
+    webhook.derived = Some(config.derived);
     webhook.mode = (config.mode == Mode::Binary).then(|| "binary".to_owned());
     webhook.manifest_bytes_max = Some(config.manifest_bytes_max);
     webhook.timeout_ms = Some(config.timeout_ms);

@@ -34,13 +34,12 @@ impl Settings {
 
     /// What jobs and confined processes on the core's machine are kept from.
     pub fn private_paths(&self) -> PrivatePaths {
-        let issuers = || self.access.issuers.iter().chain(&self.join.issuers).map(|issuer| &issuer.base);
+        let issuers = || self.access.issuers.iter().chain(&self.join.issuers);
         let mut certificates = vec![&self.tls.certificate, &self.tls.client_authorities];
         certificates.extend(issuers().map(|issuer| &issuer.ca));
         certificates.extend(self.registry.postgres.iter().map(|postgres| &postgres.ca));
-        certificates
-            .extend(self.nats.iter().flat_map(|nats| [&nats.base.ca_file, &nats.base.certificate_file]));
-        certificates.extend(self.webhooks.iter().map(|webhook| &webhook.base.ca_file));
+        certificates.extend(self.nats.iter().flat_map(|nats| [&nats.ca_file, &nats.certificate_file]));
+        certificates.extend(self.webhooks.iter().map(|webhook| &webhook.ca_file));
         let certificates = certificates.into_iter().flatten().chain(self.ca.iter().map(|ca| &ca.certificate));
         let mut hidden: Vec<_> = self.clone().files().into_iter().map(|file| file.clone()).collect();
         let mut paths = PrivatePaths::of_process();
@@ -89,7 +88,7 @@ impl Settings {
         for (key, issuers) in
             [("access.issuers.jwks", &self.access.issuers), ("join.issuers.jwks", &self.join.issuers)]
         {
-            let urls = issuers.iter().filter_map(|issuer| issuer.base.jwks.as_ref());
+            let urls = issuers.iter().filter_map(|issuer| issuer.jwks.as_ref());
             let urls = urls.filter(|url| url.scheme() == "file");
             files.extend(urls.filter_map(|url| Some((key, url.to_file_path().ok()?))));
         }
@@ -117,12 +116,12 @@ impl Settings {
             files.push(("ca.key", Some(&mut ca.key)));
         }
         for issuer in &mut self.access.issuers {
-            files.push(("access.issuers.ca", issuer.base.ca.as_mut()));
-            files.push(("access.issuers.token_file", issuer.extra.token_file.as_mut()));
+            files.push(("access.issuers.ca", issuer.ca.as_mut()));
+            files.push(("access.issuers.token_file", issuer.token_file.as_mut()));
         }
         for issuer in &mut self.join.issuers {
-            files.push(("join.issuers.ca", issuer.base.ca.as_mut()));
-            files.push(("join.issuers.token_file", issuer.extra.token_file.as_mut()));
+            files.push(("join.issuers.ca", issuer.ca.as_mut()));
+            files.push(("join.issuers.token_file", issuer.token_file.as_mut()));
         }
         for directory in &mut self.access.ldap {
             files.push(("access.ldap.bind_password_file", directory.bind_password_file.as_mut()));
@@ -148,11 +147,11 @@ impl Settings {
         for cache in &mut self.caches {
             files.push(("caches.credentials_file", cache.credentials_file.as_mut()));
         }
-        for webhook in self.webhooks.iter_mut().map(|webhook| &mut webhook.base) {
+        for webhook in self.webhooks.iter_mut() {
             files.push(("webhooks.secret_file", Some(&mut webhook.secret_file)));
             files.push(("webhooks.ca_file", webhook.ca_file.as_mut()));
         }
-        for nats in self.nats.iter_mut().map(|nats| &mut nats.base) {
+        for nats in self.nats.iter_mut() {
             files.push(("nats.credentials_file", nats.credentials_file.as_mut()));
             files.push(("nats.ca_file", nats.ca_file.as_mut()));
             files.push(("nats.certificate_file", nats.certificate_file.as_mut()));

@@ -78,7 +78,7 @@ fn a_path_that_leads_nowhere_leads_from_the_file() {
         .unwrap();
     std::fs::write(&token, "").unwrap();
     let settings = Settings::read(&file).unwrap();
-    assert_eq!(settings.join.workloads().token_files["a"], token);
+    assert_eq!(settings.join.workloads().issuers[0].token_file.as_ref(), Some(&token));
     assert_eq!(settings.join_file.as_deref(), Some(Path::new("absent")));
     assert!(settings.private_paths().hidden.is_superset(&[file, token].into()));
 }

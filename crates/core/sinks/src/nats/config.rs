@@ -73,6 +73,9 @@ pub struct NatsConfig {
     pub backfill: bool,
     #[serde(default)]
     pub retry: RetryPolicy,
+    /// With `false`, no events are sent for what formats keep for themselves, such as indexes.
+    #[serde(default = "crate::takes_derived")]
+    pub derived: bool,
 }
 
 /// Addresses of NATS servers. Credentials are kept apart, because the client logs addresses.

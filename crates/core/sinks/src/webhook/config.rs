@@ -58,6 +58,9 @@ pub struct WebhookConfig {
     pub backfill: bool,
     #[serde(default)]
     pub retry: RetryPolicy,
+    /// With `false`, no events are sent for what formats keep for themselves, such as indexes.
+    #[serde(default = "crate::takes_derived")]
+    pub derived: bool,
 }
 
 /// A URL that events can be posted to: `http` or `https`, with a host, without credentials or a fragment.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::api::{Answer, Api};
 use crate::cli::{GuardScope, Output};
 use crate::command::guard;
-use crate::command::resource::{Resource};
+use crate::command::resource::Resource;
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 

@@ -17,7 +17,7 @@ use crate::api::Api;
 use crate::cli::RepoKeep;
 use crate::command::managed::Managed;
 use crate::command::ostree::show_warning;
-use crate::command::resource::{Resource};
+use crate::command::resource::Resource;
 use crate::exit::Failure;
 use crate::names;
 

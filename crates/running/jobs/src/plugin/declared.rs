@@ -81,7 +81,7 @@ impl Declared {
     }
 
     /// Returns one entry for each answer, and the static ones.
-    pub fn default_config(&self, answers: &[Answer]) -> Vec<(String, String)> {
+    pub(crate) fn default_config(&self, answers: &[Answer]) -> Vec<(String, String)> {
         let answered = answers.iter().map(|answer| (answer.question.name.clone(), answer.value.clone()));
         let mut config: Vec<(String, String)> = answered.collect();
         for (name, value) in &self.config {
@@ -92,7 +92,7 @@ impl Declared {
         config
     }
 
-    pub fn default_assets(&self) -> &Assets {
+    pub(crate) fn default_assets(&self) -> &Assets {
         &self.assets
     }
 }

@@ -99,7 +99,7 @@ async fn the_header_keeps_its_form_and_names_any_user() {
         (Method::DELETE, "a/file/api/v1/repository/snapshot", "other"),
         (Method::DELETE, "api/v1/file/repository/snapshot", "other"),
     ] {
-        let delegation = about_a(&ann).with_purpose(Purpose::of(&method, &format!("/artifacts/p/{path}")));
+        let delegation = about_a(&ann).for_request(&method, &format!("/artifacts/p/{path}"));
         let text = golden.replace("&user", &format!("&purpose={word}&user"));
         assert_eq!(delegation.encode(&access), text);
         assert_eq!(Delegation::decode(&access, text.as_bytes()), Some(delegation));

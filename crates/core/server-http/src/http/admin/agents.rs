@@ -10,7 +10,7 @@ use axum::routing::get;
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use futures::future::join_all;
-use gossamer_cluster::{Cluster, };
+use gossamer_cluster::Cluster;
 use gossamer_oci::PluginName;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::{Fields, api, texts};

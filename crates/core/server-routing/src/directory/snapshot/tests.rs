@@ -53,7 +53,12 @@ fn select(snapshot: &Snapshot, path: &str) -> Result<String, StatusCode> {
 async fn a_path_names_its_plugin_and_a_mount_its_own() {
     let policies = crate::testing::policies().await;
     let known = known(&policies, &[("yum", "a/yum"), ("static", "a/static")]).await;
-    let mount = Mount { host: None, prefix: Some("/rpms".to_owned()), plugin: "yum".parse().unwrap() };
+    let mount = Mount {
+        host: None,
+        prefix: Some("/rpms".to_owned()),
+        plugin: "yum".parse().unwrap(),
+        repository: None,
+    };
     let snapshot = Snapshot::new(known, &[mount], &BTreeMap::new());
     assert_eq!(select(&snapshot, "/artifacts/static/docs/file/a"), Ok("static".to_owned()));
     assert_eq!(select(&snapshot, "/rpms/a.rpm"), Ok("yum".to_owned()));
@@ -64,7 +69,7 @@ async fn a_path_names_its_plugin_and_a_mount_its_own() {
 #[test]
 fn every_way_to_a_plugin_that_exists_without_a_route_is_unavailable() {
     let yum: PluginName = "yum".parse().unwrap();
-    let mount = Mount { host: None, prefix: Some("/rpms".to_owned()), plugin: yum.clone() };
+    let mount = Mount { host: None, prefix: Some("/rpms".to_owned()), plugin: yum.clone(), repository: None };
     let snapshot = Snapshot::new(BTreeMap::new(), &[mount], &BTreeMap::new());
     let snapshot = snapshot.expecting([(yum.clone(), vec!["a/yum".parse().unwrap()])].into());
     assert!(snapshot.plugins()[&yum].active.is_none());

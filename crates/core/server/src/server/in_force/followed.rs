@@ -9,7 +9,6 @@ use gossamer_access::oidc::Issuers;
 use gossamer_node::Chain;
 
 use crate::access::Administrators;
-use crate::access::settings::{oidc_issuers, token_files};
 use crate::cache;
 use crate::settings::Settings;
 use crate::sinks::Sinks;
@@ -45,7 +44,7 @@ pub(super) fn check_of(key: &str) -> Option<Check> {
 fn issuers(settings: &Settings, _: &Path) -> Result<(), String> {
     let issuers = &settings.access.issuers;
     // The addresses were checked when the issuers were adopted.
-    outcome(Issuers::with_local(oidc_issuers(issuers), &token_files(issuers), |_| true))
+    outcome(Issuers::with_local(issuers.to_vec(), |_| true))
 }
 
 fn directories(settings: &Settings, _: &Path) -> Result<(), String> {
