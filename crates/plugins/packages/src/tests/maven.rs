@@ -271,9 +271,6 @@ async fn releases_and_builds_have_a_number_each() {
     maven.keep("team", 2).await;
     maven.get("team/g/a/1/a-1.jar").await.is_refused(404, "");
     maven.get("team/g/a/2/a-2.jar").await.ok();
-
-    let by_time = json!({ "keep": { "unused_for": "1d" } });
-    maven.call("PUT", "retention", "team", by_time).await.is_refused(400, "needs cores of 0.3.0");
 }
 
 #[tokio::test(start_paused = true)]

@@ -137,6 +137,7 @@ async fn a_collection_can_be_undone_until_its_blobs_are_removed() {
     assert_eq!(fixture.registry.manifest(&name("a"), &"moved".parse().unwrap()).await.unwrap().digest, moved);
     check_usage(&fixture, "a").await;
 
+    fixture.registry.forget_restored(&name("a")).await.unwrap();
     collect(&fixture, false).await;
     assert!(has(&fixture, "moved").await && !has(&fixture, "old").await, "a restored tag keeps its age");
     collect(&fixture, false).await;

@@ -54,6 +54,7 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
     let undone = fixture.registry.undo_collection().await.unwrap();
     assert_eq!((undone.restored, undone.not_restored), (2 * 189 + 7, 0));
     check_usage(&fixture, "a").await;
+    fixture.registry.forget_restored(&name("a")).await.unwrap();
     pass().await;
     let forced = crate::CollectionOptions { force: true, ..Default::default() };
     let report = fixture.registry.collect_with(forced).await.unwrap().report;
