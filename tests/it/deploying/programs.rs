@@ -33,7 +33,7 @@ const MANIFEST: &str = "name: notes\ncommand: [python3, probe.py]\nmesh: { versi
 /// `readers` may read them.
 pub(super) fn private(site: &Site, readers: &[&str], settings: &str) -> Process {
     let account = |user: &str, actions: &str| {
-        site.sh(&format!("echo long-password | gossamer user --accounts accounts add {user}"));
+        site.sh(&format!("echo long-password | gossamer user --accounts accounts create {user}"));
         format!(
             "{{ principals = ['user/{user}'], repositories = ['artifacts/notes/docs/**'], actions = [{actions}] }}"
         )

@@ -232,7 +232,7 @@ admin, bob = "admin:" + open("admin.token").read().strip(), "bob:long-password"
 print(ask(admin, "PUT", "old"), ask(admin, "PUT", "old", "other/a"), *{ask(bob) for _ in range(40)})
 print(ask(bob, Range="bytes=1-"), ask(bob, path="other/a"), ask("bob:wrong"), ask(admin, "PUT", "new"), ask(bob))
 print(ask("ann:long-password", "PUT", "b", "docs/b"), ask(bob, "PUT", "c", "docs/c"))
-subprocess.run("gossamer user --accounts accounts remove bob >&2", shell=True, check=True)
+subprocess.run("gossamer user --accounts accounts delete bob >&2", shell=True, check=True)
 time.sleep(1.1)  # the file is looked at once a second
 print(ask(bob))
 "#;

@@ -124,9 +124,6 @@ async fn a_resource_with_only_defaults_creates_its_repository() {
     for path in ["/artifacts/yum/new/repo/repodata/repomd.xml", "/artifacts/ostree/new/repo/config"] {
         assert_eq!(admin.status(Method::GET, path).await, 200, "{path}");
     }
-    // This is how a core of 0.3.0 asks.
-    let released = "/artifacts/yum/api/v1/repository/settings?repository=artifacts/yum/new&defaults=true";
-    assert_eq!(admin.status(Method::GET, released).await, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -259,3 +259,33 @@ async fn a_reader_gets_the_path_of_an_upstream_in_no_way() {
         assert!(shown.contains(expected), "{shown}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_the_catalog_that_is_put_back_by_hand_is_not_cleaned_up() {
+    let mut mesh = TestMesh::start_private(PROGRAMS, "registry.collection.grace_seconds = 0\n", "")
+        .await
+        .plugin("npm")
+        .await;
+    let admin = Person::admin(&mesh);
+    admin.run("repo keep ci/app 1 --yes");
+    for tag in ["1", "2"] {
+        assert_eq!(admin.push("ci/app", tag, tag).await, 201);
+    }
+    assert!(mesh.core().stop().success());
+    let mut copy = std::process::Command::new("cp");
+    assert!(copy.arg("-a").args([mesh.path("core/registry"), mesh.path("copy")]).status().unwrap().success());
+    mesh.start_core();
+    mesh.until_routed("npm", "npm-1").await;
+    let admin = Person::admin(&mesh);
+    // A format keeps this rule, so it changes no resource.
+    admin.run("repo keep npm/shop 5");
+    admin.run("export");
+
+    assert!(mesh.core().stop().success());
+    std::fs::remove_dir_all(mesh.path("core/registry")).unwrap();
+    std::fs::rename(mesh.path("copy"), mesh.path("core/registry")).unwrap();
+    mesh.start_core();
+    let admin = Person::admin(&mesh);
+    admin.run("gc --force");
+    assert_eq!(pull(&admin, "ci/app").await, 200);
+}

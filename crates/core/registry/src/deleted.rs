@@ -133,6 +133,7 @@ impl Registry {
     /// A user has saved the clean-up of a format's repository, which is kept in `part`.
     pub(crate) async fn after_saving_rule(&self, part: &RepositoryName) {
         let freeing = async {
+            self.advance_resources().await?;
             let whole = owner_key(part);
             let mut after = String::new();
             loop {

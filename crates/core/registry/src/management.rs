@@ -29,6 +29,16 @@ impl Registry {
         Ok(self.inner.catalog.apply(Change::Resources(change)).await?.count > 0)
     }
 
+    /// Raises the version of the resources, and changes none. Cores record that version outside the catalog, so that they
+    /// notice when it is put back to a time before now.
+    pub async fn advance_resources(&self) -> Result<(), Error> {
+        let write = ResourceWrite { kind: "advanced", name: String::new(), record: Some(String::new()) };
+        let expected = self.resources_version().await?;
+        // If another change comes first, that has raised it.
+        self.change_resources(ResourceChange { expected, writes: vec![write], history: Vec::new() }).await?;
+        Ok(())
+    }
+
     /// What a format has said of one version, for guards.
     pub async fn verdicts(&self, key: String) -> Result<Option<String>, Error> {
         self.query(move |catalog| catalog.verdicts(&key)).await

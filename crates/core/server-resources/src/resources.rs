@@ -73,6 +73,9 @@ pub use withdrawals::{Withdrawals, grants};
 /// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
+/// A catalog that is put back by more than this lacks uses of content, which a core must notice.
+const ADVANCE_EVERY: Duration = Duration::from_secs(30 * 60);
+
 /// An attempt fails only if a change at another core has succeeded.
 const ATTEMPTS_MAX: usize = 100;
 
@@ -248,8 +251,15 @@ impl Resources {
     /// Adopts the changes that other cores make. Never returns.
     pub async fn follow(self: Arc<Self>) {
         let mut has_failed = false;
+        let mut advanced = tokio::time::Instant::now();
         loop {
             sleep(LOOK_EVERY).await;
+            if advanced.elapsed() >= ADVANCE_EVERY {
+                advanced = tokio::time::Instant::now();
+                if let Err(error) = self.registry.advance_resources().await {
+                    warn!(error = %Chain(&error), "Cannot write to the catalog, so putting back an earlier copy may go unnoticed");
+                }
+            }
             let refreshed = self.refresh().await;
             if let (Err(error), false) = (&refreshed, has_failed) {
                 warn!(error = %Chain(error), "Cannot read the catalog's resources; the last known ones stay in force");

@@ -43,14 +43,14 @@ impl Resources {
             last = row.name.to_string();
             let has_content =
                 rows.iter().filter(|row| row.pushed.is_some() && !row.name.as_str().contains("/gossamer."));
-            let names = has_content.map(|row| owner_key(&row.name));
+            let names = has_content.clone().map(|row| owner_key(&row.name));
             gained.extend(names.filter(|name| gains_rule(&before, &after, name)).map(str::to_owned));
             let is_left_to_file = |name: &&RepositoryName| {
                 before.inherited(name.as_str()).is_some()
                     && before.named(name.as_str()).is_none()
                     && self.registry.is_left_to_file(name, &after)
             };
-            gained.extend(rows.iter().map(|row| &row.name).filter(is_left_to_file).map(ToString::to_string));
+            gained.extend(has_content.map(|row| &row.name).filter(is_left_to_file).map(ToString::to_string));
         }
         let mut unseen = Vec::new();
         for name in gained {
@@ -66,8 +66,8 @@ impl Resources {
         }
         Err(Error::Conflict(format!(
             "another clean-up would then delete in {}: first give each a rule with `gossamer repo keep NAME --protect '*'`. \
-             After this change, `gossamer repo keep NAME 0` lists what the other rule deletes, and asks. To lift \
-             the rule of a pattern or a team, you can also set it to the other rule's values first",
+             After this change, `gossamer repo keep NAME 0` lists what the other rule deletes, and asks. If a pattern \
+             or a team has both rules, you can also give them the same values first",
             unseen.join(", ")
         )))
     }

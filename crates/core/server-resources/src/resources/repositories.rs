@@ -89,7 +89,7 @@ impl Repository {
         (self != Self::default()).then(|| Record::Repository(Box::new(self)))
     }
 
-    /// Leaves only the readers that `latest` still has. The upstream gets the latest login and networks, if any.
+    /// Leaves only the readers that `latest` still has. The same goes for what reaches its upstream.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
         if let Some(upstream) = &mut self.upstream {
             upstream.narrow_to(latest.and_then(|latest| latest.upstream.as_ref()));

@@ -173,7 +173,9 @@ impl<'a> ChangesSince<'a> {
     fn may_have_lost_change(&self, item: &str) -> bool {
         self.lost.iter().any(|(position, lost)| {
             let mut later = self.applied.iter().filter(|(at, _)| at > position);
-            lost.items.contains(item) && !later.any(|(_, applied)| applied.items.contains(item))
+            // What a format keeps is in no record of withdrawals.
+            let may_be_lost = lost.items.contains(item) || item.starts_with("repository/artifacts/");
+            may_be_lost && !later.any(|(_, applied)| applied.items.contains(item))
         })
     }
 

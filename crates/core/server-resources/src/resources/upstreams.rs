@@ -95,14 +95,15 @@ impl Upstream {
         })
     }
 
-    /// Leaves only the networks that `latest` has for this origin, and a login only if that has one too: the latest.
+    /// Takes the authority that `latest` has for this origin, the networks that both have, and its login if both have one.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
         let latest = latest.filter(|latest| latest.origin == self.origin).cloned().unwrap_or_default();
+        let authority = latest.authority.clone();
         let mut allow = std::mem::take(&mut self.allow);
         allow.retain(|network| latest.allow.contains(network));
         // A catalog without secrets may lack the key of a later one.
         let login = if self.secrets().is_empty() { Self::default() } else { latest };
-        *self = Self { origin: self.origin.clone(), authority: self.authority.take(), allow, ..login };
+        *self = Self { origin: self.origin.clone(), authority, allow, ..login };
     }
 
     /// Whether it says more than where the upstream is.

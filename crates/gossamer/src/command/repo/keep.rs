@@ -189,7 +189,7 @@ impl Keeper<'_> {
             return true;
         }
         let has_rule = in_force(&present).is_ok_and(|rule| !rule.keeps_all());
-        has_rule && self.preview(rule).await.is_ok_and(|tried| tried.get("deletes_restored").is_some())
+        has_rule && self.preview(rule).await.ok().is_none_or(|tried| tried.get("deletes_restored").is_some())
     }
 
     async fn read(&self) -> anyhow::Result<Value> {
