@@ -127,7 +127,7 @@ fn user(name: &str, groups: &[&str]) -> Principal {
     Principal::User(Arc::new(User { kind: UserKind::Password, name: name.to_owned(), groups }))
 }
 
-/// Those of the repositories that the principal may pull.
+/// The repositories among `names` that the principal may pull.
 async fn allowed<'a>(access: &Access, principal: &Principal, names: &[&'a str]) -> Vec<&'a str> {
     let mut allowed = Vec::new();
     for name in names {
