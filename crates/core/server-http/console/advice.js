@@ -59,7 +59,7 @@ const QUOTED_OR_FLAG = /`([^`]*)`|(?<![\w/=-])--([a-z][a-z-]*)(?: [A-Z][A-Z=]+\b
 const PLACEHOLDER = /^[A-Z=]*$|…/;
 
 /** The commands that the console has forms for. What follows them is the name of what they change. */
-const WITH_FORM = /^(?:gossamer (?:repo set|team set|team add|webhook set|ostree mirror|yum mirror) ?(\S*).*)?$/;
+const WITH_FORM = /^(?:gossamer (?:repo set|team set|team add|webhook set) ?(\S*).*)?$/;
 
 /** @param {string} flag Without its dashes. */
 const option = (flag) => `option “${flag.replaceAll("-", " ")}”`;

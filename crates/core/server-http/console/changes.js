@@ -35,6 +35,7 @@ const LABELS = new Map([
   ["includes", FIELDS.include],
   ["keep", "Clean-up"],
   ["keep_versions", "Versions to keep"],
+  ["logins", "Logins for other servers"],
   ["members", "Role of"],
   ["no_gpg_verify", FIELDS["no-gpg-verify"]],
   ["only_fixed", FIELDS["only-fixed"]],

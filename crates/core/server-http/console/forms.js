@@ -182,13 +182,6 @@ export async function change(kind, name, edit) {
   }
 }
 
-/** @param {{ source?: string | null }} resource */
-export const isOfFile = (resource) => resource.source === "file";
-
-/** In place of the buttons that would be refused. */
-export const fileBadge = () =>
-  h("span", { class: "badge", title: "Change it in the core's configuration or accounts file." }, "defined in a file");
-
 // === buttons and headings ===
 
 export const currentPage = () => location.hash.slice(2) || "repositories";

@@ -8,7 +8,6 @@ import { dialogButton } from "./dialog.js";
 import { action, card, code, copy, h, link, messageOf, omitted, section, shownName } from "./dom.js";
 import { definitions } from "./facts.js";
 import { clientUrl, offers } from "./formats.js";
-import { fileBadge, isOfFile } from "./forms.js";
 import { groupLinks, members } from "./group.js";
 import { guardsOf } from "./guards.js";
 import { startSync } from "./mirroring.js";
@@ -20,7 +19,7 @@ import { duration } from "./units.js";
 /** @import { Repository, Retention, Settings } from "./types/plugins.d.ts" */
 
 /** What the user may see of the settings. Without `keep`, there can be no clean-up.
- * @typedef {Settings & { keep?: KeepRule, isOfFile?: boolean, error?: string }} Known */
+ * @typedef {Settings & { keep?: KeepRule, error?: string }} Known */
 
 /** The line above the list. It leads to the rest, which a long list pushes far down.
  * @param {Repository} about @param {boolean} hasRest */
@@ -54,13 +53,9 @@ export async function overview(session, about, groups, guarded = about.repositor
     groups,
   ]);
   const { upstream, keep, refresh_seconds: pause, minimum_age_seconds: age } = known;
-  const mayChange = about.may_configure && !known.isOfFile;
   const mayGuard = about.may_configure && offers(about.presentation?.verbs, "guard");
   const facts = definitions([
-    [
-      "Upstream",
-      upstream && [code(upstream), " ", known.isOfFile && fileBadge(), " ", about.may_configure && trial(about)],
-    ],
+    ["Upstream", upstream && [code(upstream), " ", about.may_configure && trial(about)]],
     ["Time between syncs", about.source === "mirror" && anyDuration(pause)],
     ["Members", known.includes && members(about, known.includes)],
     ["Uploads go to", known.upload_to],
@@ -74,8 +69,11 @@ export async function overview(session, about, groups, guarded = about.repositor
         mayGuard && h("div", {}, link(`guard/${guarded}`, "Guard and refused downloads")),
       ],
     ],
-    ["Clean-up", keep && [kept(keep), " ", mayChange && about.rights.includes("delete") && cleanUp(about, keep)]],
-    ["Settings", mayChange && link(`settings/${about.repository}`, "Change the settings")],
+    [
+      "Clean-up",
+      keep && [kept(keep), " ", about.may_configure && about.rights.includes("delete") && cleanUp(about, keep)],
+    ],
+    ["Settings", about.may_configure && link(`settings/${about.repository}`, "Change the settings")],
   ]);
   if (!facts && !known.error) return null;
   const box = card("overview", facts, known.error && omitted(`Cannot read the settings: ${known.error}`));
@@ -104,7 +102,6 @@ async function ofImages(session, about) {
     upload_to: uploadTo,
     reserved,
     keep: isCleaned ? (resource.keep ?? {}) : undefined,
-    isOfFile: isOfFile(resource),
   };
 }
 

@@ -10,9 +10,7 @@ import {
   area,
   choice,
   fieldset,
-  fileBadge,
   input,
-  isOfFile,
   lines,
   resourcePath,
   suggesting,
@@ -153,7 +151,6 @@ export async function settings({ rest, query, session }) {
 /** Why the user gets no form. @param {Session} session @param {Stored} stored */
 function obstacleOf(session, stored) {
   const { kind, about, resource } = stored;
-  if (isOfFile(resource)) return "The core's configuration file defines this cache, so change it there.";
   // Observers are shown all settings, also of what they may not pull.
   const mayConfigure = about ? about.may_configure : session.may_configure || !session.may_observe;
   if (!mayConfigure) return "You may not change the settings of this repository.";
@@ -304,6 +301,8 @@ async function save(session, stored, values) {
   if (hasReaderField(session, stored))
     wanted.readers = words(values, "readers", stored.resource.readers).map(principalOf);
   if (hasUpstreamFields(session, stored)) wanted.upstream = enteredUpstream(session, stored, values);
+  // The form does not show the logins for other servers, so they stay. Images can have them only with an upstream.
+  if (stored.kind === "images" && !wanted.upstream) wanted.logins = undefined;
   const { warnings = [], ...resource } = await store(stored, wanted);
   Object.assign(stored, { resource, settings: settingsIn(resource), url: typed(values, "url") });
   try {
@@ -322,7 +321,7 @@ async function cachesAndGroups() {
   const { repositories = [] } = await get("repository-settings");
   /** @param {RepositoryResource} one */
   const row = (one) => [
-    [link(placeOf(one.name), path(shownName(one.name))), " ", isOfFile(one) && fileBadge()],
+    link(placeOf(one.name), path(shownName(one.name))),
     path(settingsIn(one).upstream ?? one.upstream?.url ?? ""),
     path(settingsIn(one).includes?.join(", ") ?? ""),
   ];

@@ -33,7 +33,7 @@ export const subscribed = ({ media_types: mediaTypes, repositories, derived, lim
     ),
 ];
 
-/** The plugins among the subscribers. What a sink gets is in the core's configuration. @param {Subscriber[]} subscribers */
+/** The plugins among the subscribers. What a sink gets is in its settings. @param {Subscriber[]} subscribers */
 export function subscriptions(subscribers) {
   /** @param {Subscriber} one */
   const row = ({ subscriber, claims, claimed_repositories: places, subscription }) => [

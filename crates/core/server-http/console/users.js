@@ -3,20 +3,7 @@
 import { changePassword, get, remove } from "./api.js";
 import { action, badge, card, empty, failure, form, h, path, table } from "./dom.js";
 import { definitions } from "./facts.js";
-import {
-  change,
-  check,
-  create,
-  fileBadge,
-  formButton,
-  input,
-  isOfFile,
-  secret,
-  suggestingSeveral,
-  titled,
-  typed,
-  words,
-} from "./forms.js";
+import { change, check, create, formButton, input, secret, suggestingSeveral, titled, typed, words } from "./forms.js";
 import { counted } from "./listing.js";
 import { fixed } from "./suggestions.js";
 
@@ -66,7 +53,7 @@ function buttons(user, knownGroups) {
   const { name, disabled } = user;
   /** @param {Partial<UserResource>} fields */
   const set = (fields) => change("users", name, (stored) => Object.assign(stored, fields));
-  const isOurs = !isOfFile(user) && !name.includes("/");
+  const isOurs = !name.includes("/");
   return h(
     "div",
     { class: "row" },
@@ -97,7 +84,6 @@ export async function users({ session, query }) {
     [
       path(user.name),
       " ",
-      isOfFile(user) && fileBadge(),
       user.disabled && badge("disabled"),
       user.password_is_temporary && badge("temporary password"),
     ],
@@ -106,7 +92,7 @@ export async function users({ session, query }) {
   ];
   /** @param {RuleResource} one */
   const rule = (one) => [
-    [one.name, " ", isOfFile(one) && fileBadge()],
+    one.name,
     ...[one.principals, one.repositories, one.actions].map((list) => path(list.join(", "))),
   ];
   return [

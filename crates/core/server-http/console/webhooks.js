@@ -7,18 +7,7 @@ import { dialogButton } from "./dialog.js";
 import { action, card, command, empty, failure, h, link, live, path, shownName, table } from "./dom.js";
 import { definitions } from "./facts.js";
 import { longNames } from "./formats.js";
-import {
-  below,
-  choice,
-  currentPage,
-  fileBadge,
-  input,
-  isOfFile,
-  suggestingSeveral,
-  titled,
-  typed,
-  words,
-} from "./forms.js";
+import { below, choice, currentPage, input, suggestingSeveral, titled, typed, words } from "./forms.js";
 import { ownedTeams, teamsOf } from "./roles.js";
 import { repositoriesOfTeam } from "./suggestions.js";
 
@@ -57,7 +46,7 @@ export async function webhooks(view) {
     h("span", { class: "name" }, origin(one.url)),
     coverage(one),
     await deliveryStatus(one.name).catch(failure),
-    isOfFile(one) ? fileBadge() : [editButton(session, one), " ", deleteButton(one)],
+    [editButton(session, one), " ", deleteButton(one)],
   ];
   const mayCreate = session.may_administer || ownedTeams(session).length > 0;
   const none = mayCreate
@@ -77,7 +66,7 @@ export async function webhooks(view) {
 async function webhookPage(view) {
   const { rest: name, session } = view;
   const [webhook, recent] = await Promise.all([get("webhooks/{name}", { name }), live(view, () => deliveries(name))]);
-  const buttons = isOfFile(webhook) ? fileBadge() : [editButton(session, webhook), deleteButton(webhook)];
+  const buttons = [editButton(session, webhook), deleteButton(webhook)];
   return [
     titled("h1", below(link("webhooks", "Webhooks"), name), buttons),
     card(
