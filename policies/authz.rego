@@ -3,7 +3,7 @@
 # input.access.principal  {name, kind, groups}
 #     kind  anonymous, admin, core, plugin (certificate of the mesh), password, robot, oidc or certificate (users)
 #     name  anonymous, admin, core, plugin/<name>, user/<name>, robot/<name>, oidc/<issuer>/<subject>, certificate/<name>
-#     groups  <group> of the accounts file, <issuer>/<group>, certificate/<unit>
+#     groups  <group> of an account, <issuer>/<group>, certificate/<unit>
 # input.access.action     pull; push (content without a tag, a plugin's management API); create (a new tag);
 #                         update (a tag moves to another manifest); delete; list; administer; deploy (what a
 #                         plugin runs as code); observe (reading the admin API; asked only if a rule grants it);
@@ -20,8 +20,7 @@
 #                         and no deleted user has had it
 # input.access.candidates the places in data.rules of rules that may apply. Undefined for a policy in access.policy
 # data.open               true only in `gossamer dev` and with access.mode = "open", on loopback
-# data.anonymous_pull     access.anonymous_pull
-# data.rules              access.rules, then the rules of the catalog: [{principals, repositories, actions}]. Last come
+# data.rules              the rules of the catalog: [{principals, repositories, actions}]. Last come
 #                         the roles of teams, as rules that also have team and role
 #
 # The action "forward" lets the request through; "deny" has the status and the reason for the client.
@@ -50,13 +49,6 @@ repository := input.access.repository
 allow if data.open == true
 
 allow if principal.kind == "admin"
-
-# Anonymous clients may do what this rule allows, and what access.rules grant to `anonymous` by name.
-allow if {
-	action == "pull"
-	input.access.repository
-	data.anonymous_pull == true
-}
 
 # Every user may log in and list the catalog, which shows only what the user may pull.
 allow if {
@@ -90,7 +82,7 @@ allow if {
 	action in {"pull", "list"}
 }
 
-# Grants from access.rules.
+# Grants from rules.
 allow if {
 	some rule in rules
 	is_meant(rule)

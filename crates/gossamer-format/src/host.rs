@@ -44,7 +44,6 @@ use gossamer_sdk::lifecycle::Lifecycle;
 use gossamer_sdk::{Context, Effect, Event, Finding, Handlers, LogId, PluginError, RegistryClient, Retry};
 
 use crate::{Description, Format};
-use group::HidingUploads;
 pub use origin::CallOrigin;
 
 /// Mostly for the lists of what users have published.
@@ -71,8 +70,6 @@ struct Shared {
     proxy: proxy::Proxy,
     signer: signer::Signer,
     findings: group::Findings,
-    /// For repositories that do not say. Without it, the registry's default holds.
-    hiding_uploads: Option<HidingUploads>,
     started: time::OffsetDateTime,
 }
 
@@ -93,7 +90,7 @@ impl Host {
     /// Reaches upstreams with this client, whatever the environment says.
     #[doc(hidden)]
     pub fn with_client(context: &Context, format: Arc<dyn Format>, client: Client) -> Self {
-        Self::of(Shared::new(context, format, Hosting::Host, client, None))
+        Self::of(Shared::new(context, format, Hosting::Host, client))
     }
 
     fn of(shared: Arc<Shared>) -> Self {
@@ -110,16 +107,10 @@ impl Shared {
         format: Arc<dyn Format>,
         hosting: Hosting,
     ) -> Result<Arc<Self>, PluginError> {
-        Ok(Self::new(context, format, hosting, Client::from_env()?, group::hiding_uploads_of_variable()?))
+        Ok(Self::new(context, format, hosting, Client::from_env()?))
     }
 
-    fn new(
-        context: &Context,
-        format: Arc<dyn Format>,
-        hosting: Hosting,
-        client: Client,
-        hiding_uploads: Option<HidingUploads>,
-    ) -> Arc<Self> {
+    fn new(context: &Context, format: Arc<dyn Format>, hosting: Hosting, client: Client) -> Arc<Self> {
         let description = format.describe();
         let name = description.name.clone().leak();
         let shared = Arc::new(Self {
@@ -135,7 +126,6 @@ impl Shared {
             scratch: Arc::new(scratch::Scratch::open(&context.directory)),
             permits: permits::Permits::default(),
             findings: group::Findings::default(),
-            hiding_uploads,
             started: time::OffsetDateTime::now_utc().truncate_to_second(),
         });
         context.spawn(Arc::clone(&shared).watch());

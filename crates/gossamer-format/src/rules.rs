@@ -15,10 +15,7 @@ pub fn upstream_url(text: &str) -> Result<Url, String> {
     let url = text.trim().parse::<Url>().ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let mut url = url.ok_or("an upstream's url must begin with https:// or http:// and name a host")?;
     if !url.username().is_empty() || url.password().is_some() {
-        return Err(
-            "an upstream's url is not secret: give credentials with --upstream-user, or in GOSSAMER_NETRC"
-                .into(),
-        );
+        return Err("an upstream's url is not secret: give credentials with --upstream-user".into());
     }
     if text.contains('…') {
         return Err(

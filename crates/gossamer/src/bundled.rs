@@ -18,7 +18,7 @@ use gossamer_server::Settings;
 use crate::exit::{Class, Failure};
 
 /// `gossamer plugin run NAME` and `gossamer dev --plugins NAME` accept these, and cores run their policies in process.
-const PLUGINS: &[Bundled] = &[
+pub(crate) const PLUGINS: &[Bundled] = &[
     // Files by name.
     Bundled::new::<Static>(gossamer_plugin_static::main_with, &["application/vnd.ciq.static.*"]),
     // RPM repositories.

@@ -48,19 +48,19 @@ pub(crate) use install::{
 };
 pub(crate) use job::{Admin, AdminBuild, BuildInstance, Deployed, InProject, Job, JobCreate, JobRun};
 pub(crate) use manifest::{AtProvider, Manifest, ManifestRun, ProviderRun};
-pub(crate) use mirror::{Mirror, MirrorSet, SyncOptions, SyncSafeguards};
-pub(crate) use ostree::{Ostree, OstreeMirror};
+pub(crate) use mirror::{Mirror, SyncOptions};
+pub(crate) use ostree::Ostree;
 pub(crate) use package::Package;
 pub(crate) use plugin_add::PluginAdd;
 pub(crate) use policy::{Policy, PolicyCanary, PolicyDiff, PolicyTest, PolicyVersion};
-pub(crate) use pypi::{Pypi, PypiUpstream, PypiYank};
+pub(crate) use pypi::{Pypi, PypiYank};
 pub(crate) use repo::{Repo, RepoKeep, RepoPromote, RepoSet};
 pub(crate) use search::Search;
 pub(crate) use setup::{ChartSecrets, Config, Format, FormatChange, Init, Login, Serve, Setup};
 pub(crate) use team::{Activity, Apply, Rule, Team, TeamSet};
 pub(crate) use user::{Password, Scheme, User, UserAdd, UserCommand, UserGroups, UserPassword};
 pub(crate) use webhook::{Webhook, WebhookSet};
-pub(crate) use yum::{Compression, MirrorOptions, SignedMetadata, Yum, YumMirror, YumSettings};
+pub(crate) use yum::Yum;
 
 /// A registry for images and packages of every format, which plugins extend.
 #[derive(Debug, Parser)]
@@ -208,7 +208,7 @@ pub(crate) enum Command {
     Mesh(Mesh),
     /// Diagnose network and node problems; exits with 6 if it finds any.
     Doctor,
-    /// Delete tags that no retention rule keeps and blobs that no manifest uses, while pushes go on.
+    /// Delete tags that no clean-up keeps and blobs that no manifest uses, while pushes go on.
     Gc(Gc),
     /// Move a registry to other storage, such as PostgreSQL and S3, while its cores keep serving.
     Migrate(Migrate),
@@ -220,6 +220,10 @@ pub(crate) enum Command {
     Verify(Verify),
     /// Name what the registry has lost, and bring it back from a backup or an upstream; exits with 6 if some stays lost.
     Repair(Repair),
+    /// Carry what 0.4.0 read from files into the catalog, and rewrite those files; exits with 6 if something is left to do.
+    ///
+    /// Run it as the core's user while the registry is stopped. It can be repeated.
+    Upgrade(Upgrade),
     /// Make a core accept a blob store or a catalog that is not its own.
     #[command(subcommand)]
     Adopt(Adopt),
@@ -265,7 +269,7 @@ pub(crate) enum Command {
     Package(Package),
     /// Copy the content of Nexus, Artifactory, a repository of packages, or any OCI registry. Run it again to continue or to catch up.
     Import(Import),
-    /// Manage users and passwords, at a running core or in an accounts file.
+    /// Manage users and passwords.
     User(User),
     /// Manage teams: the repositories that they own, their quotas, members and robots.
     #[command(subcommand)]
@@ -641,6 +645,16 @@ pub(crate) struct Gc {
     /// Undo the last clean-up of this repository, and not the last of all.
     #[arg(requires = "undo", conflicts_with_all = ["dry_run", "force", "grace_seconds", "orphan_days"])]
     pub repository: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Upgrade {
+    /// The core's configuration, or the directory that has it as core.toml. The plugins' `NAME.json` and `NAME.env` beside
+    /// it are read too.
+    pub path: PathBuf,
+    /// Only show what the files say. This changes nothing, and may run beside the earlier release.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 #[derive(Debug, Args)]

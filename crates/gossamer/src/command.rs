@@ -54,6 +54,7 @@ mod stages;
 mod team;
 mod token;
 mod transfer;
+mod upgrade;
 mod usage;
 mod user;
 mod waiver;
@@ -130,6 +131,7 @@ pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
         Command::Policy(command) => block_on(policy::run(command, &Api::new(&address)?, output)),
         Command::Events(command) => block_on(events::run(command, &Api::new(&address)?, output)),
         Command::Gc(options) => block_on(gc::run(options, &Api::new(&address)?, output)),
+        Command::Upgrade(options) => block_on(upgrade::run(options, output)),
         Command::Migrate(options) => block_on(migrate::run(options, output)),
         Command::Backup(options) => block_on(backup::back_up(options, output)),
         Command::Restore(options) => block_on(backup::restore(options, &address, output)),

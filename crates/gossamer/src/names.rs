@@ -20,7 +20,7 @@ use reqwest::header::LINK;
 use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
-pub(crate) use self::meaning::{literal, literal_anywhere, short, shortened};
+pub(crate) use self::meaning::{literal, short, shortened};
 pub(crate) use self::resolved::{Resolved, resolve};
 use crate::api::Api;
 use crate::exit::{Class, Failure};

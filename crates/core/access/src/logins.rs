@@ -1,10 +1,9 @@
-//! Checks names and passwords against the accounts file. Each pair is hashed once and remembered, only a few are hashed
+//! Checks the passwords of accounts. Each pair is hashed once and remembered, only a few are hashed
 //! at a time, and an unknown user takes as long as a known one.
 
 pub(crate) mod result_cache;
 
 use std::collections::HashMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -14,9 +13,8 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::accounts::{Account, Accounts, InvalidAccounts};
+use crate::accounts::Account;
 use crate::password::{HashedPassword, PASSWORD_BYTES_MAX, Scheme};
-use crate::watched::{WatchError, Watched};
 
 use result_cache::ResultCache;
 
@@ -24,23 +22,15 @@ use result_cache::ResultCache;
 /// are refused.
 const WAITING_MAX: usize = 64;
 
-/// The users of an accounts file, for checking passwords.
+/// The checks of passwords that are under way, and the results of earlier ones.
 #[derive(Debug)]
 pub struct Logins {
-    index: Watched<AccountIndex>,
     cache: ResultCache,
     hashing: Arc<Semaphore>,
     waiting: AtomicUsize,
 }
 
-#[derive(Debug)]
-struct AccountIndex {
-    accounts: HashMap<String, Arc<Account>>,
-    /// The hash that the password of an unknown user is compared with.
-    stand_in: HashedPassword,
-}
-
-/// A user of the accounts file.
+/// A user who has a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownUser {
     pub account: Arc<Account>,
@@ -53,46 +43,41 @@ pub struct TooBusy;
 
 // === impl Logins ===
 
-impl Logins {
-    /// Reads the file, which must exist. It is read again whenever it changes.
-    pub fn open(path: PathBuf) -> Result<Self, WatchError> {
-        Self::of_files(vec![path])
-    }
-
-    /// For a core whose accounts are all kept elsewhere.
-    pub fn without_file() -> Result<Self, WatchError> {
-        Self::of_files(Vec::new())
-    }
-
-    fn of_files(paths: Vec<PathBuf>) -> Result<Self, WatchError> {
-        let index = Watched::open(paths, |contents| AccountIndex::parse(&contents.concat()))?;
+impl Default for Logins {
+    fn default() -> Self {
         // Half of the processors, so that a flood of wrong passwords leaves the other half to requests.
         let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let hashing = Arc::new(Semaphore::new((processors / 2).max(1)));
-        Ok(Self { index, cache: ResultCache::default(), hashing, waiting: AtomicUsize::new(0) })
+        Self { cache: ResultCache::default(), hashing, waiting: AtomicUsize::new(0) }
+    }
+}
+
+impl Logins {
+    /// The hash that the password of an unknown user is compared with. It costs as much as those of most accounts.
+    pub fn stand_in<'a>(accounts: impl Iterator<Item = &'a Arc<Account>>) -> Option<HashedPassword> {
+        let mut costs: HashMap<String, (usize, &HashedPassword)> = HashMap::new();
+        for account in accounts {
+            costs.entry(cost(&account.hash)).or_insert((0, &account.hash)).0 += 1;
+        }
+        costs.into_values().max_by_key(|(count, _)| *count).map(|(_, hash)| hash.clone())
     }
 
-    /// Returns the user with this name and password, or `None`.
+    /// Returns the user that the caller has found under this name, if the password is theirs.
     ///
     /// # Errors
     /// [`TooBusy`] if the password cannot be checked at the moment.
-    pub async fn check(&self, name: &str, password: &str) -> Result<Option<KnownUser>, TooBusy> {
-        self.check_against(name, self.find(name), password).await
-    }
-
-    /// Like [`check`](Self::check), for the user that the caller has found under this name.
-    pub async fn check_against(
+    pub async fn check(
         &self,
         name: &str,
         known: Option<KnownUser>,
+        stand_in: &HashedPassword,
         password: &str,
     ) -> Result<Option<KnownUser>, TooBusy> {
         if password.len() > PASSWORD_BYTES_MAX {
             return Ok(None);
         }
-        let index = self.index.get();
         let account = known.map(|known| known.account);
-        let hash = account.as_ref().map_or(&index.stand_in, |account| &account.hash).clone();
+        let hash = account.as_ref().map_or(stand_in, |account| &account.hash).clone();
         let key = self.cache.key([name, hash.as_str(), password]);
         let right = match self.cache.get(&key, Instant::now()) {
             Some(right) => right,
@@ -101,21 +86,6 @@ impl Logins {
         counter!("gossamer_access_logins_total", "outcome" => if right && account.is_some() { "right" } else { "wrong" })
             .increment(1);
         Ok(account.filter(|_| right).map(|account| KnownUser { account }))
-    }
-
-    /// Returns the user with this name, as currently in the file.
-    pub fn find(&self, name: &str) -> Option<KnownUser> {
-        self.index.get().accounts.get(name).cloned().map(|account| KnownUser { account })
-    }
-
-    /// The accounts that are currently in the file.
-    pub fn accounts(&self) -> Vec<Arc<Account>> {
-        self.index.get().accounts.values().cloned().collect()
-    }
-
-    /// Reads the file immediately if it has changed.
-    pub fn reload_if_changed(&self) {
-        self.index.reload_if_changed();
     }
 
     async fn hash(
@@ -163,27 +133,6 @@ impl KnownUser {
     }
 }
 
-// === impl AccountIndex ===
-
-impl AccountIndex {
-    fn parse(content: &[u8]) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
-        crate::accounts::check_format(content)?;
-        let accounts = Accounts::parse(content)?;
-        // The stand-in costs as much as most accounts do, which usually all have the same cost.
-        let mut costs: HashMap<String, (usize, HashedPassword)> = HashMap::new();
-        for account in accounts.iter() {
-            costs.entry(cost(&account.hash)).or_insert_with(|| (0, account.hash.clone())).0 += 1;
-        }
-        let most = costs.into_values().max_by_key(|(count, _)| *count).map(|(_, hash)| hash);
-        let stand_in = most.map_or_else(made_up, Ok)?;
-        let accounts = accounts
-            .iter()
-            .map(|account| (account.name.as_str().to_owned(), Arc::new(account.clone())))
-            .collect();
-        Ok(Self { accounts, stand_in })
-    }
-}
-
 /// The part of a hash that determines its cost.
 fn cost(hash: &HashedPassword) -> String {
     let fields = match hash.scheme() {
@@ -191,12 +140,6 @@ fn cost(hash: &HashedPassword) -> String {
         Scheme::Bcrypt => 3,
     };
     hash.as_str().splitn(fields + 1, '$').take(fields).collect::<Vec<_>>().join("$")
-}
-
-fn made_up() -> Result<HashedPassword, InvalidAccounts> {
-    const NOBODY: &str = "$argon2id$v=19$m=19456,t=2,p=1$bm9ib2R5IGlzIHRoZXJl$\
-        AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
-    NOBODY.parse().map_err(|hash| InvalidAccounts { line: 0, reason: crate::accounts::Reason::Hash(hash) })
 }
 
 // === waiting ===

@@ -16,6 +16,7 @@ use crate::quota::Usage;
 use crate::retention::Removal;
 use crate::{Condition, Error, Listing, Page};
 
+pub(crate) mod account_lines;
 pub(crate) mod activity;
 mod binding;
 mod browse;
@@ -332,8 +333,6 @@ pub(crate) struct NewManifest {
     /// When it was first pushed elsewhere. The tags that it sets get this time.
     pub(crate) past: crate::Past,
     pub(crate) replaced: crate::Replaced,
-    /// Whether a rule of the configuration keeps replaced manifests for some days.
-    pub(crate) keeps_replaced: bool,
     pub(crate) identities: identities::Identities,
     pub(crate) stamp: Stamp,
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use gossamer_guards::{Scope, names_repository};
+use gossamer_guards::{ALL_IMAGES, Scope, names_repository};
 use gossamer_keep::calls::{AgesPage, Status};
 pub use gossamer_keep::{Contents, KeepRule, calls};
 use gossamer_oci::{Digest, RepositoryName, Tag};
@@ -66,8 +66,6 @@ pub struct Cleaned {
     pub waiting: Vec<String>,
     /// Those for which the lists had no room.
     pub unlisted: u64,
-    /// The repository has no rule, and one of the configuration removes its tags.
-    pub is_left_to_file: bool,
     /// The images without a tag that the rule leaves, and the bytes that only they take.
     pub untagged: u64,
     pub untagged_bytes: u64,
@@ -95,7 +93,8 @@ impl KeepRules {
         let rank = |name: &str| match Scope::of(name) {
             Scope::Team(team) => (self.teams.owner(repository)?.team.as_str() == team).then_some((1, 0)),
             Scope::Pattern(pattern) | Scope::Repository(pattern) => {
-                let length = pattern.trim_start_matches("artifacts/").replace('*', "").len();
+                let length =
+                    pattern.trim_start_matches("artifacts/").replace(ALL_IMAGES, "").replace('*', "").len();
                 let team_of = |name| self.teams.owner(name).map(|share| &share.team);
                 let team = team_of(pattern);
                 // A wildcard in place of the format can also match a repository that is nested in another team's.
@@ -150,6 +149,11 @@ pub fn is_wide(name: &str) -> bool {
 pub fn note_tag(repository: &RepositoryName, manifest: &Digest) -> Result<Tag, Error> {
     let hash = Digest::sha256(format!("{repository}@{manifest}").as_bytes());
     hash.hex().to_string().parse().map_err(|error| Error::Catalog(Box::new(error)))
+}
+
+/// Whether it has what a cache or a snapshot notes about other repositories.
+pub(crate) fn is_notes(repository: &RepositoryName) -> bool {
+    ["/gossamer.cache", "/gossamer.snapshot"].iter().any(|own| repository.as_str().ends_with(own))
 }
 
 pub(crate) fn is_below(name: &str, prefix: &str) -> bool {

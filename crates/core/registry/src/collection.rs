@@ -23,16 +23,9 @@ pub use report::{Collection, CollectionOptions, CollectionReport, StoreEntry, Un
 /// Rows read at once.
 const BATCH: usize = 256;
 
-pub(crate) type KeepsTags = Box<dyn Fn(&RepositoryName) -> bool + Send + Sync>;
-
 // === impl Registry ===
 
 impl Registry {
-    /// Has rules remove no tags of the repositories for which `keeps_tags` holds. Only the first call counts.
-    pub fn keep_tags_where(&self, keeps_tags: impl Fn(&RepositoryName) -> bool + Send + Sync + 'static) {
-        self.inner.keeps_tags.get_or_init(|| Box::new(keeps_tags));
-    }
-
     /// Records that a client has asked whether the blob exists and may be about to reference it. The blob is then kept
     /// for the grace period.
     pub async fn touch_blob(&self, repository: &RepositoryName, digest: &Digest) {

@@ -72,6 +72,10 @@ pub enum Error {
     Catalog(#[source] Cause),
     #[error("the catalog has version {found}, but this program supports versions up to {known}")]
     CatalogVersion { found: i64, known: i64 },
+    #[error(
+        "an older core still runs on this catalog, so it was not migrated: stop all cores, then start this release"
+    )]
+    OlderCore,
     #[error("another process has the registry open")]
     Locked,
     /// Others held the writers' lock for too long. The request can be retried.

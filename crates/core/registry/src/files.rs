@@ -124,7 +124,6 @@ impl Registry {
                 writes: writes.clone(),
                 revisions: revisions.clone(),
                 collects_replaced,
-                keeps_replaced: self.inner.collection.keeps_untagged(&repository),
                 is_repeated,
                 identities: identities.clone(),
                 stamp: Stamp::now(author.clone()),

@@ -8,7 +8,6 @@ use gossamer_oci::{RepositoryName, Tag};
 use gossamer_wildcard::Syntax;
 
 use crate::quota::teams::TeamShares;
-use crate::retention::records;
 
 /// The patterns of tags, by the name of a repository, a pattern of repositories, or `team:NAME`.
 #[derive(Debug, Default, PartialEq)]
@@ -23,7 +22,7 @@ impl ImmutableRules {
     pub fn of(&self, repository: &RepositoryName, teams: &TeamShares) -> ImmutableTags {
         let name = repository.as_str();
         if name.starts_with("artifacts/")
-            || records::is_notes(repository)
+            || crate::clean_up::is_notes(repository)
             || name == gossamer_oci::PLUGIN_ARCHIVES
         {
             return ImmutableTags::default();

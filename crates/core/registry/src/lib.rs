@@ -59,6 +59,6 @@ pub use registry::Registry;
 pub use released::NameTaken;
 pub use relocation::{Progress, ProgressCallback, RelocationError, RelocationReport};
 pub use reserve::prepare_disk;
-pub use retention::{CollectionPolicy, Item, Removal, Rule};
+pub use retention::{CollectionPolicy, Item, Removal};
 pub use scrub::ScrubReport;
 pub use store::{Adoption, CatalogMesh};

@@ -5,6 +5,7 @@ use gossamer_events::Sequence;
 use tokio::sync::Mutex;
 
 use crate::catalog::Change;
+pub use crate::catalog::account_lines::ACCOUNT_LINE;
 pub use crate::catalog::history::{HistoryEntry, HistoryOf, HistoryRow, RecordedEvents};
 pub use crate::catalog::resources::{ResourceChange, ResourceRow, ResourceWrite, ResourcesVersion};
 pub use crate::catalog::safe_defaults::UNLIMITED_LOG;

@@ -117,7 +117,6 @@ impl Registry {
         let manifest = Arc::new(manifest);
         let identities = self.identify_new(&repository, vec![(Arc::clone(&manifest), &repository)]).await;
         let stamp = Stamp::now(author);
-        let keeps_replaced = self.inner.collection.keeps_untagged(&repository);
         let is_rule = repository.plugin().is_some() && repository.as_str().ends_with(RULE_PART);
         let rule_part = (is_rule && !past.is_restored).then(|| repository.clone());
         let new = NewManifest {
@@ -129,7 +128,6 @@ impl Registry {
             sparse,
             past,
             replaced,
-            keeps_replaced,
             identities,
             stamp,
         };

@@ -18,7 +18,6 @@ use crate::blobs::objects::Objects;
 use crate::catalog::sql_catalog::SqlCatalog;
 use crate::catalog::{Catalog, Change, UploadRow, check_postgres};
 use crate::clean_up::RuleSource;
-use crate::collection::KeepsTags;
 use crate::config::Limits;
 use crate::index::Index;
 use crate::model::UploadId;
@@ -60,8 +59,6 @@ pub(crate) struct Inner {
     /// Uploads into files.
     pub(crate) sessions: Sessions,
     pub(crate) collection: Arc<CollectionPolicy>,
-    /// Whether a plugin has declared that no rule may remove the tags of a repository.
-    pub(crate) keeps_tags: OnceLock<KeepsTags>,
     pub(crate) rule_source: OnceLock<Box<dyn RuleSource>>,
     /// Why this core's last collection removed nothing.
     pub(crate) needs_force: Mutex<Option<String>>,
@@ -222,7 +219,6 @@ impl Inner {
             index,
             sessions,
             collection: Arc::new(collection),
-            keeps_tags: OnceLock::new(),
             rule_source: OnceLock::new(),
             needs_force: Mutex::default(),
             quotas,

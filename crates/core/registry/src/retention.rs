@@ -4,13 +4,10 @@ mod attachments;
 pub(crate) mod cascade;
 mod images;
 mod inventory;
-mod notes;
-mod pattern;
 mod plan;
-pub(crate) mod records;
 pub(crate) mod slices;
 
 pub(crate) use images::{OwnRule, ages};
 pub(crate) use inventory::Inventory;
-pub use plan::{CollectionPolicy, Item, Removal, Rule};
+pub use plan::{CollectionPolicy, Item, Removal};
 pub(crate) use plan::{Rules, UNTAGGED};

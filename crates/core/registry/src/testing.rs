@@ -287,7 +287,6 @@ pub(crate) fn new_manifest(repository: &str, tag: &str, number: u32, sparse: boo
         sparse,
         past: crate::Past::default(),
         replaced: crate::Replaced::Stays,
-        keeps_replaced: false,
         stamp: stamp(),
     }
 }

@@ -44,7 +44,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
 use gossamer_access::oidc::InvalidIssuer;
-use gossamer_access::{KnownUser, WatchError, Watched};
+use gossamer_access::{KnownUser, Watched};
 use gossamer_identity::Identity;
 use gossamer_oci::{PluginName, RepositoryName, Tag};
 use gossamer_policy::{Policy, Trail};
@@ -115,8 +115,6 @@ pub enum AccessError {
     AdminToken(#[from] AdminTokenError),
     #[error("cannot use the access policy or the admission policy")]
     Authz(#[from] AuthzError),
-    #[error("cannot use the accounts file")]
-    Accounts(#[from] WatchError),
     #[error("cannot use an issuer")]
     Issuer(#[from] InvalidIssuer),
 }

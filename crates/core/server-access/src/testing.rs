@@ -3,7 +3,9 @@
 #[path = "testing/evaluator.rs"]
 pub(crate) mod evaluator;
 
-use crate::access::{Access, AdminToken, Administrators, Rules, settings::Settings};
+use crate::access::managed::Managed;
+use crate::access::settings::{Rule, Settings};
+use crate::access::{Access, AdminToken, Administrators, Rules};
 
 /// The administrator's token in tests.
 pub(crate) const ADMIN_TOKEN: &str = "0123456789abcdef";
@@ -14,4 +16,12 @@ pub(crate) async fn access(settings: &Settings) -> Access {
     let administrators =
         Administrators::OfCores { own: AdminToken::of(ADMIN_TOKEN), others: Default::default(), file: None };
     Access::with(rules, &settings.tokens, administrators, None)
+}
+
+/// A private registry whose catalog has these rules.
+#[allow(dead_code, clippy::allow_attributes, reason = "not every crate that compiles this file uses it")]
+pub(crate) async fn access_by(rules: Vec<Rule>) -> Access {
+    let access = access(&Settings::default()).await;
+    access.adopt(std::sync::Arc::new(Managed { rules, ..Managed::default() })).unwrap();
+    access
 }

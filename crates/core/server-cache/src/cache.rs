@@ -41,8 +41,8 @@ use tokio_util::task::TaskTracker;
 
 pub use self::aliases::Alias;
 pub use self::blobs::Download;
-pub use self::config::{Config, InvalidCache};
-pub use self::config::{Upstream, open};
+pub use self::config::Config;
+use self::config::Upstream;
 pub use self::miss::Miss;
 pub use self::{pushes::note_push, resource::own_upstream, running::RunningCaches};
 
@@ -98,16 +98,6 @@ pub struct Proxied {
 }
 
 impl Caches {
-    /// Starts their eviction. None if there are none. Downloads pass through files without a name in `spools`.
-    pub fn start(
-        upstreams: Vec<Upstream>,
-        registry: &Registry,
-        spools: &Path,
-        (tasks, closing): (&TaskTracker, CancellationToken),
-    ) -> Option<Self> {
-        RunningCaches::start(upstreams, registry, spools, (tasks, closing)).adopt(Vec::new())
-    }
-
     /// For `gossamer doctor`: the upstreams that fail, and mistakes in the logins of the process.
     pub async fn findings(&self) -> Vec<Finding> {
         let unusable = |(prefix, reason)| {

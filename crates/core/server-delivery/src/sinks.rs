@@ -3,7 +3,7 @@
 mod attempts;
 mod stored;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::FutureExt as _;
@@ -53,46 +53,19 @@ struct SinkSubscriber<S> {
 impl Sinks {
     /// Checks what can be checked without a connection. Blocks while it reads the files that sinks need.
     pub fn open(config: gossamer_sinks::Config, mesh: &MeshName) -> Result<Self, OpenError> {
-        Self::open_with(config, mesh, &BTreeSet::new())
-    }
-
-    /// Like [`Self::open`]. The sinks in `without_derived` get nothing that formats keep for themselves.
-    pub fn open_with(
-        config: gossamer_sinks::Config,
-        mesh: &MeshName,
-        without_derived: &BTreeSet<SubscriberName>,
-    ) -> Result<Self, OpenError> {
         let mesh = mesh.to_string();
         let outages = Outages::default();
         let attempts = Attempts::default();
         let mut subscribers: Vec<Arc<dyn Subscriber>> = Vec::new();
-        for webhook in config.webhooks {
-            let name = webhook.name.subscriber();
-            let filter = webhook.filter();
-            let policy = webhook.retry.policy();
-            let backfill = webhook.backfill;
-            let sink = Arc::new(webhook.open(&mesh)?);
-            subscribers.push(Arc::new(SinkSubscriber {
-                takes_derived: !without_derived.contains(&name),
-                name,
-                filter,
-                policy,
-                backfill,
-                begins_after: Sequence::ZERO,
-                team: None,
-                sink,
-                outages: Arc::clone(&outages),
-                attempts: attempts.clone(),
-            }));
-        }
         for nats in config.nats {
             let name = nats.name.subscriber();
             let filter = nats.filter();
             let policy = nats.retry.policy();
             let backfill = nats.backfill;
+            let takes_derived = nats.derived;
             let sink = Arc::new(nats.open(&mesh)?);
             subscribers.push(Arc::new(SinkSubscriber {
-                takes_derived: !without_derived.contains(&name),
+                takes_derived,
                 name,
                 filter,
                 policy,

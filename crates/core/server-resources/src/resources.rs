@@ -31,6 +31,7 @@ mod teams;
 #[cfg(test)]
 mod tests;
 mod undone;
+mod upgrading;
 mod upstreams;
 mod users;
 mod view;
@@ -59,6 +60,7 @@ use tokio::time::sleep;
 
 pub use applying::Recorder;
 use draft::{Caller, Draft, Now, Outcome};
+pub use first_administrator::administrators_rule;
 pub use formats::{Client, FormatCall};
 pub use guards::RecordedGuards;
 pub use in_force::InForce;
@@ -67,8 +69,10 @@ pub use repositories::repository_of_record;
 use secrets::Keyring;
 use state::State;
 pub use state::{Defined, Kind};
+pub use upgrading::{Carried, CarriedLogin};
 pub use view::Document;
 pub use withdrawals::{Withdrawals, grants};
+pub use writing::PutOptions;
 
 /// How often a core asks a shared catalog for changes. They are in force everywhere within two seconds.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -90,6 +94,8 @@ pub struct Surroundings {
     pub wrapping_keys: WrappingKeys,
     pub defined: Defined,
     pub withdrawals: Withdrawals,
+    /// What the set-up of 0.4.0 has left in the configuration.
+    pub carried: Carried,
 }
 
 pub struct Resources {
@@ -218,7 +224,7 @@ impl Resources {
     pub async fn open(
         registry: Registry,
         access: Arc<Access>,
-        Surroundings { formats, wrapping_keys, defined, withdrawals }: Surroundings,
+        Surroundings { formats, wrapping_keys, defined, withdrawals, carried }: Surroundings,
     ) -> Result<Self, Error> {
         access.note_revocations_in(withdrawals.revocations());
         let mut state = State { defined: Arc::new(defined), ..State::default() };
@@ -235,11 +241,9 @@ impl Resources {
             hashing: Mutex::default(),
         };
         resources.withdraw_again().await?;
+        let wrapping = (resources.wrapping_keys)();
+        carried.store(&resources.registry, wrapping, &resources.withdrawals).await?;
         resources.refresh().await?;
-        // The file still has the user, so a core starts on a full disk.
-        if let Err(error) = resources.move_first_user().await {
-            warn!(error = %Chain(&error), "Cannot move access.first_user into the catalog");
-        }
         if let Err(error) = resources.add_first_administrator().await {
             warn!(error = %Chain(&error), "Cannot use access.first_password_file, so add a user with `gossamer user create`");
         }
@@ -488,9 +492,7 @@ impl Resources {
     ) -> Result<Outcome, Error> {
         let files = self.access.files();
         let formats = self.formats();
-        let microseconds = i64::try_from(now.unix_timestamp_nanos() / 1000).unwrap_or(i64::MAX);
-        let now = Now { seconds: seconds(now), microseconds, stamp: now.unix_timestamp_nanos().to_string() };
-        let mut draft = Draft::new(state, &files, &formats, now);
+        let mut draft = Draft::new(state, &files, &formats, Now::at(now));
         draft.log_head = log_head;
         edit(&mut draft, caller)?;
         draft.check_plugins(caller)?;

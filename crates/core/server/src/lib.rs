@@ -11,6 +11,7 @@ mod maintenance;
 mod relocation;
 pub mod server;
 mod settings;
+pub mod upgrade;
 
 use gossamer_server_access::access;
 use gossamer_server_cache::cache;

@@ -124,13 +124,6 @@ pub(crate) async fn check_presence(registry: Registry, closing: CancellationToke
     closing.run_until_cancelled(work).await;
 }
 
-/// Logs the retention rules that are not applied as they are written.
-pub(crate) fn warn_of_rules(registry: &Registry) {
-    for reason in registry.collection_warnings() {
-        warn!(reason, "Correct `registry.collection.rules`");
-    }
-}
-
 /// The lease of the core that collected last, held until the next collection is due. It is stored, so the schedule
 /// survives restarts.
 const COLLECTED: &str = "collected";

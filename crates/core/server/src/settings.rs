@@ -7,26 +7,17 @@
 mod file;
 mod paths;
 mod program;
+pub(crate) mod removed;
 pub(crate) mod sections;
-fn only_true<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<bool>, D::Error> {
-    if bool::deserialize(deserializer)? {
-        return Ok(Some(true));
-    }
-    Err(serde::de::Error::custom(
-        "the safe defaults cannot be turned off: remove the key, and see the upgrade notes",
-    ))
-}
-
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use gossamer_access::oidc::Issuer;
-use gossamer_events::SubscriberName;
 use gossamer_events::subscription::Limits as SubscriptionLimits;
 use gossamer_node::Address;
 use gossamer_oci::{Digest, MediaType, PluginName};
@@ -41,7 +32,7 @@ use crate::fanout::retention;
 use crate::gateway::BlobAnswers;
 use crate::http::v2;
 use crate::issuer::{Lifetimes, OverlapTooShort, workloads};
-use crate::{access, admission, cache, decisions, listeners, proxy};
+use crate::{access, admission, decisions, listeners, proxy};
 
 pub use file::ConfigError;
 use program::Program;
@@ -61,11 +52,6 @@ pub struct Settings {
     /// The directory for the registry, caches and keys, including the key of the certificate authority and
     /// `admin.token`. Each core needs a directory of its own. Example: `"/var/lib/gossamer"`.
     pub(crate) data: PathBuf,
-    /// `gossamer init` of 0.4.0 wrote this key. Every registry has those defaults now, so you can remove it. The value
-    /// `false` is refused. Example: `true`.
-    #[serde(default, deserialize_with = "only_true")]
-    #[expect(dead_code, reason = "reading it only checks its value")]
-    pub(crate) safe_defaults: Option<bool>,
     /// A file with the token from `gossamer token create --core`, which an additional core needs at its first start.
     /// Without a token, a core starts a new mesh and holds its root key. Example: `"/run/secrets/join"`.
     pub(crate) join_file: Option<PathBuf>,
@@ -126,9 +112,6 @@ pub struct Settings {
     /// Storage, limits and maintenance of the registry.
     #[serde(default)]
     pub(crate) registry: Registry,
-    /// Pull-through caches of other registries.
-    #[serde(default)]
-    pub(crate) caches: Vec<cache::Config>,
     /// The delivery of events to plugins.
     #[serde(default)]
     pub(crate) delivery: gossamer_events::delivery::Config,
@@ -141,9 +124,6 @@ pub struct Settings {
     /// The limits of each listener.
     #[serde(default)]
     pub(crate) connections: listeners::Config,
-    /// Webhooks that receive events, outside the mesh.
-    #[serde(default)]
-    pub(crate) webhooks: Vec<gossamer_sinks::WebhookConfig>,
     /// NATS servers that receive events.
     #[serde(default)]
     pub(crate) nats: Vec<gossamer_sinks::NatsConfig>,
@@ -265,7 +245,7 @@ pub(crate) struct Registry {
     pub(crate) postgres: Option<gossamer_registry::SharedCatalog>,
     /// The bucket that stores blobs; files if not set.
     pub(crate) objects: Option<gossamer_registry::ObjectsConfig>,
-    /// What is garbage-collected, and which tags are kept.
+    /// When garbage is collected, and deletions are given up.
     pub(crate) collection: gossamer_registry::CollectionPolicy,
     /// How much repositories may hold.
     pub(crate) quotas: Vec<gossamer_registry::Quota>,
@@ -282,17 +262,11 @@ pub(crate) struct Registry {
 // === impl Settings ===
 
 impl Settings {
-    /// The `[[caches]]` tables, as the API shows them.
-    pub(crate) fn defined_caches(&self) -> Vec<gossamer_server_api::api::RepositoryResource> {
-        self.caches.iter().map(cache::Config::to_resource).collect()
-    }
-
     /// The defaults, as for a file that has only these two keys.
     pub(crate) fn new(mesh: MeshName, data: PathBuf) -> Self {
         Self {
             mesh,
             data,
-            safe_defaults: None,
             join_file: None,
             ca: None,
             join: Join::default(),
@@ -313,12 +287,10 @@ impl Settings {
             decisions: Default::default(),
             policies: Policies::default(),
             registry: Registry::default(),
-            caches: Vec::new(),
             delivery: Default::default(),
             retention: Default::default(),
             proxy: Default::default(),
             connections: Default::default(),
-            webhooks: Vec::new(),
             nats: Vec::new(),
             grace_ms: default_grace_ms(),
             drain_ms: None,
@@ -332,16 +304,9 @@ impl Settings {
         Proxies { public_url: self.public_url.clone(), trusted: self.trusted_proxies.clone(), realm }
     }
 
-    /// The webhooks and NATS servers, as they are opened.
+    /// The NATS servers, as they are opened.
     pub(crate) fn sink_config(&self) -> gossamer_sinks::Config {
-        gossamer_sinks::Config { webhooks: self.webhooks.clone(), nats: self.nats.clone() }
-    }
-
-    /// The sinks that leave out what formats keep for themselves.
-    pub(crate) fn sinks_without_derived(&self) -> BTreeSet<SubscriberName> {
-        let webhooks = self.webhooks.iter().map(|webhook| (&webhook.name, webhook.derived));
-        let nats = self.nats.iter().map(|nats| (&nats.name, nats.derived));
-        webhooks.chain(nats).filter(|(_, derived)| !derived).map(|(name, _)| name.subscriber()).collect()
+        gossamer_sinks::Config { nats: self.nats.clone() }
     }
 
     /// How long the certificates of this core are valid, and how long two roots are trusted side by side.

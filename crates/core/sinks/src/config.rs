@@ -9,17 +9,15 @@ use gossamer_oci::PluginName;
 use serde::Deserialize;
 
 use crate::nats::NatsConfig;
-use crate::webhook::WebhookConfig;
 
 /// The name of a sink. It follows the same rules as the names of plugins.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(try_from = "String")]
 pub struct SinkName(PluginName);
 
-/// The `[[webhooks]]` and `[[nats]]` of a configuration.
+/// The `[[nats]]` of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
-    pub webhooks: Vec<WebhookConfig>,
     pub nats: Vec<NatsConfig>,
 }
 
@@ -44,14 +42,12 @@ const SINKS_MAX: usize = 64;
 impl Config {
     /// Checks conditions that involve several keys. Files are checked when a sink is opened.
     pub fn check(&self) -> Result<(), InvalidSinks> {
-        let webhooks = self.webhooks.iter().map(|sink| (&sink.name, sink.timeout_ms));
-        let nats = self.nats.iter().map(|sink| (&sink.name, sink.timeout_ms));
         let mut names = BTreeSet::new();
-        for (name, timeout_ms) in webhooks.chain(nats) {
+        for NatsConfig { name, timeout_ms, .. } in &self.nats {
             if !names.insert(name) {
                 return Err(InvalidSinks::SameName(name.clone()));
             }
-            if timeout_ms == 0 {
+            if *timeout_ms == 0 {
                 return Err(InvalidSinks::NoTime(name.clone()));
             }
         }

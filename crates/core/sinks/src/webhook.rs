@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use gossamer_egress::{Forbidden, Guard, InvalidTrust, Routes, Settings, Trust};
+use gossamer_egress::{Forbidden, Guard, Routes, Settings, Trust};
 use gossamer_events::{Event, LogId, Summary, TimelineId};
 use http::StatusCode;
 use reqwest::{Client, Response};
@@ -47,14 +47,8 @@ pub struct Webhook {
     config: WebhookConfig,
     routes: Routes,
     envelope: Envelope,
-    signing: Signing,
-}
-
-#[derive(Clone, Debug)]
-enum Signing {
-    SecretFile,
-    Given(Secrets),
-    Unsigned,
+    /// Without any, requests are not signed.
+    secrets: Option<Secrets>,
 }
 
 /// A URL as anybody may see it. Those of chat services have a secret in their path.
@@ -65,34 +59,10 @@ pub fn without_path(url: &str) -> String {
 // === impl WebhookConfig ===
 
 impl WebhookConfig {
-    /// Checks everything that can be checked without a connection. Reads files, and blocks for that.
-    pub fn open(self, mesh: &str) -> Result<Webhook, OpenError> {
-        let sink = || self.name.clone();
-        let guard = Guard::allowing(self.allow.clone());
-        if let Some(address) = self.literal() {
-            guard.check(address).map_err(|source| OpenError::Address { sink: sink(), source })?;
-        }
-        let text = gossamer_disk::text::read(&self.secret_file).map_err(|source| OpenError::File {
-            sink: sink(),
-            key: "secret_file",
-            path: self.secret_file.clone(),
-            source,
-        })?;
-        Secrets::parse(&text).map_err(|source| OpenError::Secret {
-            sink: sink(),
-            path: self.secret_file.clone(),
-            source,
-        })?;
-        let settings =
-            Settings::from_env().map_err(|error| OpenError::Tls { sink: sink(), source: error.into() })?;
-        let trust = self.trust()?;
-        self.open_with(mesh, Signing::SecretFile, settings, trust)
-    }
-
     fn open_with(
         self,
         mesh: &str,
-        signing: Signing,
+        secrets: Option<Secrets>,
         settings: Settings,
         trust: Option<Trust>,
     ) -> Result<Webhook, OpenError> {
@@ -110,23 +80,7 @@ impl WebhookConfig {
         let client = routes.client(self.url.as_url()).map_err(|error| failed(error.into()))?;
         let envelope =
             Envelope { mesh: mesh.to_owned(), mode: self.mode, manifest_bytes_max: self.manifest_bytes_max };
-        Ok(Webhook { client, routes, envelope, signing, config: self })
-    }
-
-    /// The authorities in `ca_file`, which replace the system's.
-    fn trust(&self) -> Result<Option<Trust>, OpenError> {
-        let Some(path) = &self.ca_file else { return Ok(None) };
-        let sink = || self.name.clone();
-        let pem = gossamer_disk::text::read(path).map_err(|source| OpenError::File {
-            sink: sink(),
-            key: "ca_file",
-            path: path.clone(),
-            source,
-        })?;
-        Trust::only(&pem).map(Some).map_err(|error| match error {
-            InvalidTrust::Empty => OpenError::NoCertificate { sink: sink(), path: path.clone() },
-            InvalidTrust::Malformed(_) => OpenError::Tls { sink: sink(), source: Box::new(error) },
-        })
+        Ok(Webhook { client, routes, envelope, secrets, config: self })
     }
 
     /// The IP address in the URL, if any. A connection to it does not use the resolver.
@@ -144,16 +98,6 @@ impl WebhookConfig {
 impl Webhook {
     pub fn config(&self) -> &WebhookConfig {
         &self.config
-    }
-
-    /// Read for each delivery, so that rotating a secret needs no restart.
-    async fn secrets(&self) -> Result<Secrets, DeliveryError> {
-        let unusable = |error: &dyn std::error::Error| DeliveryError::Unreachable {
-            reason: format!("secret_file {}: {}", self.config.secret_file.display(), chain(error)),
-        };
-        let bytes = tokio::fs::read(&self.config.secret_file).await;
-        let text = bytes.and_then(|bytes| gossamer_disk::text::decode(&bytes));
-        Secrets::parse(&text.map_err(|error| unusable(&error))?).map_err(|error| unusable(&error))
     }
 }
 
@@ -202,11 +146,8 @@ impl Webhook {
             DeliveryError::Refused { reason: format!("cannot write the event as JSON: {error}") }
         })?;
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
-        let signature = match &self.signing {
-            Signing::SecretFile => Some(self.secrets().await?.sign(&message.id, timestamp, &message.body)),
-            Signing::Given(secrets) => Some(secrets.sign(&message.id, timestamp, &message.body)),
-            Signing::Unsigned => None,
-        };
+        let signature =
+            self.secrets.as_ref().map(|secrets| secrets.sign(&message.id, timestamp, &message.body));
         let mut request = self.client.post(self.config.url.as_url().clone());
         for (name, value) in message.headers {
             request = request.header(name, value);

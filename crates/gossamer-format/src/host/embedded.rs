@@ -16,7 +16,7 @@ pub use gossamer_settings::{HidingUploads, Selection, Settings};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
-pub use super::group::{GROUP, hiding_uploads_of_variable};
+pub use super::group::GROUP;
 pub use super::lifecycle::in_api;
 pub use super::notes::noting;
 use super::origin::{self, CallOrigin};

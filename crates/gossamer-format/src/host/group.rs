@@ -35,7 +35,7 @@ use super::store::Repository;
 use crate::{Error, Result};
 pub(super) use findings::Findings;
 use member::{Member, Step};
-pub use uploads::{GROUP, hiding_uploads_of_variable};
+pub use uploads::GROUP;
 
 /// With the group itself. One that is included twice counts twice.
 const MEMBERS_MAX: usize = 128;

@@ -166,7 +166,6 @@ impl Shared {
             return Ok(Some(Remote::new(self, Arc::clone(link))));
         }
         let url = rules::upstream_url(upstream).map_err(Error::internal)?;
-        // pypi has always sent the default login of a netrc to the hosts that an index links to.
         if self.storage().is_none() {
             client = client.for_upstream(&url);
         }

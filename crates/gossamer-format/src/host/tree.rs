@@ -67,7 +67,7 @@ impl Shared {
             return Ok(());
         }
         let settings = self.leased_settings(repository).await?;
-        let rule = self.hiding_rule(&settings);
+        let rule = settings.hiding_uploads.unwrap_or(HidingUploads::Refuse);
         let Some(remote) = self.remote(repository, settings).await? else { return Ok(()) };
         for (document, prefix) in trees {
             if remote.fetched_file("", &document).await?.is_none() {

@@ -87,14 +87,23 @@ async fn change<L: Layout, P: MirrorSettings<L>>(
 ) -> Result<Answer, ApiError> {
     let repository = Repository::from_parameter(Some(&change.repository))?;
     let settings = P::KIND.parse(change.settings)?;
-    let (mut manifest, old) = plugin.read(&repository).await?;
+    let (mut manifest, old, is_unreadable) = match plugin.read(&repository).await {
+        // Force alone must not turn yum's checks of signatures off.
+        Err(ApiError::FailedPrecondition(_))
+            if change.force && (P::KIND != MirrorKind::Yum || settings.options.contains_key("gpg_key")) =>
+        {
+            (None, P::Properties::default(), true)
+        }
+        read => read.map(|(manifest, old)| (manifest, old, false))?,
+    };
     if change.allow.is_some() && !change.dry_run {
         return Err(ApiError::InvalidArgument(calls::ALLOW_NEEDS_DRY_RUN.to_owned()));
     } else if change.revision.is_some_and(|expected| expected != calls::revision(manifest)) {
         return Err(ApiError::Aborted(calls::OUTDATED.to_owned()));
     }
     let new = serde_json::from_value(P::KIND.write(&settings, &json!(old))?).map_err(Invalid::Json)?;
-    plugin.check(&repository, &old, &new).await?;
+    // What is a mirror already passes the check for content.
+    plugin.check(&repository, if change.force { &new } else { &old }, &new).await?;
     let url = http_url::<L, P>(&new);
     if url != http_url::<L, P>(&old)
         && let Some(url) = url
@@ -105,7 +114,11 @@ async fn change<L: Layout, P: MirrorSettings<L>>(
         }
     }
     if !change.dry_run {
-        let expected = manifest.map_or(Precondition::Nothing, Precondition::Only);
+        let expected = if is_unreadable {
+            Precondition::Anything
+        } else {
+            manifest.map_or(Precondition::Nothing, Precondition::Only)
+        };
         manifest = Some(plugin.save(&repository, &new, expected).await?);
     }
     let warnings = warnings(P::KIND, repository.as_str(), &P::KIND.read(&json!(old)), &settings);
@@ -141,7 +154,7 @@ fn warnings(kind: MirrorKind, repository: &str, old: &Settings, new: &Settings) 
     if old.upstream.is_some() && new.upstream.is_none() {
         warnings.push(format!(
             "{name} keeps its files, and is no mirror now; `gossamer activity` shows its earlier settings. To mirror \
-             again over these files, see `gossamer {} --help`", kind.plugin()
+             again over these files, add --force to `gossamer repo set`"
         ));
     }
     if new.upstream.is_none() || new.upstream == old.upstream {

@@ -66,6 +66,7 @@ const HEADINGS: [(&str, &[(&str, &str)]); 8] = [
             ("repair", "Bring back lost content"),
             ("gc", "Delete what nothing keeps"),
             ("migrate", "Move to other storage"),
+            ("upgrade", "Carry the settings of 0.4.0 into the catalog"),
             ("adopt", "Accept another core's store or catalog"),
         ],
     ),

@@ -98,7 +98,7 @@ pub(crate) struct RepoPromote {
 #[command(group(ArgGroup::new("rule").multiple(true)))]
 pub(crate) struct RepoKeep {
     /// The repository: `yum/nightly`, `shop/web`, or a cache of images. Or all without a rule of their own that match a
-    /// pattern, `shop/**`, or that a team owns, `team:shop`.
+    /// pattern, `shop/**`, that a team owns, `team:shop`, or that have images, `images:**`.
     pub repository: String,
     /// How many images, or versions of each package, to keep; 0 alone for all.
     #[arg(group = "rule")]
@@ -203,6 +203,14 @@ pub(crate) struct RepoSet {
     /// One of the format's own settings, or of a cache for images. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", group = "lists")]
     pub option: Vec<String>,
+    /// For mirror: `--upstream`, `--no-upstream` and the options of a source are for the upstream that goes below this
+    /// directory. The others stay.
+    #[arg(long, value_name = "DIRECTORY")]
+    pub destination: Option<String>,
+    /// For yum, ostree and mirror: make a mirror although there is content, which its first sync deletes if the upstream lacks it.
+    /// Also moves a mirror to the root of a server, and replaces settings that cannot be read.
+    #[arg(long)]
+    pub force: bool,
     /// Remove the given names from their lists instead of adding them, and reset each `--option KEY` to its default.
     #[arg(long, requires = "lists")]
     pub remove: bool,
@@ -218,6 +226,9 @@ pub(crate) struct RepoAccess {
     /// Also let these pull: `anonymous`, `authenticated`, a team as `team/shop`, or a principal such as `group/dev`. May be repeated.
     #[arg(long, value_name = "PRINCIPAL", group = "lists", value_delimiter = ',')]
     pub readers: Vec<String>,
+    /// The login, certificates and networks of this command are for this other server, to which the upstream leads.
+    #[arg(long, value_name = "URL")]
+    pub login_for: Option<String>,
     /// Log in to the upstream as this user.
     #[arg(long, value_name = "NAME", requires = "upstream_password_file")]
     pub upstream_user: Option<String>,
@@ -274,8 +285,9 @@ impl RepoSet {
     /// Whether it names no more than a guard and immutable tags.
     pub(crate) fn suits_pattern(&self) -> bool {
         let has_upstream = self.no_upstream || self.upstream.is_some() || self.refresh.is_some();
+        let is_for_mirror = self.force || self.destination.is_some();
         let has_list = !self.option.is_empty() || !self.host.is_empty();
-        !has_upstream && !has_list && !self.is_about_packages() && self.access.is_empty()
+        !has_upstream && !is_for_mirror && !has_list && !self.is_about_packages() && self.access.is_empty()
     }
 }
 

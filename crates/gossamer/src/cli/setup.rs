@@ -79,7 +79,7 @@ pub(crate) enum Config {
     /// Read a configuration and every file that it names, without starting anything; exits with 1 if one is invalid.
     Check {
         /// The files to check: those of cores, agents, drivers and jobs, manifests, `plugins.yaml`, `*.env`, `*.rego`,
-        /// `*.token`, and accounts.
+        /// and `*.token`.
         #[arg(required = true, env = "GOSSAMER_CONFIG")]
         files: Vec<PathBuf>,
     },

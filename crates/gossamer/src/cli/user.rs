@@ -6,9 +6,6 @@ use clap::{Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Args)]
 pub(crate) struct User {
-    /// Edit this accounts file, instead of the users of a running core.
-    #[arg(long, global = true, env = "GOSSAMER_ACCOUNTS")]
-    pub accounts: Option<PathBuf>,
     #[command(subcommand)]
     pub command: UserCommand,
 }
@@ -34,7 +31,7 @@ pub(crate) enum UserCommand {
         /// `oidc/ISSUER/SUBJECT` or `ldap/DIRECTORY/NAME`. In place of the last part, `*` stands for all names.
         name: String,
     },
-    /// Lock out any user, also one of a file, a provider or a directory. Their sessions and tokens end, and their jobs
+    /// Lock out any user, also one of a provider or a directory. Their sessions and tokens end, and their jobs
     /// start no more runs.
     Disable {
         /// Name of the user, or a principal such as `oidc/ISSUER/SUBJECT` or `robot/NAME`.
@@ -45,8 +42,11 @@ pub(crate) enum UserCommand {
         /// Name of the user, as `user list` shows it.
         name: String,
     },
-    /// Move the users of the core's accounts file, or of `--accounts`, into the catalog. Passwords and tokens keep working.
+    /// Create the users of a file, with their passwords. Those who exist stay as they are.
     Import {
+        /// The file, with lines `NAME:HASH` as htpasswd writes them for bcrypt. Groups may follow after another colon.
+        #[arg(long, value_name = "FILE")]
+        accounts: PathBuf,
         /// Only show what would change.
         #[arg(long)]
         dry_run: bool,
@@ -102,7 +102,7 @@ pub(crate) struct Password {
     /// File whose first line is the password; `-` reads standard input. Default: prompt on the terminal.
     #[arg(long, value_name = "FILE")]
     pub password_file: Option<PathBuf>,
-    /// Hash to store. Use bcrypt for files that other servers read, too.
+    /// Hash to store.
     #[arg(long, value_enum, default_value_t = Scheme::Argon2id)]
     pub scheme: Scheme,
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Webhook {
-    /// List the webhooks of the core's configuration and of the catalog. Owners see those of their teams.
+    /// List the webhooks. Owners see those of their teams.
     List,
     /// Show a webhook's settings, and whether its deliveries fail.
     Show {
@@ -56,6 +56,24 @@ pub(crate) struct WebhookSet {
     /// PEM file with the authorities to trust for the receiver, in place of the system's.
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
+    /// How long one delivery may take, such as 30s.
+    #[arg(long, value_name = "DURATION")]
+    pub timeout: Option<String>,
+    /// Leave a manifest out of its event if it is larger than this.
+    #[arg(long, value_name = "BYTES")]
+    pub manifest_bytes_max: Option<usize>,
+    /// How often an event that the receiver does not accept is sent.
+    #[arg(long, value_name = "NUMBER")]
+    pub attempts_max: Option<u32>,
+    /// The pause after the first failure, such as 1s. It grows with each further one.
+    #[arg(long, value_name = "DURATION")]
+    pub backoff_min: Option<String>,
+    /// The longest pause between two attempts, such as 5m.
+    #[arg(long, value_name = "DURATION")]
+    pub backoff_max: Option<String>,
+    /// What becomes of an event after its last attempt: `park` makes it a dead letter, and `hold` has later ones wait for it.
+    #[arg(long, value_parser = ["park", "hold"])]
+    pub then: Option<String>,
     /// Have a new webhook first get one event for everything that exists.
     #[arg(long)]
     pub backfill: bool,

@@ -6,7 +6,6 @@ pub(super) mod environment;
 mod jobs;
 mod kind;
 mod policy;
-mod replacements;
 mod variables;
 
 use std::path::Path;
@@ -16,7 +15,6 @@ use anyhow::{Context as _, bail};
 use serde_json::json;
 
 use self::kind::Kind;
-use self::replacements::Replacement;
 use crate::cli::{Config, Output};
 use crate::print;
 
@@ -37,16 +35,11 @@ pub(super) async fn run(command: Config, output: Output) -> anyhow::Result<ExitC
         if problem.is_some() {
             code = ExitCode::FAILURE;
         }
-        let replacements =
-            if problem.is_none() && matches!(kind, Kind::Core) { replacements_in(file) } else { Vec::new() };
         if output == Output::Text {
-            for replacement in &replacements {
-                eprintln!("{}: note: {replacement}", file.display());
-            }
             warnings.iter().for_each(|warning| println!("{}: warning: {warning}", file.display()));
             println!("{}: {}", file.display(), problem.clone().unwrap_or_else(|| kind.approval()));
         }
-        results.push(json!({ "file": file, "kind": kind.name(), "problem": problem, "warnings": warnings, "replacements": replacements }));
+        results.push(json!({ "file": file, "kind": kind.name(), "problem": problem, "warnings": warnings }));
     }
     if output == Output::Json {
         print::json(&json!({ "files": results }))?;
@@ -54,18 +47,11 @@ pub(super) async fn run(command: Config, output: Output) -> anyhow::Result<ExitC
     Ok(code)
 }
 
-/// The file has just been accepted.
-fn replacements_in(file: &Path) -> Vec<Replacement> {
-    let table = gossamer_disk::text::read(file).ok().and_then(|text| text.parse().ok());
-    table.map(|table| replacements::of(&table)).unwrap_or_default()
-}
-
 async fn check(kind: Kind, file: &Path) -> Verdict {
     // Some readers take a missing file for an empty one.
     let text = gossamer_disk::text::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     match kind {
         Kind::Core => core::check(file).await,
-        Kind::Accounts => core::check_as("access.accounts", file).await,
         Kind::AdminToken => core::check_as("access.admin_token_file", file).await,
         Kind::JoinToken => {
             gossamer_node::joining::token(None, Some(file))?.context("it holds no token")?;

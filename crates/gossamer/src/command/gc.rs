@@ -1,4 +1,4 @@
-//! `gossamer gc`: deletes what no retention rule keeps and no manifest uses, while pushes go on.
+//! `gossamer gc`: deletes what no clean-up keeps and no manifest uses, while pushes go on.
 
 use std::time::Duration;
 

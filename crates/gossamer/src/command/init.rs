@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use gossamer_access::accounts::{Account, AccountsFile};
-use gossamer_disk::Readers;
+use gossamer_access::accounts::Name;
+use gossamer_access::password::HashedPassword;
+use gossamer_disk::{Readers, ReplaceOptions};
 use gossamer_identity::{Grant, write_self_signed};
 use gossamer_node::{Address, Network, PrivatePaths};
 use gossamer_server::Settings;
@@ -26,10 +27,7 @@ use crate::{dev, logging, print};
 
 /// What is written besides a manifest for each plugin.
 pub(super) const NAMES: [&str; 7] =
-    ["core.toml", "agent.toml", "agent.token", "accounts", "tls.pem", "tls.key", "data"];
-
-/// Tells one hash from another. Without the salt, it says nothing about the password.
-const HASH_END_BYTES: usize = 8;
+    ["core.toml", "agent.toml", "agent.token", "first-user.hash", "tls.pem", "tls.key", "data"];
 
 /// The mesh that is set up, from options that have all been accepted.
 struct Setup<'a> {
@@ -46,7 +44,7 @@ struct Setup<'a> {
 }
 
 enum FirstUser {
-    Chosen(Account),
+    Chosen(Name, HashedPassword),
     /// The core adds `admin`, with a temporary password.
     Temporary,
 }
@@ -84,11 +82,7 @@ pub(super) async fn run(options: Init, output: Output) -> anyhow::Result<()> {
     plugins.dedup_by_key(|plugin| plugin.name);
     refuse_to_replace(&whole, &plugins)?;
     let layout = Layout::choose(&whole, systemd)?;
-    let first_user = FirstUser::Chosen(Account {
-        name: user::parse(&user)?,
-        groups: vec![user::parse("admins")?],
-        hash: user::hash(password)?,
-    });
+    let first_user = FirstUser::Chosen(user::parse(&user)?, user::hash(password)?);
     let core = core(&layout, &mesh, &first_user, port, &Reach::of(&hosts, port).await);
     let config = Settings::parse(&core).context("cannot use these options")?;
     // Nothing is written before all that was typed has been accepted.
@@ -168,11 +162,9 @@ async fn write_files(layout: &Layout, setup: Setup<'_>) -> anyhow::Result<()> {
     let Setup { core, config, first_user, hosts, plugins, is_dedicated } = setup;
     let directory = &layout.directory;
     layout.create()?;
-    if let FirstUser::Chosen(account) = first_user {
-        AccountsFile::new(layout.accounts()).update(|accounts| {
-            accounts.put(account.clone());
-            anyhow::Ok(())
-        })?;
+    if let FirstUser::Chosen(_, hash) = first_user {
+        let line = format!("{}\n", hash.as_str());
+        ReplaceOptions::new(Readers::Owner).keep_owner().replace(&layout.first_hash(), line.as_bytes())?;
     }
     if !hosts.is_empty() {
         let hosts = [hosts, &["localhost".to_owned(), "127.0.0.1".to_owned()]].concat();
@@ -209,23 +201,20 @@ fn core(layout: &Layout, mesh: &str, user: &FirstUser, port: u16, reach: &Reach)
         "# A core. docs/reference/settings.md of Gossamer has every key; `gossamer config check` tests this file.\n\
          mesh = {mesh}\ndata = {data}\nlisten = {for_clients}\nmesh_listen = {for_plugins}\n\n\
          [cluster]\nlisten = {for_gossip}\n{advertise}{tls}\n\
-         [access]\n# Users, teams and further rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
+         [access]\n# Users, teams and rules are in the catalog: see `gossamer user`, `team` and `rule`.\n\
          {access}"
     )
 }
 
 fn access(layout: &Layout, user: &FirstUser) -> String {
-    let FirstUser::Chosen(user) = user else {
+    let FirstUser::Chosen(name, _) = user else {
         return format!("first_password_file = {}\n", quoted(layout.first_password()));
     };
-    let hash = user.hash.as_str();
-    let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or_default();
-    let [user, hash_end] = [user.name.as_str(), hash_end].map(toml::Value::from);
-    let accounts = quoted(layout.accounts());
+    let name = toml::Value::from(name.as_str());
+    let file = quoted(layout.first_hash());
     format!(
         "# If the first user's password is lost, log in with the core's admin.token, and run `gossamer user passwd NAME`.\n\
-         accounts = {accounts}\nfirst_user = {user}\nfirst_hash_end = {hash_end}\n\
-         rules = [{{ principals = [\"group/admins\"], repositories = [\"**\"], actions = [\"*\", \"administer\", \"deploy\"] }}]\n"
+         first_user = {name}\nfirst_password_file = {file}\n"
     )
 }
 

@@ -1,4 +1,4 @@
-//! One repository of a plugin with Beskar's API: its properties and its syncs.
+//! One repository of a plugin with Beskar's API: its calls and its syncs.
 
 use std::fmt;
 use std::io::IsTerminal as _;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::answer::{items, text};
 use crate::api::Api;
-use crate::cli::{Output, SyncOptions, SyncSafeguards};
+use crate::cli::{Output, SyncOptions};
 use crate::exit::{Class, Failure};
 use crate::{names, print};
 
@@ -122,40 +122,6 @@ impl<'a> Managed<'a> {
         let Some(answer) = self.api.find(self.get("")).await? else { return Ok(None) };
         let mut answer: Value = answer.json().await.context("the plugin's answer is not JSON")?;
         Ok(Some(answer.get_mut("properties").map(Value::take).unwrap_or_default()))
-    }
-
-    /// Changes the properties, and creates the repository if it does not exist. Returns what was sent.
-    pub(super) async fn change(&self, properties: Value, force: bool) -> anyhow::Result<Value> {
-        let fields = if force {
-            json!({ "properties": properties, "force": true })
-        } else {
-            json!({ "properties": properties })
-        };
-        let method = match self.properties().await {
-            Ok(Some(_)) => Method::PUT,
-            Ok(None) => Method::POST,
-            Err(_) if force => Method::PUT, // the stored ones may be unreadable
-            Err(error) => return Err(error),
-        };
-        self.call(method, "", fields.clone()).await.map(|_| self.named(fields))
-    }
-
-    /// Says that it is a mirror now, and what to do next.
-    pub(super) fn announce(&self, sent: &Value, output: Output) -> anyhow::Result<()> {
-        let plugin = self.plugin;
-        let name = names::short(&self.name);
-        let is_scheduled = sent
-            .pointer("/properties/sync_every_seconds")
-            .and_then(Value::as_u64)
-            .is_some_and(|every| every > 0);
-        match output {
-            Output::Text if is_scheduled => {
-                println!("{name} is a mirror, and syncs by itself. See `gossamer {plugin} status {name}`.")
-            }
-            Output::Text => println!("{name} is a mirror. Update it with `gossamer {plugin} sync {name}`."),
-            Output::Json => print::json(sent)?,
-        }
-        Ok(())
     }
 }
 
@@ -296,12 +262,4 @@ fn skipped(status: &Value) -> String {
         lines.push(format!("and {more} more"));
     }
     format!("\nSkipped {count} that could not be read; any old copies stay:\n  {}", lines.join("\n  "))
-}
-
-/// The properties that these options change.
-pub(super) fn safeguard_properties(options: SyncSafeguards) -> impl Iterator<Item = (String, Value)> {
-    let SyncSafeguards { max_delete_percent, skip_unreadable } = options;
-    let all =
-        [("max_delete_percent", json!(max_delete_percent)), ("skip_unreadable", json!(skip_unreadable))];
-    all.into_iter().filter(|(_, value)| !value.is_null()).map(|(key, value)| (key.to_owned(), value))
 }

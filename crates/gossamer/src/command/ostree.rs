@@ -4,29 +4,21 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::answer::{items, text};
-use super::managed::{Managed, Syncs, safeguard_properties};
-use super::yum::keys;
+use super::managed::{Managed, Syncs};
 use crate::api::Api;
-use crate::cli::{Ostree, OstreeMirror, Output, SyncOptions};
-use crate::duration::seconds;
+use crate::cli::{Ostree, Output, SyncOptions};
 use crate::exit::{Class, Failure};
 use crate::print;
 
-const REMOTE: &str = "origin";
-
 pub(super) async fn run(command: Ostree, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
-        Ostree::Mirror(options) => {
-            let syncs = syncs(api, &options.repository).await?;
-            mirror(&syncs, options, output).await
-        }
         Ostree::Sync { repository, options: SyncOptions { detach, allow_deletions, skip_unreadable } } => {
             let syncs = syncs(api, &repository).await?;
             let answer = syncs.repository.read("").await?;
             let Some(last) = answer.pointer("/properties/sync").filter(|last| last.is_object()) else {
                 let never =
                     Failure::new(Class::Failed, format!("{} has no sync to repeat", syncs.repository));
-                return Err(never.advise("Set one up with `gossamer ostree mirror`.").into());
+                return Err(never.advise("Set one up with `gossamer repo set --upstream`.").into());
             };
             let sync = with_flag(last.clone(), "allow_deletions", allow_deletions);
             let fields = json!({ "properties": with_flag(sync, "skip_unreadable_once", skip_unreadable) });
@@ -66,41 +58,7 @@ async fn syncs<'a>(api: &'a Api, given: &str) -> anyhow::Result<Syncs<'a>> {
     Ok(Syncs { repository, status: "/sync", unit: "objects" })
 }
 
-async fn mirror(syncs: &Syncs<'_>, options: OstreeMirror, output: Output) -> anyhow::Result<()> {
-    let OstreeMirror {
-        repository: _,
-        url,
-        refs,
-        depth,
-        key,
-        no_gpg_verify,
-        no_static_deltas,
-        safeguards,
-        every,
-        detach,
-    } = options;
-    let (repository, key) = (&syncs.repository, key.as_deref().map(keys).transpose()?.unwrap_or_default());
-    let every = every.as_deref().map(seconds).transpose()?.unwrap_or_default();
-    let remote = json!({ "name": REMOTE, "remote_url": url, "no_gpg_verify": no_gpg_verify, "gpg_key": key });
-    match repository.properties().await? {
-        Some(_) => {
-            repository
-                .call(Method::PUT, "/remote", json!({ "remote_name": REMOTE, "properties": remote }))
-                .await?
-        }
-        None => repository.call(Method::POST, "", json!({ "properties": { "remotes": [remote] } })).await?,
-    };
-    let sync = json!({ "remote": REMOTE, "refs": refs, "depth": depth, "sync_every_seconds": every });
-    let mut sync = with_flag(sync, "no_static_deltas", no_static_deltas);
-    if let Some(sync) = sync.as_object_mut() {
-        sync.extend(safeguard_properties(safeguards));
-    }
-    repository.call(Method::POST, "/sync", json!({ "properties": sync })).await?;
-    syncs.watch(detach, output).await?;
-    warn(syncs).await
-}
-
-/// Adds the key only if it is set, since older plugins refuse it.
+/// Adds the key only if it is set.
 pub(super) fn with_flag(mut fields: Value, key: &str, is_set: bool) -> Value {
     if let Some(fields) = fields.as_object_mut().filter(|_| is_set) {
         fields.insert(key.to_owned(), true.into());

@@ -35,6 +35,7 @@ pub(super) fn run(command: Plugin, address: &str, output: Output) -> anyhow::Res
             super::block_on(logs::run(&name, follow, &Api::new(address)?, output))
         }
         Plugin::Run(PluginRun { name, join_file, data }) => {
+            super::upgrade::refuse_removed_variables()?;
             let plugin = bundled::find(&name)?;
             let options = gossamer_sdk::Options::from_environment()?.with(join_file, data);
             Ok((plugin.main)(options))

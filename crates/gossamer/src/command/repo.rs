@@ -7,6 +7,7 @@ pub(super) mod keep;
 mod members;
 pub(super) mod resource;
 mod settings;
+mod sources;
 pub(super) mod tags;
 pub(super) mod undo;
 pub(super) mod writing;

@@ -46,7 +46,10 @@ async fn set(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Answer<Fields>> {
             fields.remove("allow");
         }
         fields.retain(|key, _| !wanted.unset.contains(&key.replace('_', "-")));
+        let mut retry = fields.get("retry").and_then(Value::as_object).cloned().unwrap_or_default();
+        retry.extend(given.get("retry").and_then(Value::as_object).cloned().unwrap_or_default());
         fields.extend(given.clone());
+        fields.extend((!retry.is_empty()).then(|| ("retry".to_owned(), retry.into())));
         Ok(())
     };
     match webhook.change(edit).await {
@@ -66,6 +69,12 @@ async fn given(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Fields> {
         Some(patterns) => Some(names::patterns(api, patterns).await?),
         None => None,
     };
+    let retry = without_nulls([
+        ("attempts_max", json!(wanted.attempts_max)),
+        ("backoff_min_ms", milliseconds(wanted.backoff_min.as_deref())?),
+        ("backoff_max_ms", milliseconds(wanted.backoff_max.as_deref())?),
+        ("then", json!(wanted.then)),
+    ]);
     let says_how_to_sign = wanted.unsigned || wanted.secret_file.is_some();
     let all = [
         ("url", json!(read(&wanted.url_file)?.or_else(|| wanted.url.clone()))),
@@ -82,13 +91,24 @@ async fn given(api: &Api, wanted: &WebhookSet) -> anyhow::Result<Fields> {
         ("allow", json!(wanted.allow)),
         ("authority", json!(read(&wanted.authority)?)),
         ("backfill", json!(wanted.backfill.then_some(true))),
+        ("timeout_ms", milliseconds(wanted.timeout.as_deref())?),
+        ("manifest_bytes_max", json!(wanted.manifest_bytes_max)),
+        ("retry", json!((!retry.is_empty()).then_some(retry))),
     ];
-    let given: Fields =
-        all.into_iter().filter(|(_, it)| !it.is_null()).map(|(key, it)| (key.to_owned(), it)).collect();
+    let given = without_nulls(all);
     for flag in &wanted.unset {
         ensure!(!given.contains_key(&flag.replace('-', "_")), "give --{flag} or --unset {flag}, not both");
     }
     Ok(given)
+}
+
+fn without_nulls(fields: impl IntoIterator<Item = (&'static str, Value)>) -> Fields {
+    fields.into_iter().filter(|(_, it)| !it.is_null()).map(|(key, it)| (key.to_owned(), it)).collect()
+}
+
+fn milliseconds(duration: Option<&str>) -> anyhow::Result<Value> {
+    let seconds = duration.map(crate::duration::seconds).transpose()?;
+    Ok(json!(seconds.map(|seconds| seconds.saturating_mul(1000))))
 }
 
 fn read(file: &Option<PathBuf>) -> anyhow::Result<Option<String>> {

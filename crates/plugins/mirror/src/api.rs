@@ -117,7 +117,7 @@ impl MirrorSettings<Format> for Mirror {
         if new.mirror && !old.mirror && self.files.has_files(repository).await? {
             return Err(ApiError::FailedPrecondition(format!(
                 "{repository} has files, and a mirror deletes all that its upstream lacks: mirror into another \
-                 repository, or accept that with --force of `gossamer mirror set` (in the API: force)"
+                 repository, or accept that with --force of `gossamer repo set` (in the API: force)"
             )));
         }
         Ok(())

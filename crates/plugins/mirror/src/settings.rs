@@ -94,7 +94,7 @@ impl Properties {
         sync::check_interval(changed.sync_every_seconds)?;
         for source in sources(&changed.mirror_configs)? {
             if source.http_url.iter().chain([&source.url]).any(|url| url.password().is_some()) {
-                let advice = "give credentials to `gossamer repo set` or in GOSSAMER_NETRC, or pass them to sync:config";
+                let advice = "give credentials to `gossamer repo set`, or pass them to sync:config";
                 return Err(ApiError::InvalidArgument(format!(
                     "a URL has a password, which everyone who may pull could read: {advice}"
                 )));

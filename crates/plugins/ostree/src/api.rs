@@ -137,7 +137,7 @@ impl MirrorSettings<Format> for Ostree {
         {
             return Err(ApiError::FailedPrecondition(format!(
                 "{repository} has refs, and a sync sets them to the upstream's: mirror into another repository, or \
-                 accept that with `gossamer ostree mirror`"
+                 accept that with --force of `gossamer repo set`"
             )));
         }
         let mut checked = Properties::default();

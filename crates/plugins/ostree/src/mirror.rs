@@ -29,7 +29,7 @@ impl Mirror<'_> {
         let is_relied_on = self.present.is_signed() && self.own().any(|mark| mark.is_verified == Some(true));
         match verdict {
             Ok(false) if is_relied_on => Err("the mirror has a signed summary, and the remote's is no longer signed with a trusted key. If \
-                that is intended, repeat `gossamer ostree mirror` with the new key in --key, or once with --no-gpg-verify".to_owned()),
+                that is intended, give `gossamer repo set` the new key in --option gpg_key, or sync once with --option no_gpg_verify=true".to_owned()),
             Err(_) if !self.present.is_signed() && !self.marks.is_empty() => Ok(false),
             verdict => verdict,
         }

@@ -126,8 +126,7 @@ impl Remote {
             return Err("a remote needs a name".to_owned());
         }
         if self.url()?.password().is_some() {
-            let advice =
-                "give credentials to `gossamer repo set` or in GOSSAMER_NETRC, or use ephemeral_remote";
+            let advice = "give credentials to `gossamer repo set`, or use ephemeral_remote";
             return Err(format!(
                 "remote_url has a password, which everyone who may pull could read: {advice}"
             ));

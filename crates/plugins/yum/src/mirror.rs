@@ -14,13 +14,13 @@ pub(crate) mod walk;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gossamer_egress::{Client, Guard, Settings};
+use gossamer_egress::Client;
 use gossamer_openpgp::Keyring;
 use gossamer_sdk::beskar::ApiError;
 use gossamer_sdk::reconcile::Reconciler;
 use gossamer_sdk::sync::{Progress, Safeguards, Synchroniser};
 use gossamer_sdk::{Context, Digest, Document, PluginError, Reference};
-use tracing::{info, warn};
+use tracing::info;
 use url::Url;
 
 use self::sync::{Outcome, SyncRun};
@@ -57,15 +57,7 @@ impl Mirrors {
         reconciler: Reconciler<KnownContent>,
         signer: Signer,
     ) -> Result<Self, PluginError> {
-        let settings = Settings::from_env()?;
-        // Variable `GOSSAMER_YUM_NETRC`: A file with logins that the yum plugin uses in place of `GOSSAMER_NETRC`.
-        //
-        // The first release started without this file.
-        let settings = settings.clone().netrc_in("GOSSAMER_YUM_NETRC").unwrap_or_else(|error| {
-            warn!(error = %gossamer_sdk::Chain(&error), "Cannot read the credentials for upstreams");
-            settings
-        });
-        let client = Client::with(Guard::from_env()?, settings)?.asking(context.registry.reader());
+        let client = Client::from_env()?.asking(context.registry.reader());
         Ok(Self { context, reconciler, signer, client })
     }
 

@@ -95,7 +95,7 @@ pub(crate) enum PropertiesError {
     Registry(#[from] ClientError),
     #[error(
         "cannot read the repository's properties, so nothing in it changes: {reason}. To replace them, run \
-         `gossamer yum set` with --force and with --key or --no-key (in the API: force and gpg_key)"
+         `gossamer repo set` with --force and --option gpg_key=KEYS, which may be empty (in the API: force and gpg_key)"
     )]
     Unreadable { manifest: Digest, reason: String },
 }
@@ -190,8 +190,8 @@ impl Properties {
         for url in &self.mirror_urls {
             let url = upstream(&expand(url, &self.variables).map_err(invalid)?).map_err(invalid)?;
             if !url.username().is_empty() || url.password().is_some() {
-                let advice = "everyone who may pull can read it; put credentials into the file that GOSSAMER_NETRC \
-                    names, or pass them to sync:url";
+                let advice = "everyone who may pull can read it; give credentials to `gossamer repo set`, \
+                    or pass them to sync:url";
                 return Err(invalid(format!("the URL at {} has a password: {advice}", host(&url))));
             }
         }

@@ -1,4 +1,4 @@
-//! Which repositories may use a credential. Pure.
+//! Which repositories could use a credential of a process, up to 0.4.0. Pure.
 
 use gossamer_wildcard::Syntax;
 
@@ -26,17 +26,11 @@ impl Binding {
         is_valid.then_some(Self(patterns)).ok_or(InvalidBinding)
     }
 
-    pub(crate) fn any() -> Self {
-        Self(vec!["**".to_owned()])
-    }
-
     pub(crate) fn extend(&mut self, more: &Self) {
         self.0.extend(more.0.iter().cloned());
     }
 
-    /// A request that is made for no repository is never covered, not even by `**`.
-    pub(crate) fn covers(&self, repository: Option<&str>) -> bool {
-        let Some(repository) = repository else { return false };
+    pub(crate) fn covers(&self, repository: &str) -> bool {
         self.0.iter().any(|pattern| {
             // As in access rules, artifacts/yum/os/** includes the plugin's repository artifacts/yum/os itself.
             let whole = pattern.strip_suffix("/**").filter(|_| repository.starts_with("artifacts/"));
@@ -68,9 +62,8 @@ mod tests {
             ("a.b", "a.b", "axb"),
         ] {
             let binding = Binding::of([pattern].into_iter()).unwrap();
-            assert!(binding.covers(Some(covered)) && !binding.covers(Some(other)), "{pattern}");
+            assert!(binding.covers(covered) && !binding.covers(other), "{pattern}");
         }
-        assert!(!Binding::of(["**"].into_iter()).unwrap().covers(None));
         for wrong in ["", "/a", "a/", "A", "a:b", "a/***", "{a", "a?"] {
             assert_eq!(Binding::of([wrong].into_iter()), Err(InvalidBinding), "{wrong}");
         }

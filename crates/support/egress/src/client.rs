@@ -54,10 +54,8 @@ pub struct Client {
     upstream: Option<Box<Url>>,
     /// The upstream whose answers have named the URLs.
     source: Option<Origin>,
-    /// Whether an index has named the host, and not a user.
-    pub(crate) is_linked: bool,
     pub(crate) leases: Option<Arc<Leases>>,
-    pub(crate) own: Option<Box<OwnRoute>>,
+    pub(crate) own: Vec<OwnRoute>,
 }
 
 /// Why a request was not sent.
@@ -122,9 +120,8 @@ impl Client {
             limits: RateLimits::default(),
             upstream: None,
             source: None,
-            is_linked: false,
             leases: None,
-            own: None,
+            own: Vec::new(),
         }
     }
 
@@ -145,14 +142,13 @@ impl Client {
         Self::with(guard, Settings::from_env()?)
     }
 
-    /// The same client, whose requests also get the credentials that are bound to this repository. Without this, they
-    /// get only those that are bound to none.
+    /// The same client, whose requests get the credentials of this repository, and none of the process.
     #[must_use]
     pub fn for_repository(&self, repository: &str) -> Self {
         let mut client = self.clone();
         client.routes.settings.repository = Some(repository.into());
         client.uploads.settings.repository = Some(repository.into());
-        if let Some(own) = &mut client.own {
+        for own in &mut client.own {
             own.routes.settings.repository = Some(repository.into());
             own.onward.settings.repository = Some(repository.into());
         }
@@ -177,10 +173,10 @@ impl Client {
         self.source.clone().unwrap_or_else(|| url.origin())
     }
 
-    /// The same client for a registry that an index names. That gets its own login and tokens, but no default login.
+    /// The same client for a registry that an index names. That gets its own login and tokens.
     #[must_use]
     pub fn for_linked_registry(self) -> Self {
-        Self { upstream: None, is_linked: true, ..self }
+        Self { upstream: None, ..self }
     }
 
     /// A request for [`send`](Self::send). Sent by itself, it is guarded, but ignores the settings.
@@ -305,11 +301,12 @@ impl Client {
     /// The only way by which a login leaves its file.
     fn choose(&self, netrc: &Netrc, host: &str, has_default: bool) -> Credentials {
         let settings = &self.routes.settings;
-        let choose = if settings.takes_unbound() { Netrc::choose } else { Netrc::choose_bound };
-        let choice = choose(netrc, host, settings.repository.as_deref(), has_default && !self.is_linked);
+        if settings.takes_those_of_process() {
+            return Credentials { login: netrc.unbound(host, has_default).cloned(), withheld: None };
+        }
         let withheld =
-            choice.withheld.map(|reason| settings.withholding(&format!("a login for {host}"), reason));
-        Credentials { login: choice.login.cloned(), withheld }
+            netrc.has(host).then(|| settings.withholding(&format!("the login for {host} in GOSSAMER_NETRC")));
+        Credentials { login: None, withheld }
     }
 }
 

@@ -21,6 +21,7 @@ mod status;
 mod trial;
 mod trust;
 mod tunnel;
+mod upgrade;
 
 pub use client::{Client, RequestError, SendError, read};
 pub use contacts::{Contact, Contacts};
@@ -39,6 +40,7 @@ pub use spool::{Follower, Spool};
 pub use status::Status;
 pub use trial::Trial;
 pub use trust::{InvalidTrust, Trust};
+pub use upgrade::ProcessLogins;
 
 /// Whether a URL names this machine. No proxy can reach it, and nobody can listen in on the way.
 pub fn is_loopback(url: &url::Url) -> bool {

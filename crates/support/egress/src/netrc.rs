@@ -1,6 +1,6 @@
-//! Credentials by host, in the netrc format of curl and ftp, and the repositories that may use them. Pure.
+//! Credentials by host, in the netrc format of curl and ftp. Pure.
 //!
-//! `repositories PATTERN,PATTERN` binds an entry. curl and 0.1.0 skip both words, as they skip all unknown ones.
+//! Up to 0.4.0, `repositories PATTERN,PATTERN` bound an entry to repositories. Only an upgrade uses such an entry.
 
 use std::fmt;
 use std::iter::Peekable;
@@ -22,50 +22,19 @@ pub struct Login {
 
 /// The entries of a file.
 #[derive(Debug, Default)]
-pub(crate) struct Netrc(Vec<Entry>);
+pub(crate) struct Netrc(pub(crate) Vec<Entry>);
 
 #[derive(Debug, Default)]
-struct Entry {
+pub(crate) struct Entry {
     /// That of `default` has none.
-    host: Option<String>,
+    pub(crate) host: Option<String>,
     line: usize,
-    login: Login,
+    pub(crate) login: Login,
     binding: Option<Binding>,
-    /// With one, nobody may use the login.
-    mistake: Option<Mistake>,
-    /// The line of a word without a meaning. Unbound entries may have such words, because 0.1.0 skipped them.
-    unknown: Option<usize>,
-}
-
-/// Why a binding cannot be understood. It quotes no word, since any may be a part of a password.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Mistake {
-    #[error("line {0}: {rule}, joined by commas without spaces", rule = InvalidBinding)]
-    Patterns(usize),
-    #[error("line {0} has a word that looks like a binding; write `{KEYWORD} PATTERN,PATTERN`")]
-    Misspelt(usize),
-    #[error("line {0} has an unknown word; patterns are joined by commas without spaces")]
-    Unknown(usize),
-    #[error("a binding stands before this entry; put it after `machine HOST` or `default`")]
-    Misplaced,
-}
-
-/// What a file has for one request.
-#[derive(Debug, Default)]
-pub(crate) struct Choice<'a> {
-    pub(crate) login: Option<&'a Login>,
-    pub(crate) withheld: Option<Withheld>,
-}
-
-/// Why a login for the host was not chosen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Withheld {
-    #[error("it is bound to other repositories")]
-    Bound,
-    #[error("it is bound to no repository; the operator can add this one to its `repositories`")]
-    Unbound,
-    #[error("its binding is invalid: {0}")]
-    Invalid(Mistake),
+    /// Whether its binding cannot be understood. Nobody may use the login then.
+    has_mistake: bool,
+    /// As in curl, an unbound entry may have words without a meaning.
+    has_unknown_word: bool,
 }
 
 struct Word {
@@ -99,9 +68,9 @@ impl Netrc {
                 "account" => drop(value()),
                 "macdef" => is_in_macro = true,
                 _ if is_in_macro => {}
-                KEYWORD => entry.bind(word.line, &mut words),
-                text if resembles_binding(text) => entry.mistake = Some(Mistake::Misspelt(word.line)),
-                _ => entry.unknown = Some(word.line),
+                KEYWORD => entry.bind(&mut words),
+                text if resembles_binding(text) => entry.has_mistake = true,
+                _ => entry.has_unknown_word = true,
             }
         }
         entries.push(entry);
@@ -109,68 +78,40 @@ impl Netrc {
         let preamble = entries.next().filter(|preamble| !preamble.is_unbound());
         let mut entries: Vec<_> = entries.collect();
         if let Some(first) = preamble.and(entries.first_mut()) {
-            first.mistake = Some(Mistake::Misplaced);
+            first.has_mistake = true;
         }
         Self(entries)
     }
 
-    /// The host's entries come before those of `default`, and among each a bound one before an unbound one.
-    pub(crate) fn choose(&self, host: &str, repository: Option<&str>, has_default: bool) -> Choice<'_> {
-        let mut withheld = None;
-        for wanted in [Some(host), None].into_iter().filter(|wanted| has_default || wanted.is_some()) {
-            let entries = || self.0.iter().filter(|entry| entry.is_for(wanted));
-            if let Some(own) = entries().find(|entry| entry.is_bound_to(repository)) {
-                return Choice { login: Some(&own.login), withheld };
-            }
-            let invalid = entries().find_map(|entry| entry.mistake).map(Withheld::Invalid);
-            let bound = entries().any(|entry| entry.binding.is_some()).then_some(Withheld::Bound);
-            withheld = withheld.or(invalid).or(bound);
-            if let Some(common) = entries().find(|entry| entry.is_unbound()) {
-                return Choice { login: Some(&common.login), withheld };
-            }
-        }
-        Choice { login: None, withheld }
+    /// The host's entry comes before that of `default`.
+    pub(crate) fn unbound(&self, host: &str, has_default: bool) -> Option<&Login> {
+        let find = |host| self.0.iter().find(|entry| entry.is_for(host) && entry.is_unbound());
+        let entry = find(Some(host)).or_else(|| if has_default { find(None) } else { None });
+        entry.map(|entry| &entry.login)
     }
 
-    /// Like [`choose`](Self::choose), without the entries that are bound to no repository.
-    pub(crate) fn choose_bound(&self, host: &str, repository: Option<&str>, has_default: bool) -> Choice<'_> {
-        let bound =
-            |wanted| self.0.iter().find(|entry| entry.is_for(wanted) && entry.is_bound_to(repository));
-        let own = bound(Some(host)).or_else(|| bound(None).filter(|_| has_default));
-        let of_all = self.choose(host, repository, has_default);
-        let unbound = (own.is_none() && of_all.login.is_some()).then_some(Withheld::Unbound);
-        Choice { login: own.map(|entry| &entry.login), withheld: of_all.withheld.or(unbound) }
-    }
-
-    /// Names the entries that no repository may use, because they name none.
-    pub(crate) fn unbound(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter(|entry| entry.is_unbound()).map(Entry::name)
-    }
-
-    /// Names the entries that nobody may use, with the reason.
-    pub(crate) fn invalid(&self) -> impl Iterator<Item = (String, Mistake)> {
-        self.0.iter().filter_map(|entry| Some((entry.name(), entry.mistake?)))
+    pub(crate) fn has(&self, host: &str) -> bool {
+        self.0.iter().any(|entry| entry.is_for(Some(host)) || entry.is_for(None))
     }
 }
 
 // === impl Entry ===
 
 impl Entry {
-    fn bind(&mut self, line: usize, words: &mut Peekable<impl Iterator<Item = Word>>) {
+    fn bind(&mut self, words: &mut Peekable<impl Iterator<Item = Word>>) {
         let patterns = words.next_if(|word| !STANDARD.contains(&word.text.as_str()));
         match (patterns.map(|patterns| Binding::of(patterns.text.split(','))), &mut self.binding) {
             (Some(Ok(more)), Some(binding)) => binding.extend(&more),
             (Some(Ok(first)), binding @ None) => *binding = Some(first),
-            (Some(Err(InvalidBinding)) | None, _) => self.mistake = Some(Mistake::Patterns(line)),
+            (Some(Err(InvalidBinding)) | None, _) => self.has_mistake = true,
         }
     }
 
     fn checked(self) -> Self {
-        let unknown = self.unknown.filter(|_| self.binding.is_some()).map(Mistake::Unknown);
-        Self { mistake: self.mistake.or(unknown), ..self }
+        Self { has_mistake: self.has_mistake || (self.has_unknown_word && self.binding.is_some()), ..self }
     }
 
-    fn is_for(&self, host: Option<&str>) -> bool {
+    pub(crate) fn is_for(&self, host: Option<&str>) -> bool {
         match (&self.host, host) {
             (Some(own), Some(host)) => {
                 own.trim_matches(['[', ']']).eq_ignore_ascii_case(host.trim_matches(['[', ']']))
@@ -180,15 +121,15 @@ impl Entry {
         }
     }
 
-    fn is_unbound(&self) -> bool {
-        self.binding.is_none() && self.mistake.is_none()
+    pub(crate) fn is_unbound(&self) -> bool {
+        self.binding.is_none() && !self.has_mistake
     }
 
-    fn is_bound_to(&self, repository: Option<&str>) -> bool {
-        self.mistake.is_none() && self.binding.as_ref().is_some_and(|binding| binding.covers(repository))
+    pub(crate) fn binding(&self) -> Option<&Binding> {
+        if self.has_mistake { None } else { self.binding.as_ref() }
     }
 
-    fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         // Someone may have written a URL with its password in place of the host.
         match self.host.as_ref().and_then(|host| host.rsplit('@').next()) {
             Some(host) => format!("the login for {host} (line {})", self.line),

@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use url::{Origin, Url};
 
 use crate::settings::certified;
-use crate::{Client, Guard, Network, Routes, Trust, authorization};
+use crate::{Client, Guard, Login, Network, Routes, SendError, Trust, authorization};
+
+const RSYNC_PORT: u16 = 873;
 
 /// Servers refuse longer headers.
 const LOGIN_BYTES_MAX: usize = 16 << 10;
@@ -19,9 +21,10 @@ const LOGIN_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct OwnSettings {
-    /// If so, it gets from the process's environment only the credentials that are bound to it, and no leave.
+    /// If so, the networks that the process may reach do not hold for it.
     pub is_of_team: bool,
-    pub upstream: Option<OwnUpstream>,
+    /// Its upstream, and the other servers for which it has settings.
+    pub servers: Vec<OwnUpstream>,
 }
 
 /// All of it holds only for the scheme, host and port of `url`, and `allow` also for where that leads. Certificates and keys are in PEM.
@@ -43,6 +46,7 @@ pub struct OwnUpstream {
 pub(crate) struct OwnRoute {
     pub(crate) origin: Origin,
     pub(crate) authorization: Option<HeaderValue>,
+    rsync_login: Option<Login>,
     pub(crate) routes: Routes,
     /// For its redirects and links to other origins, which get only the allowed networks.
     pub(crate) onward: Routes,
@@ -59,23 +63,27 @@ impl Client {
             client.routes.confine_to_team();
             client.uploads.confine_to_team();
         }
-        let own = settings.upstream.as_ref().map(|upstream| upstream.route(&client.routes));
-        client.own = own.transpose()?.map(Box::new);
+        client.own =
+            settings.servers.iter().map(|server| server.route(&client.routes)).collect::<Result<_, _>>()?;
         Ok(client)
     }
 
     /// The only way by which a request gets a repository's own login.
     pub(crate) fn own_for(&self, url: &Url) -> Option<&OwnRoute> {
-        self.own.as_deref().filter(|own| own.origin == url.origin())
+        self.own.iter().find(|own| own.origin == url.origin())
     }
 
     /// `source` is the upstream that has led to the URL, or the URL's own origin.
     pub(crate) fn routes_to(&self, url: &Url, source: &Origin) -> &Routes {
-        match self.own.as_deref() {
-            Some(own) if own.origin == url.origin() => &own.routes,
-            Some(own) if own.origin == *source => &own.onward,
-            Some(_) | None => &self.routes,
-        }
+        let onward = || self.own.iter().find(|own| own.origin == *source).map(|own| &own.onward);
+        self.own_for(url).map(|own| &own.routes).or_else(onward).unwrap_or(&self.routes)
+    }
+
+    /// The repository's login for an rsync daemon.
+    pub async fn rsync_login(&self, host: &str, port: u16) -> Result<Option<Login>, SendError> {
+        let client = self.current().await?;
+        let url = format!("https://{host}:{port}").parse::<Url>().ok();
+        Ok(url.and_then(|url| client.own_for(&url)?.rsync_login.clone()))
     }
 }
 
@@ -98,7 +106,21 @@ impl OwnUpstream {
     }
 
     fn route(&self, common: &Routes) -> Result<OwnRoute, String> {
-        let url: Url = self.url.parse().map_err(|_| "the URL must begin with https:// or http://")?;
+        let invalid = |_| "the URL must begin with https:// or http://";
+        let mut url: Url = self.url.parse().map_err(invalid)?;
+        let mut authorization = self.header()?;
+        let mut rsync_login = None;
+        if url.scheme() == "rsync" {
+            // `Client::connect` knows the server by this URL.
+            let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(RSYNC_PORT));
+            url = format!("https://{host}:{port}").parse().map_err(invalid)?;
+            authorization = None;
+            rsync_login = self
+                .username
+                .clone()
+                .zip(self.secret.clone())
+                .map(|(user, password)| Login { user, password });
+        }
         let mut routes = common.with_own_connections();
         routes.guard = routes.guard.and_networks(networks(&self.allow)?);
         let onward = routes.with_own_connections();
@@ -118,7 +140,7 @@ impl OwnUpstream {
         let settings = routes.settings.with_own_certificates(&url, trust, self.identity()?);
         routes.settings =
             settings.map_err(|_| "this machine trusts no authority: add --upstream-authority")?;
-        Ok(OwnRoute { origin: url.origin(), authorization: self.header()?, routes, onward })
+        Ok(OwnRoute { origin: url.origin(), authorization, rsync_login, routes, onward })
     }
 
     fn identity(&self) -> Result<Option<rustls::sign::CertifiedKey>, &'static str> {

@@ -15,14 +15,15 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use url::Url;
 
-use crate::binding::{self, Binding};
-use crate::netrc::{Netrc, Withheld};
+use crate::binding;
+use crate::netrc::Netrc;
 use crate::{InvalidTrust, Trust, is_loopback};
 
 /// Variable `GOSSAMER_EGRESS_CERTS`: A directory of certificates for upstreams, laid out like Docker's `certs.d`: it
-/// has a directory for each `HOST` or `HOST:PORT`, with certificate authorities and a client certificate.
+/// has a directory for each `HOST` or `HOST:PORT`, with certificate authorities. A client certificate there serves only
+/// requests that are for no repository.
 const CERTS: &str = "GOSSAMER_EGRESS_CERTS";
-/// Variable `GOSSAMER_NETRC`: A file with the logins for upstreams, in lines such as
+/// Variable `GOSSAMER_NETRC`: A file with the logins for imports, installs of plugins and feeds of advisories, in lines such as
 /// `machine mirror.example.org login ada password secret`.
 const NETRC: &str = "GOSSAMER_NETRC";
 const PROXIES: [&str; 6] =
@@ -38,9 +39,9 @@ pub struct Settings {
     hosts: Arc<BTreeMap<String, Certificates>>,
     netrc: Option<PathBuf>,
     is_loopback_direct: bool,
-    /// For whom requests are made. Without one, they get no bound credentials.
+    /// For whom requests are made. Only without one do they get the credentials of the process.
     pub(crate) repository: Option<Arc<str>>,
-    /// A team's repository gets no unbound credentials.
+    /// A team gets no credentials of the process.
     pub(crate) is_of_team: bool,
 }
 
@@ -50,8 +51,18 @@ pub(crate) struct Certificates {
     pub(crate) trust: Option<Trust>,
     /// The client's certificate.
     own: Option<Arc<dyn ResolvesClientCert>>,
-    /// Who may present it. Without a binding, everyone may.
-    binding: Option<Binding>,
+    user: User,
+}
+
+/// Who may present a client's certificate.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum User {
+    #[default]
+    Process,
+    /// The one repository that has these settings.
+    Repository,
+    /// It has been bound to repositories, which take it only from their settings now.
+    Nobody,
 }
 
 /// A client's certificate that is read again for each connection, so that a new one needs no restart.
@@ -81,7 +92,7 @@ impl Settings {
     }
 
     /// Takes credentials from the file that this variable names, if it is set.
-    pub fn netrc_in(self, name: &str) -> Result<Self, InvalidSettings> {
+    fn netrc_in(self, name: &str) -> Result<Self, InvalidSettings> {
         let Some(path) = variable(name).map(PathBuf::from) else { return Ok(self) };
         gossamer_disk::text::read(&path).map_err(InvalidSettings::in_file(name, &path))?;
         Ok(Self { netrc: Some(path), ..self })
@@ -120,13 +131,12 @@ impl Settings {
             let trust = certificates.trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
             certificates.trust = Some(trust);
             certificates.own = Some(Arc::new(SingleCertAndKey::from(identity)));
-            // No other repository has these settings.
-            certificates.binding = Some(Binding::any());
+            certificates.user = User::Repository;
         }
         Ok(Self { hosts: Arc::new([(host_and_port(url), certificates)].into()), ..self.clone() })
     }
 
-    /// For a team's request that is for no repository, and so gets neither bound nor unbound credentials.
+    /// For a team's request that is for no repository, and so gets no credentials.
     #[must_use]
     pub fn without_logins(self) -> Self {
         Self { repository: None, is_of_team: true, ..self }
@@ -170,40 +180,33 @@ impl Settings {
         self.hosts.get_key_value(&with_port).or_else(|| self.hosts.get_key_value(host))
     }
 
-    /// Credentials that name no repository are for the operator's own requests, such as those of an import.
-    pub(crate) fn takes_unbound(&self) -> bool {
+    /// The credentials of the process are for the operator's own requests, such as those of an import.
+    pub(crate) fn takes_those_of_process(&self) -> bool {
         self.repository.is_none() && !self.is_of_team
     }
 
     /// The client certificate for this URL, if the repository may present it.
     pub(crate) fn own_certificate(&self, url: &Url) -> Option<&Arc<dyn ResolvesClientCert>> {
-        let (_, Certificates { own, binding, .. }) = self.certificates(url)?;
-        own.as_ref().filter(|_| {
-            binding
-                .as_ref()
-                .map_or(self.takes_unbound(), |binding| binding.covers(self.repository.as_deref()))
-        })
+        let (_, Certificates { own, user, .. }) = self.certificates(url)?;
+        let may_present =
+            *user == User::Repository || (*user == User::Process && self.takes_those_of_process());
+        if may_present { own.as_ref() } else { None }
     }
 
     /// Says so if there is a client certificate for this URL that the repository may not present.
     pub(crate) fn withheld_certificate(&self, url: &Url) -> Option<String> {
-        let (host, certificates) = self.certificates(url).filter(|_| url.scheme() == "https")?;
-        let is_withheld = certificates.own.is_some() && self.own_certificate(url).is_none();
-        let reason = if certificates.binding.is_some() { Withheld::Bound } else { Withheld::Unbound };
-        is_withheld.then(|| self.withholding(&format!("the client certificate for {host}"), reason))
+        let (host, certificates) = self.certificates(url)?;
+        let is_withheld =
+            url.scheme() == "https" && certificates.own.is_some() && self.own_certificate(url).is_none();
+        is_withheld.then(|| self.withholding(&format!("the client certificate for {host}")))
     }
 
     /// The sentence for an error message.
-    pub(crate) fn withholding(&self, what: &str, reason: Withheld) -> String {
-        let user = self.repository.as_deref().unwrap_or("a request that is for no repository");
-        format!("{what} was withheld from {user}, because {reason}")
-    }
-
-    /// The hosts whose client certificate is bound to no repository.
-    pub(crate) fn unbound_certificates(&self) -> impl Iterator<Item = &String> {
-        let is_unbound =
-            |certificates: &Certificates| certificates.own.is_some() && certificates.binding.is_none();
-        self.hosts.iter().filter(move |(_, certificates)| is_unbound(certificates)).map(|(host, _)| host)
+    pub(crate) fn withholding(&self, what: &str) -> String {
+        let user = self.repository.as_deref().unwrap_or("this request");
+        format!(
+            "{what} was withheld from {user}, because a repository takes logins only from its settings: see `gossamer repo set --help`"
+        )
     }
 
     pub(crate) fn netrc_path(&self) -> Option<&Path> {
@@ -239,7 +242,7 @@ fn hosts(directory: &Path) -> Result<BTreeMap<String, Certificates>, InvalidSett
 }
 
 /// Without hidden entries, such as those of a Kubernetes volume.
-fn entries(directory: &Path) -> std::io::Result<BTreeMap<String, PathBuf>> {
+pub(crate) fn entries(directory: &Path) -> std::io::Result<BTreeMap<String, PathBuf>> {
     let named = |entry: fs::DirEntry| (entry.file_name().to_string_lossy().into_owned(), entry.path());
     let mut all: BTreeMap<_, _> =
         fs::read_dir(directory)?.map(|entry| entry.map(named)).collect::<Result<_, _>>()?;
@@ -253,11 +256,19 @@ impl fmt::Debug for Settings {
     }
 }
 
-// === impl Certificates ===
+// === impl CertificateFiles ===
 
-impl Certificates {
-    /// The layout of Docker's `certs.d`, and the file `repositories` with a pattern on each line.
-    fn read(directory: &Path) -> Result<Self, Cause> {
+/// The texts in the directory of one host, which has the layout of Docker's `certs.d`.
+pub(crate) struct CertificateFiles {
+    authorities: String,
+    pub(crate) chain: String,
+    pub(crate) key: String,
+    /// The file with which 0.4.0 bound the client's certificate to repositories.
+    pub(crate) patterns: Option<String>,
+}
+
+impl CertificateFiles {
+    pub(crate) fn read(directory: &Path) -> Result<Self, Cause> {
         if !directory.is_dir() {
             return Err("it has a directory for each host, with ca.crt, or client.cert and client.key".into());
         }
@@ -271,21 +282,24 @@ impl Certificates {
                 Some((_, "key")) if key.is_empty() => &mut key,
                 _ => {
                     return Err(format!(
-                        "expected any number of *.crt, one *.cert, one *.key and one `repositories`, not {name}"
+                        "expected any number of *.crt, one *.cert and one *.key, not {name}"
                     )
                     .into());
                 }
             };
             *text += &(gossamer_disk::text::read(path)? + "\n");
         }
-        if patterns.is_some() && chain.is_empty() {
-            return Err("`repositories` binds a client's certificate, but there is no *.cert".into());
-        }
-        let binding = patterns.map(|text| {
-            let lines = text.lines().filter_map(|line| line.split('#').next());
-            Binding::of(lines.flat_map(|line| line.split([',', ' ', '\t'])).filter(|word| !word.is_empty()))
-        });
-        Ok(Self { binding: binding.transpose()?, ..Self::parse(&authorities, &chain, &key)? })
+        Ok(Self { authorities, chain, key, patterns })
+    }
+}
+
+// === impl Certificates ===
+
+impl Certificates {
+    fn read(directory: &Path) -> Result<Self, Cause> {
+        let CertificateFiles { authorities, chain, key, patterns } = CertificateFiles::read(directory)?;
+        let user = if patterns.is_some() { User::Nobody } else { User::Process };
+        Ok(Self { user, ..Self::parse(&authorities, &chain, &key)? })
     }
 
     fn parse(authorities: &str, chain: &str, key: &str) -> Result<Self, Cause> {
@@ -294,11 +308,15 @@ impl Certificates {
             return Err("a client's certificate needs both a *.cert and a *.key".into());
         }
         if chain.is_empty() {
-            return Ok(Self { trust, own: None, binding: None });
+            return Ok(Self { trust, own: None, user: User::Process });
         }
         let certified = certified(chain, key)?;
         let trust = trust.or_else(Trust::of_process).map_or_else(Trust::of_system, Ok)?;
-        Ok(Self { trust: Some(trust), own: Some(Arc::new(SingleCertAndKey::from(certified))), binding: None })
+        Ok(Self {
+            trust: Some(trust),
+            own: Some(Arc::new(SingleCertAndKey::from(certified))),
+            user: User::Process,
+        })
     }
 }
 
@@ -332,7 +350,7 @@ impl InvalidSettings {
         Self { what: what.to_owned(), source: source.into() }
     }
 
-    fn in_file<E: Into<Cause>>(what: &str, path: &Path) -> impl FnOnce(E) -> Self {
+    pub(crate) fn in_file<E: Into<Cause>>(what: &str, path: &Path) -> impl FnOnce(E) -> Self {
         let what = format!("{what}, {}", path.display());
         move |source| Self { what, source: source.into() }
     }

@@ -29,6 +29,6 @@ pub use demands::refuse_more;
 pub use guard::{Guard, IMAGE, NO_ECOSYSTEM, Waiver, key_id};
 pub use in_force::{ActiveGuard, GuardSet};
 pub use scan::Scan;
-pub use scope::{Reach, Scope, names_repository};
+pub use scope::{ALL_IMAGES, Reach, Scope, names_repository};
 pub use severity::Severity;
 pub use versions::{Event, Interval, Order, Verdict, Versions};

@@ -26,9 +26,15 @@ pub enum Reach<'a> {
     Everything,
 }
 
+/// The pattern for all images, which `**` is not: that also covers the repositories of formats.
+pub const ALL_IMAGES: &str = "images:**";
+
 /// Whether a name or a pattern means the repository with this full name.
 pub fn names_repository(pattern: &str, repository: &str) -> bool {
     let format = repository.strip_prefix("artifacts/").and_then(|rest| rest.split('/').next());
+    if pattern == ALL_IMAGES {
+        return format.is_none();
+    }
     // A format stores a repository below its name, so rules call it `NAME/**`.
     let whole = pattern.strip_suffix("/**").filter(|_| format.is_some());
     Scope::of(pattern).reach().includes(format)

@@ -23,6 +23,9 @@ pub struct Change<S = Map<String, Value>> {
     pub revision: Option<String>,
     #[serde(default)]
     pub dry_run: bool,
+    /// For mirrors: a repository with content may become one, and settings that cannot be read are replaced.
+    #[serde(default)]
+    pub force: bool,
     /// The private networks that a dry run allows in place of the stored ones.
     pub allow: Option<Vec<String>>,
     #[serde(default)]

@@ -176,8 +176,11 @@ async fn nothing_that_changes_state_is_anonymous() {
         ("delete artifacts/static/docs/files", 401, 401, 403, 0),
         ("administer", 401, 401, 403, 0),
     ];
-    let open = authz(&policies, r#"{"open": false, "anonymous_pull": true}"#);
-    let closed = authz(&policies, r#"{"open": false, "anonymous_pull": false, "rules": []}"#);
+    let open = authz(
+        &policies,
+        r#"{"open": false, "rules": [{"principals": ["anonymous"], "repositories": ["**"], "actions": ["pull"]}]}"#,
+    );
+    let closed = authz(&policies, r#"{"open": false, "rules": []}"#);
     for (request, public, private, plugin, admin) in rows {
         for (policy, principal, expected) in [
             (&open, "anonymous", public),

@@ -28,8 +28,8 @@ pub(crate) trait CollectionCatalog {
     /// How much the registry has.
     fn amounts(&self) -> Result<Amounts, Error>;
 
-    /// How much an operator last allowed a collection to remove under these rules.
-    fn confirmed(&self, rules: &Digest) -> Result<Amounts, Error>;
+    /// How much an operator last allowed a collection to remove.
+    fn confirmed(&self) -> Result<Amounts, Error>;
 
     /// The orphans that the last collection left, by location.
     fn orphans(&self) -> Result<HashMap<String, OrphanRow>, Error>;
@@ -101,7 +101,6 @@ pub(crate) enum CollectionChange {
     /// Records orphans by location, and forgets those without a row.
     Orphans(Vec<(String, Option<OrphanRow>)>),
     Confirm {
-        rules: Digest,
         amounts: Amounts,
     },
     /// A damaged or missing blob was verified at `location`.

@@ -68,8 +68,6 @@ pub(crate) struct NewFiles {
     pub(crate) revisions: Vec<Precondition>,
     /// Whether the manifests that lose a tag may be removed.
     pub(crate) collects_replaced: bool,
-    /// Whether a rule of the configuration keeps the manifests of replaced files for some days.
-    pub(crate) keeps_replaced: bool,
     /// Whether the preconditions are waived if every write is in effect already.
     pub(crate) is_repeated: bool,
     pub(crate) identities: Identities,

@@ -62,15 +62,11 @@ impl Registry {
         if let Some(seconds) = options.grace_seconds {
             Arc::make_mut(&mut policy).grace_seconds = seconds.into();
         }
-        let mut planned = Collection {
-            warnings: policy.warnings(),
-            grace_seconds: policy.grace_seconds,
-            ..Collection::default()
-        };
+        let mut planned = Collection { grace_seconds: policy.grace_seconds, ..Collection::default() };
         let keep_rules = self.rules_to_collect_by(&mut planned.warnings).await?;
         let mut run = Run::new(self, policy, keep_rules);
         if options.grace_seconds != Some(0) {
-            run.deleted_before = run.end_of_undo().await?;
+            run.deleted_before = run.before.min(run.now - self.undo_time());
         }
         planned.report.dry_run = true;
         run.blobs(&mut planned).await?;
@@ -82,7 +78,6 @@ impl Registry {
         if is_short {
             run.uploads(&mut planned).await?;
         }
-        let rules = run.policy.digest();
         let objection = run.objection(&planned).await?;
         planned.needs_force = objection.as_ref().filter(|_| !options.force).map(|objection| {
             format!(
@@ -109,19 +104,14 @@ impl Registry {
             let CollectionReport { tags, manifests, links, blobs, .. } = done.report;
             // The links that were removed now are the blobs of the next collection.
             let amounts = Amounts { tags, manifests, blobs: blobs.max(links), bytes: 0 };
-            self.inner
-                .catalog
-                .apply(Change::Collection(CollectionChange::Confirm { rules, amounts }))
-                .await?;
+            self.inner.catalog.apply(Change::Collection(CollectionChange::Confirm { amounts })).await?;
         }
         Ok(done)
     }
 
-    /// Why collection removes less than it is configured to: doubtful patterns, and the confirmation that the last
-    /// collection of this core needed.
+    /// The confirmation that the last collection of this core needed.
     pub fn collection_warnings(&self) -> Vec<String> {
-        let needs_force = self.inner.needs_force.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        self.inner.collection.warnings().into_iter().chain(needs_force).collect()
+        Vec::from_iter(self.inner.needs_force.lock().unwrap_or_else(PoisonError::into_inner).clone())
     }
 
     /// Removes those of the blobs from the store that no push has claimed in the meantime, and returns them.
@@ -173,32 +163,17 @@ impl<'r> Run<'r> {
         Self { registry, policy, keep_rules, now, before, deleted_before: before, is_preview: false }
     }
 
-    /// What was deleted before this time is given up. A rule's `untagged_days` keeps deleted files for that long.
-    async fn end_of_undo(&self) -> Result<OffsetDateTime, Error> {
-        let of_plugins = "artifacts".parse().map_err(|error| Error::Catalog(Box::new(error)))?;
-        let parts = self.registry.query(move |catalog| catalog.with_deletions(&of_plugins)).await?;
-        let by_rules = parts.iter().map(|part| self.policy.replaced_before(part, self.now));
-        let by_default = self.now - self.registry.undo_time();
-        Ok(by_rules.chain([by_default]).fold(self.before, OffsetDateTime::min))
-    }
-
     fn horizon(&self) -> Horizon {
         Horizon { touched: self.before, upkeep: self.before, deleted: self.deleted_before }
     }
 
     async fn objection(&self, planned: &Collection) -> Result<Option<String>, Error> {
-        let (rules, horizon) = (self.policy.digest(), self.horizon());
+        let horizon = self.horizon();
         let reading = self.registry.query(move |catalog| {
-            Ok((catalog.amounts()?, catalog.confirmed(&rules)?, catalog.count_replaced_blobs(horizon)?))
+            Ok((catalog.amounts()?, catalog.confirmed()?, catalog.count_replaced_blobs(horizon)?))
         });
         let (all, confirmed, replaced) = reading.await?;
         Ok(plausibility::objection(planned, all, confirmed, replaced))
-    }
-
-    fn policy_for(&self, repository: &RepositoryName) -> Arc<CollectionPolicy> {
-        let keeps_tags =
-            self.registry.inner.keeps_tags.get().is_some_and(|keeps_tags| keeps_tags(repository));
-        if keeps_tags { Arc::new(self.policy.keeping_tags()) } else { Arc::clone(&self.policy) }
     }
 
     /// Returns the repositories from which something can be removed.
@@ -231,9 +206,9 @@ impl<'r> Run<'r> {
         let is_preview = self.is_preview;
         let planning = self.registry.query(move |catalog| {
             let plan = |rules: &Rules| -> Result<Vec<_>, Error> {
-                let before = rules.policy.replaced_before(&name, now);
+                let before = rules.policy.before(now);
                 let replaced = catalog.replaced(&name, before)?;
-                let Some(mut inventory) = catalog.inventory(&name, rules.apply_to(&name))? else {
+                let Some(mut inventory) = catalog.inventory(&name, rules.own.is_some())? else {
                     return Ok(replaced);
                 };
                 inventory.leave_out(&replaced);
@@ -276,7 +251,7 @@ impl<'r> Run<'r> {
             stamp: Stamp::of_collector(self.now),
         };
         let name = repository.clone();
-        let before = self.policy.replaced_before(&repository, self.now);
+        let before = self.before;
         let replaced = self.registry.query(move |catalog| catalog.replaced(&name, before)).await?;
         let manifest =
             |removal: Removal| if let Item::Manifest(digest) = removal.item { Some(digest) } else { None };
@@ -284,7 +259,7 @@ impl<'r> Run<'r> {
             self.apply(Change::Collection(CollectionChange::Replaced(slice(digests))), done).await?;
         }
         let rules = self.latest_rules_for(&repository).await?;
-        if rules.apply_to(&repository) {
+        if rules.own.is_some() {
             self.expire(&repository, &rules, &mut |removal| done.add_removal(removal)).await?;
         }
         let name = repository.clone();
@@ -310,7 +285,7 @@ impl<'r> Run<'r> {
         let now = self.now;
         let mut left = self.registry.query(move |catalog| catalog.expiry(&name, &planned, now)).await?;
         while let Some(expiry) = left {
-            let rules = Rules { policy: self.policy_for(repository), ..rules.clone() };
+            let rules = rules.clone();
             let expire =
                 Expire { repository: repository.clone(), expiry, rules, stamp: Stamp::of_collector(now) };
             let change = Change::Collection(CollectionChange::Expire(Box::new(expire)));

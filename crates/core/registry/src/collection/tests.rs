@@ -8,9 +8,13 @@ use futures::FutureExt;
 use gossamer_oci::{Digest, Reference};
 use serde_json::json;
 
+use futures::future::BoxFuture;
+use gossamer_oci::{RepositoryName, Tag};
+
+use crate::clean_up::{KeepRule, KeepRules, RuleSource};
 use crate::quota::tests::check_usage;
 use crate::registry::guards::Guards;
-use crate::retention::{CollectionPolicy, Item, Rule};
+use crate::retention::{CollectionPolicy, Item};
 use crate::testing::{Fixture, IMAGE, INDEX, author, body_of, descriptor, image, name};
 use crate::{Config, Error, blocking};
 
@@ -19,11 +23,32 @@ mod safeguards;
 mod slices;
 
 fn at_once(config: &mut Config) {
-    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules: Vec::new() };
+    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0 };
 }
 
-fn rule(text: serde_json::Value) -> Rule {
-    serde_json::from_value(text).unwrap()
+/// The repository `a` has this clean-up, and no other has one.
+struct Keeping(KeepRule);
+
+impl RuleSource for Keeping {
+    fn latest(&self) -> BoxFuture<'_, Result<KeepRules, Error>> {
+        async { Ok(KeepRules { by_name: [("a".to_owned(), self.0.clone())].into(), ..KeepRules::default() }) }
+            .boxed()
+    }
+
+    fn may_delete<'a>(&'a self, _: &'a RepositoryName, _: &'a Tag) -> BoxFuture<'a, bool> {
+        async { true }.boxed()
+    }
+
+    fn is_at_upstream<'a>(&'a self, _: &'a RepositoryName, _: Digest) -> BoxFuture<'a, Option<bool>> {
+        async { None }.boxed()
+    }
+}
+
+/// A registry without a grace period, in which `a` keeps what the rule says.
+async fn keeping(rule: serde_json::Value) -> Fixture {
+    let fixture = Fixture::with(at_once).await;
+    fixture.registry.take_keep_rules_from(Box::new(Keeping(serde_json::from_value(rule).unwrap())));
+    fixture
 }
 
 /// Waits until the clock has passed the time of the last write.
@@ -68,11 +93,7 @@ async fn unreferenced_blobs_are_removed_and_referenced_ones_kept() {
 
 #[tokio::test]
 async fn indexes_at_any_depth_and_referrers_keep_what_they_need() {
-    let rules = vec![rule(json!({ "repositories": ".*", "keep_newest": 1, "untagged_days": 0 }))];
-    let fixture = Fixture::with(|config| {
-        config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules }
-    })
-    .await;
+    let fixture = keeping(json!({ "versions": 1 })).await;
     let child = image(b"layer");
     fixture.blob("a", b"{}").await;
     fixture.blob("a", b"layer").await;
@@ -109,15 +130,8 @@ async fn indexes_at_any_depth_and_referrers_keep_what_they_need() {
 }
 
 #[tokio::test]
-async fn rules_keep_tags_by_number_name_and_age_and_ignore_other_repositories() {
-    let rules = vec![
-        rule(json!({ "repositories": "other/.*", "keep_newest": 0 })),
-        rule(json!({ "repositories": "a", "keep_newest": 2, "keep": ["v.*"] })),
-    ];
-    let fixture = Fixture::with(|config| {
-        config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules }
-    })
-    .await;
+async fn a_rule_keeps_tags_by_number_and_name_and_ignores_other_repositories() {
+    let fixture = keeping(json!({ "versions": 1, "protect": ["v*"] })).await;
     for tag in ["v1", "nightly-1", "nightly-2", "nightly-3", "v2"] {
         fixture.image("a", tag, tag.as_bytes()).await;
         pass().await;
@@ -132,8 +146,7 @@ async fn rules_keep_tags_by_number_name_and_age_and_ignore_other_repositories() 
 
 #[tokio::test]
 async fn pushing_an_unchanged_manifest_or_tag_renews_its_age() {
-    let rules = vec![rule(json!({ "repositories": "a", "keep_newest": 0, "untagged_days": 0 }))];
-    let fixture = Fixture::with(|config| config.collection.rules = rules).await;
+    let fixture = keeping(json!({ "older_than": "1d", "untagged_for": "1d" })).await;
     let mut untagged = image(b"again");
     untagged["annotations"] = json!({ "tagged": "no" });
     let digest = Digest::sha256(untagged.to_string().as_bytes()).to_string();

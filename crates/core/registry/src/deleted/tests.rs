@@ -342,20 +342,6 @@ async fn an_undo_leaves_an_empty_file_that_only_came_with_the_deletion() {
 }
 
 #[tokio::test]
-async fn the_untagged_days_of_a_rule_keep_deleted_files() {
-    let fixture = Fixture::with(|config| {
-        let rule = json!({ "repositories": "artifacts/.*", "untagged_days": 30 });
-        config.collection.rules = vec![serde_json::from_value(rule).unwrap()];
-        config.collection.grace_seconds = 0;
-    });
-    let fixture = fixture.await;
-    fixture.store_files(PART, &["a"], "content").await;
-    fixture.commit(PART, vec![delete("a")]).await.unwrap();
-    fixture.collect_within(None).await;
-    assert_eq!(fixture.deleted(PART).await.len(), 1);
-}
-
-#[tokio::test]
 async fn untagged_for_leaves_a_signature_that_is_stored_apart_from_its_image() {
     let fixture = Fixture::with(|config| config.collection.grace_seconds = 0).await;
     fixture.attach("a", Digest::sha256(b"elsewhere"), b"signature").await;

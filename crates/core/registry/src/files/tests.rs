@@ -88,7 +88,7 @@ fn of_package(package: &str) -> Query {
 }
 
 pub(crate) fn at_once(config: &mut Config) {
-    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules: Vec::new() };
+    config.collection = CollectionPolicy { grace_seconds: 0, undo_seconds: 0 };
 }
 
 impl Fixture {
@@ -413,73 +413,54 @@ async fn a_wrong_row_is_found_and_written_again() {
 
 #[tokio::test]
 async fn what_a_commit_replaces_is_collected_unless_something_refers_to_it() {
-    for rules in [json!([]), json!([{ "repositories": ".*", "keep_days": 9 }])] {
-        let fixture = Fixture::with(|config| {
-            at_once(config);
-            config.collection.rules = serde_json::from_value(rules).unwrap();
-        })
-        .await;
-        let kept = ["tagged", "indexed", "pushed again", "deletes are off", "by v2"];
-        let gone = ["replaced", "deleted", "signed", "cosigned", "prefixed"];
-        for file in gone.iter().chain(&kept) {
-            fixture.store_files("r", &[file], file).await;
-        }
-        let manifest = |file: &str| put(file, file).put.unwrap().manifest;
-        let content = |file: &str| serde_json::from_slice(&manifest(file).content).unwrap();
-        let of = |file: &str| descriptor(IMAGE, &manifest(file).content);
-        fixture.put("r", "latest", IMAGE, &content("tagged")).await.unwrap();
-        fixture
-            .put("r", "index", INDEX, &json!({ "schemaVersion": 2, "manifests": [of("indexed")] }))
-            .await
-            .unwrap();
-        let signature =
-            json!({ "schemaVersion": 2, "config": descriptor(CONFIG, b""), "subject": of("signed") });
-        fixture
-            .put("r", &crate::testing::digest_of(&signature).to_string(), IMAGE, &signature)
-            .await
-            .unwrap();
-        fixture.image("r", &format!("sha256-{}.sig", manifest("cosigned").digest.hex()), b"signature").await;
-
-        fixture
-            .image("r", &format!("mine-sha256-{}.sig", manifest("prefixed").digest.hex()), b"signature")
-            .await;
-        fixture.store_files("r", &["replaced"], "new").await;
-        let deleted = ["deleted", "tagged", "indexed", "signed", "cosigned", "prefixed", "pushed again"];
-        fixture.commit("r", deleted.map(delete).into()).await.unwrap();
-        fixture
-            .put("r", &manifest("pushed again").digest.to_string(), IMAGE, &content("pushed again"))
-            .await
-            .unwrap();
-        let keeping =
-            Transaction { collects_replaced: false, ..transaction("r", vec![delete("deletes are off")]) };
-        fixture.registry.commit_files(keeping).await.unwrap();
-        fixture.registry.delete_tag(&name("r"), &tag("by v2"), author()).await.unwrap();
-
-        let blobs = fixture.files("blobs");
-        fixture.collect_all().await;
-        for file in gone.iter().chain(&kept) {
-            assert_eq!(fixture.has_manifest("r", manifest(file).digest).await, kept.contains(file), "{file}");
-        }
-        assert_eq!(fixture.files("blobs"), blobs - 5);
-        assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0);
-        crate::quota::tests::check_usage(&fixture, "r").await;
+    let fixture = Fixture::with(at_once).await;
+    let kept = ["tagged", "indexed", "pushed again", "deletes are off", "by v2"];
+    let gone = ["replaced", "deleted", "signed", "cosigned", "prefixed"];
+    for file in gone.iter().chain(&kept) {
+        fixture.store_files("r", &[file], file).await;
     }
+    let manifest = |file: &str| put(file, file).put.unwrap().manifest;
+    let content = |file: &str| serde_json::from_slice(&manifest(file).content).unwrap();
+    let of = |file: &str| descriptor(IMAGE, &manifest(file).content);
+    fixture.put("r", "latest", IMAGE, &content("tagged")).await.unwrap();
+    fixture
+        .put("r", "index", INDEX, &json!({ "schemaVersion": 2, "manifests": [of("indexed")] }))
+        .await
+        .unwrap();
+    let signature = json!({ "schemaVersion": 2, "config": descriptor(CONFIG, b""), "subject": of("signed") });
+    fixture.put("r", &crate::testing::digest_of(&signature).to_string(), IMAGE, &signature).await.unwrap();
+    fixture.image("r", &format!("sha256-{}.sig", manifest("cosigned").digest.hex()), b"signature").await;
+
+    fixture.image("r", &format!("mine-sha256-{}.sig", manifest("prefixed").digest.hex()), b"signature").await;
+    fixture.store_files("r", &["replaced"], "new").await;
+    let deleted = ["deleted", "tagged", "indexed", "signed", "cosigned", "prefixed", "pushed again"];
+    fixture.commit("r", deleted.map(delete).into()).await.unwrap();
+    fixture
+        .put("r", &manifest("pushed again").digest.to_string(), IMAGE, &content("pushed again"))
+        .await
+        .unwrap();
+    let keeping =
+        Transaction { collects_replaced: false, ..transaction("r", vec![delete("deletes are off")]) };
+    fixture.registry.commit_files(keeping).await.unwrap();
+    fixture.registry.delete_tag(&name("r"), &tag("by v2"), author()).await.unwrap();
+
+    let blobs = fixture.files("blobs");
+    fixture.collect_all().await;
+    for file in gone.iter().chain(&kept) {
+        assert_eq!(fixture.has_manifest("r", manifest(file).digest).await, kept.contains(file), "{file}");
+    }
+    assert_eq!(fixture.files("blobs"), blobs - 5);
+    assert_eq!(fixture.registry.undo_collection().await.unwrap().restored, 0);
+    crate::quota::tests::check_usage(&fixture, "r").await;
 }
 
 #[tokio::test]
-async fn a_replaced_file_stays_for_the_grace_period_for_the_days_of_a_rule_and_if_it_comes_back() {
+async fn a_replaced_file_stays_for_the_grace_period_and_if_it_comes_back() {
     let fixture = Fixture::new().await;
     fixture.store_files("r", &["a", "b"], "old").await;
     fixture.store_files("r", &["a", "b"], "new").await;
     assert!(fixture.registry.collect(false).await.unwrap().removals.is_empty());
     fixture.store_files("r", &["a"], "old").await;
-    let keeping = |config: &mut Config| {
-        at_once(config);
-        config.collection.rules =
-            serde_json::from_value(json!([{ "repositories": "r", "untagged_days": 1 }])).unwrap();
-    };
-    let fixture = fixture.reopen_with(keeping).await;
-    assert!(fixture.registry.collect(false).await.unwrap().removals.is_empty());
     let fixture = fixture.reopen_with(at_once).await;
     fixture.collect_all().await;
     for (file, content, is_kept) in

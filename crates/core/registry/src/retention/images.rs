@@ -10,7 +10,6 @@ use time::OffsetDateTime;
 
 use super::attachments::Attachments;
 use super::inventory::Inventory;
-use super::pattern::Pattern;
 use crate::immutable::ImmutableTags;
 
 /// The rule that a repository or its cache has in the catalog.
@@ -25,13 +24,6 @@ pub(crate) struct OwnRule {
     pub(crate) untagged_seconds: Option<u64>,
 }
 
-/// The tags that stay whatever the rule says.
-pub(super) struct Spared<'a> {
-    /// By the `keep` of the configuration.
-    pub(super) by_file: Vec<Pattern<'a>>,
-    pub(super) immutable: &'a ImmutableTags,
-}
-
 type Tagged = (Tag, Digest, OffsetDateTime);
 
 impl OwnRule {
@@ -42,19 +34,17 @@ impl OwnRule {
         &self,
         inventory: &Inventory,
         attachments: &Attachments<'_>,
-        spared: &Spared<'_>,
+        immutable: &ImmutableTags,
     ) -> BTreeSet<Digest> {
         let Some(deletable) = self.deletable.as_ref().filter(|_| !self.is_cache) else {
             return BTreeSet::new();
         };
-        let is_refused = |tag: &Tag| !deletable.contains(tag) && !self.protects(inventory, spared, tag);
+        let is_refused = |tag: &Tag| !deletable.contains(tag) && !self.protects(inventory, immutable, tag);
         attachments.iter().filter(|(tag, _)| is_refused(tag)).filter_map(|(_, image)| *image).collect()
     }
 
-    fn protects(&self, inventory: &Inventory, spared: &Spared<'_>, tag: &Tag) -> bool {
-        self.keep.protects_image(inventory.repository.as_str(), tag.as_str())
-            || spared.immutable.has(tag)
-            || spared.by_file.iter().any(|pattern| pattern.may_match(tag.as_str()))
+    fn protects(&self, inventory: &Inventory, immutable: &ImmutableTags, tag: &Tag) -> bool {
+        self.keep.protects_image(inventory.repository.as_str(), tag.as_str()) || immutable.has(tag)
     }
 
     /// The manifests that are old enough to go if they have no tag.
@@ -77,11 +67,11 @@ impl OwnRule {
         &self,
         inventory: &'i Inventory,
         attachments: &Attachments<'_>,
-        spared: &Spared<'_>,
+        immutable: &ImmutableTags,
         now: OffsetDateTime,
     ) -> Vec<&'i Tagged> {
-        let is_protected = |tag: &Tag| self.protects(inventory, spared, tag);
-        let held = self.held(inventory, attachments, spared);
+        let is_protected = |tag: &Tag| self.protects(inventory, immutable, tag);
+        let held = self.held(inventory, attachments, immutable);
         let is_pinned = |tag: &Tag| {
             (tag.as_str() == "latest" && !self.is_cache)
                 || self.deletable.as_ref().is_some_and(|deletable| !deletable.contains(tag))

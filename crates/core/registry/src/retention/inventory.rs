@@ -26,8 +26,6 @@ pub(crate) struct Inventory {
     pub(crate) downloaded: BTreeMap<Digest, OffsetDateTime>,
     /// The images that have ever lost a tag, with the last time.
     pub(crate) untagged: BTreeMap<Digest, OffsetDateTime>,
-    /// The manifests whose types begin with [`TYPES`](super::records::TYPES).
-    pub(crate) of_own_types: BTreeSet<Digest>,
     /// For each manifest, the digests that it references.
     pub(crate) references: BTreeMap<Digest, Vec<Digest>>,
     /// For each manifest with a subject, that subject.

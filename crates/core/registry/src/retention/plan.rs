@@ -1,7 +1,7 @@
 //! Decides what can be removed from one repository, and why. Has no clock and no database.
 //!
 //! - Tags are removed according to the repository's rule. Those of signatures and other attachments are not counted, and
-//!   stay as long as their image. Below `artifacts/`, only a rule that names that removes tags, and never [`records`].
+//!   stay as long as their image.
 //! - A manifest is kept if a tag points at it, or if a kept manifest needs it: as a child of an index, at any depth, or
 //!   as a referrer.
 //! - An untagged manifest that no other manifest needs is kept, too, unless the rule limits its age.
@@ -12,18 +12,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gossamer_oci::attachments::named_after;
 use gossamer_oci::{Digest, RepositoryName, Tag};
-use regex::Regex;
 use serde::{Deserialize, Serialize};
 use time::{Duration, OffsetDateTime};
 
 use super::attachments::{self, Attachments};
 use super::cascade::Cascade;
-use super::images::{OwnRule, Spared};
+use super::images::OwnRule;
 use super::inventory::Inventory;
-use super::pattern::{Pattern, each_whole, whole};
-use super::records::{self, PLUGINS};
 use crate::immutable::ImmutableTags;
 
 /// How long pushes can keep an unreferenced blob, however busy its repository is.
@@ -43,35 +39,9 @@ pub struct CollectionPolicy {
     /// `gossamer doctor` warns of less.
     #[serde(deserialize_with = "at_most_a_week")]
     pub undo_seconds: u32,
-    /// Rules for tags and manifests; the first one that matches a repository applies. Without a rule, only blobs that
-    /// no manifest references are removed.
-    pub rules: Vec<Rule>,
 }
 
-/// What to keep in matching repositories.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Rule {
-    /// The repositories to which this retention rule applies: a regular expression for the whole name, and not a glob.
-    /// The first rule that matches applies. A rule removes tags below `artifacts/` only if its expression has the word
-    /// `artifacts`. Example: `"ci/.*"`.
-    #[serde(deserialize_with = "whole")]
-    pub repositories: Regex,
-    /// Keeps the tags that match one of these regular expressions. Example: `["v.*", "latest"]`.
-    #[serde(default, deserialize_with = "each_whole")]
-    pub keep: Vec<Regex>,
-    /// Keeps this many of the most recently pushed tags. Example: `10`.
-    #[serde(default)]
-    pub keep_newest: Option<usize>,
-    /// Keeps the tags that were pushed within this many days. Example: `14`.
-    #[serde(default)]
-    pub keep_days: Option<u32>,
-    /// Removes a manifest without a tag after this many days, unless another manifest needs it. Example: `7`.
-    #[serde(default)]
-    pub untagged_days: Option<u32>,
-}
-
-/// All that applies to one repository. Its own rule takes the place of `keep_newest` and `keep_days`.
+/// All that applies to one repository.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {
     pub(crate) policy: Arc<CollectionPolicy>,
@@ -119,7 +89,7 @@ fn at_most_a_week<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u
 
 impl Default for CollectionPolicy {
     fn default() -> Self {
-        Self { grace_seconds: 60 * 60, undo_seconds: UNDO_SECONDS_MAX, rules: Vec::new() }
+        Self { grace_seconds: 60 * 60, undo_seconds: UNDO_SECONDS_MAX }
     }
 }
 
@@ -128,61 +98,9 @@ impl CollectionPolicy {
         Duration::seconds(self.grace_seconds.try_into().unwrap_or(i64::MAX))
     }
 
-    pub(crate) fn has_rule(&self, repository: &RepositoryName) -> bool {
-        self.rule(repository).is_some()
-    }
-
-    pub(crate) fn removes_tags(&self, repository: &RepositoryName) -> bool {
-        self.rule(repository).is_some_and(|rule| rule.keep_newest.is_some() || rule.keep_days.is_some())
-    }
-
-    pub(crate) fn keeps_untagged(&self, repository: &RepositoryName) -> bool {
-        self.rule(repository).is_some_and(|rule| rule.untagged_days > Some(0))
-    }
-
-    /// The time before which a file must have been replaced to be removed. A rule may keep untagged manifests longer.
-    pub(crate) fn replaced_before(&self, repository: &RepositoryName, now: OffsetDateTime) -> OffsetDateTime {
-        let days = self.rule(repository).and_then(|rule| rule.untagged_days).unwrap_or_default();
-        days_before(now, days).min(now.saturating_sub(self.grace()))
-    }
-
-    /// Patterns that may be meant as globs: what follows from each, and what to write instead.
-    pub fn warnings(&self) -> Vec<String> {
-        self.rules.iter().flat_map(Rule::patterns).filter_map(|pattern| pattern.objection()).collect()
-    }
-
-    /// The same rules for a repository whose tags must all stay.
-    pub(crate) fn keeping_tags(&self) -> Self {
-        let keeping = |rule: &Rule| Rule { keep_newest: None, keep_days: None, ..rule.clone() };
-        Self { rules: self.rules.iter().map(keeping).collect(), ..*self }
-    }
-
-    /// Changes with the rules.
-    pub(crate) fn digest(&self) -> Digest {
-        let rules =
-            self.rules.iter().map(|Rule { repositories, keep, keep_newest, keep_days, untagged_days }| {
-                let keep: Vec<_> = keep.iter().map(Regex::as_str).collect();
-                serde_json::json!([repositories.as_str(), keep, keep_newest, keep_days, untagged_days])
-                    .to_string()
-            });
-        Digest::sha256(rules.collect::<String>().as_bytes())
-    }
-
-    /// A rule with a glob does not apply, but still shields the repositories that it was meant for from later rules.
-    fn rule(&self, repository: &RepositoryName) -> Option<&Rule> {
-        let name = repository.as_str();
-        if records::is_notes(repository) || name == gossamer_oci::PLUGIN_ARCHIVES {
-            return None;
-        }
-        let rule = self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(name))?;
-        (rule.repositories.is_match(name) && !rule.patterns().any(|pattern| pattern.is_glob)).then_some(rule)
-    }
-
-    /// The `keep` of the rule that is meant for the repository, even if a glob keeps that rule from applying.
-    fn kept_tags(&self, repository: &RepositoryName) -> Vec<Pattern<'_>> {
-        let rule =
-            self.rules.iter().find(|rule| Pattern::of(&rule.repositories).may_match(repository.as_str()));
-        rule.into_iter().flat_map(|rule| &rule.keep).map(Pattern::of).collect()
+    /// The start of the grace period.
+    pub(crate) fn before(&self, now: OffsetDateTime) -> OffsetDateTime {
+        now.saturating_sub(self.grace())
     }
 
     /// What can be removed from the repository: tags, then manifests, then blobs.
@@ -197,35 +115,23 @@ impl CollectionPolicy {
         inventory: &Inventory,
         now: OffsetDateTime,
     ) -> Vec<Removal> {
-        let rule = self.rule(&inventory.repository);
-        let grace = GracePeriod { start: now.saturating_sub(self.grace()), end: now };
+        let grace = GracePeriod { start: self.before(now), end: now };
         let attachments = attachments::of(inventory);
         let recent = inventory.recent(&attachments, grace);
-        let rule_for_tags = rule.filter(|rule| rule.names_plugins() || !inventory.is_of_plugin());
-        let spared = Spared { by_file: self.kept_tags(&inventory.repository), immutable };
-        let mut goes = match (own, rule_for_tags) {
-            (Some(own), _) => {
-                let mut expired = own.expired(inventory, &attachments, &spared, now);
-                expired.retain(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest));
-                expired.into_iter().map(|(tag, ..)| tag).collect()
-            }
-            (None, Some(rule)) => rule.expired(inventory, &attachments, &recent, grace),
-            (None, None) => BTreeSet::new(),
-        };
+        let mut expired =
+            own.map(|own| own.expired(inventory, &attachments, immutable, now)).unwrap_or_default();
+        expired.retain(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest));
+        let mut goes: BTreeSet<_> = expired.into_iter().map(|(tag, ..)| tag).collect();
         goes.retain(|tag| !immutable.has(tag));
         for (tag, digest, _) in &inventory.tags {
             if inventory.restored.contains(digest) && !attachments.contains_key(tag) {
                 goes.remove(tag);
             }
         }
-        let abandoned =
-            match (own.filter(|own| own.untagged_seconds.is_some()), rule.and_then(|it| it.untagged_days)) {
-                (Some(own), _) => {
-                    &own.abandoned(inventory, now) - &own.held(inventory, &attachments, &spared)
-                }
-                (None, Some(days)) => inventory.pushed_before(days_before(now, days)),
-                (None, None) => BTreeSet::new(),
-            };
+        let abandoned = match own.filter(|own| own.untagged_seconds.is_some()) {
+            Some(own) => &own.abandoned(inventory, now) - &own.held(inventory, &attachments, immutable),
+            None => BTreeSet::new(),
+        };
         let abandoned = &abandoned - &inventory.restored;
         let kept = inventory.kept(&goes, &attachments, &abandoned, &recent);
         goes.retain(|tag| {
@@ -240,8 +146,7 @@ impl CollectionPolicy {
             };
             removal(Item::Tag((*tag).clone()), reason)
         });
-        let is_by_own_rule = own.is_some_and(|own| own.untagged_seconds.is_some());
-        let untagged = if is_by_own_rule { inventory.untagged_images() } else { BTreeSet::new() };
+        let untagged = if abandoned.is_empty() { BTreeSet::new() } else { inventory.untagged_images() };
         let manifests = inventory.manifests.keys().filter(|digest| !kept.contains(digest)).map(|digest| {
             let is_untagged = untagged.contains(digest);
             let reason = if is_untagged { UNTAGGED } else { "neither a tag nor a kept manifest needs it" };
@@ -256,10 +161,6 @@ impl CollectionPolicy {
 // === impl Rules ===
 
 impl Rules {
-    pub(crate) fn apply_to(&self, repository: &RepositoryName) -> bool {
-        self.own.is_some() || self.policy.has_rule(repository)
-    }
-
     pub(crate) fn plan(&self, inventory: &Inventory, now: OffsetDateTime) -> Vec<Removal> {
         self.policy.plan_with(self.own.as_ref(), &self.immutable, inventory, now)
     }
@@ -292,65 +193,9 @@ impl Removal {
     }
 }
 
-// === impl Rule ===
-
-impl Rule {
-    pub(super) fn patterns(&self) -> impl Iterator<Item = Pattern<'_>> {
-        [&self.repositories].into_iter().chain(&self.keep).map(Pattern::of)
-    }
-
-    pub(super) fn limits_tags(&self) -> bool {
-        self.keep_newest.is_some() || self.keep_days.is_some()
-    }
-
-    /// Whether its author has thought of plugins. To one who writes `.*`, a tag is an image, and not a file of a package.
-    pub(super) fn names_plugins(&self) -> bool {
-        Pattern::of(&self.repositories).has_word(PLUGINS.trim_end_matches('/'))
-    }
-
-    /// The tags that the rule does not keep for their own sake. Attachments among them still stay with their image.
-    fn expired<'i>(
-        &self,
-        inventory: &'i Inventory,
-        attachments: &Attachments<'_>,
-        recent: &BTreeSet<Digest>,
-        grace: GracePeriod,
-    ) -> BTreeSet<&'i Tag> {
-        let since = self.keep_days.map(|days| days_before(grace.end, days));
-        let is_old = |moved: &OffsetDateTime| self.limits_tags() && since.is_none_or(|since| *moved < since);
-        let removable = inventory.tags.iter().filter(|(tag, digest, _)| !inventory.is_record(tag, digest));
-        let (attached, mut images): (Vec<_>, Vec<_>) =
-            removable.partition(|(tag, ..)| attachments.contains_key(tag));
-        images.sort_by_key(|(tag, _, moved)| (std::cmp::Reverse(*moved), tag));
-        let images =
-            images.into_iter().skip(self.keep_newest.unwrap_or_default()).filter(|(.., moved)| is_old(moved));
-        // Signatures may be stored apart from their images, so those of an unknown image stay.
-        let attached = attached.into_iter().filter(|(tag, _, moved)| {
-            attachments.get(tag).is_some_and(Option::is_some) && (named_after(tag).is_some() || is_old(moved))
-        });
-        let keep: Vec<_> = self.keep.iter().map(Pattern::of).collect();
-        images
-            .chain(attached)
-            // A tag goes only together with its manifest, which would otherwise stay untagged.
-            .filter(|(_, digest, moved)| *moved < grace.start && !recent.contains(digest))
-            .map(|(tag, ..)| tag)
-            .filter(|tag| !keep.iter().any(|keep| keep.may_match(tag.as_str())))
-            .collect()
-    }
-}
-
 // === impl Inventory ===
 
 impl Inventory {
-    fn is_of_plugin(&self) -> bool {
-        self.repository.as_str().starts_with(PLUGINS)
-    }
-
-    fn is_record(&self, tag: &Tag, manifest: &Digest) -> bool {
-        self.is_of_plugin()
-            && (self.of_own_types.contains(manifest) || records::is_record(&self.repository, tag))
-    }
-
     /// The manifests that were pushed, or got a tag of cosign, within the grace period.
     ///
     /// A new referrer without a tag goes with its subject. If it stayed alone, it would stay for ever. If it spared its
@@ -409,10 +254,6 @@ impl Inventory {
         kept
     }
 
-    fn pushed_before(&self, time: OffsetDateTime) -> BTreeSet<Digest> {
-        self.manifests.iter().filter(|(_, pushed)| **pushed < time).map(|(digest, _)| *digest).collect()
-    }
-
     /// The manifests without a tag that belong to no other.
     fn untagged_images(&self) -> BTreeSet<Digest> {
         let tagged = self.tags.iter().map(|(_, digest, _)| digest);
@@ -453,10 +294,6 @@ impl Inventory {
         let is_quiet = !self.has_uploads && self.active < grace.start;
         touched < grace.start && (is_quiet || linked < grace.end - LEASE_MAX)
     }
-}
-
-fn days_before(now: OffsetDateTime, days: u32) -> OffsetDateTime {
-    now.saturating_sub(Duration::days(days.into()))
 }
 
 #[cfg(test)]

@@ -88,13 +88,13 @@ impl Access {
 
     async fn by_account(&self, rules: &Rules, attempt: Attempt<'_>) -> Result<KnownUser, Refusal> {
         let wrong = |reason| Refusal::wrong("password", reason);
-        if !rules.has_accounts() {
+        let Some(stand_in) = &rules.stand_in else {
             return Err(wrong("it is no valid token, and there are no accounts"));
-        }
+        };
         self.await_admission(&attempt).await?;
         self.await_turn(&attempt).await?;
         let checked =
-            rules.logins.check_against(attempt.name, rules.find(attempt.name), attempt.password).await;
+            rules.logins.check(attempt.name, rules.find(attempt.name), stand_in, attempt.password).await;
         let known = checked.map_err(|TooBusy| busy("too many passwords are waiting to be checked"))?;
         self.throttle.note(&attempt, known.is_some(), Instant::now().into_std());
         match known {

@@ -107,7 +107,7 @@ impl Authz {
             Some(path) => read_policy(path)?,
             None => MODULE.to_owned(),
         };
-        Self::compile(policies, module, settings, Grants { rules: &settings.rules, ..Grants::default() })
+        Self::compile(policies, module, settings, Grants::default())
     }
 
     /// The same policy with other rules. It reads no file.
@@ -226,7 +226,6 @@ impl Grants<'_> {
         let written = rules.chain(self.roles.iter().map(of_role));
         json!({
             "open": settings.mode == Mode::Open,
-            "anonymous_pull": settings.anonymous_pull,
             "rules": written.collect::<Vec<_>>(),
         })
     }

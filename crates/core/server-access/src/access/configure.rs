@@ -26,7 +26,7 @@ impl Access {
         action: Action,
         repository: &RepositoryName,
     ) -> Result<(), Box<Missing>> {
-        let question = self.configuring(Question::of(principal, action, Some(repository)));
+        let question = configuring(Question::of(principal, action, Some(repository)));
         self.require_question(principal, question).await
     }
 
@@ -39,7 +39,7 @@ impl Access {
         tag: &Tag,
     ) -> Result<(), Box<Missing>> {
         let of_tag = Question { tag: Some(tag), ..self.question(principal, action, Some(stored)) };
-        if self.answer(principal, self.configuring(of_tag)).await {
+        if self.answer(principal, configuring(of_tag)).await {
             return Ok(());
         }
         let whole = owner_key(stored).parse().unwrap_or_else(|_| stored.clone());
@@ -54,14 +54,9 @@ impl Access {
         target: &RepositoryName,
     ) -> Result<(), Box<Missing>> {
         let pushing = Question::of(principal, Action::Push, Some(target));
-        let question = Question { is_included: true, ..self.configuring(pushing) };
+        let question = Question { is_included: true, ..configuring(pushing) };
         let checked = self.require_question(principal, question).await;
         checked.map_err(|missing| Box::new(missing.needed_to("promote into it")))
-    }
-
-    fn configuring<'a>(&self, question: Question<'a>) -> Question<'a> {
-        let is_included = self.rules.load().settings.update_includes_configure;
-        Question { right: Some(Right::Configure), is_included, ..question }
     }
 
     async fn require_question(
@@ -81,4 +76,8 @@ impl Access {
         };
         Err(Box::new(if lacks_older { missing } else { Missing { right, is_included, ..missing } }))
     }
+}
+
+fn configuring(question: Question<'_>) -> Question<'_> {
+    Question { right: Some(Right::Configure), is_included: false, ..question }
 }

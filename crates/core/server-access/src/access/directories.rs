@@ -150,11 +150,7 @@ impl Rules {
     fn is_local_name(&self, name: &str) -> bool {
         let is_namesake = |local: &str| local.eq_ignore_ascii_case(name);
         let stored = self.managed.accounts.keys().any(|local| is_namesake(local));
-        let in_file = || {
-            let mut lines = self.logins.accounts().into_iter();
-            lines.any(|line| is_namesake(line.name.as_str()) && self.find(line.name.as_str()).is_some())
-        };
-        !ldap::is_name(name) || [ADMIN_USER, TOKEN_USER].into_iter().any(is_namesake) || stored || in_file()
+        !ldap::is_name(name) || [ADMIN_USER, TOKEN_USER].into_iter().any(is_namesake) || stored
     }
 }
 

@@ -1,8 +1,4 @@
 //! Finds rules that do not do what they seem to. Pure.
-//!
-//! They are reported and not refused, because configurations that have them must keep starting.
-
-use std::collections::BTreeSet;
 
 use gossamer_access::ldap::lower_case;
 use gossamer_wildcard::Syntax;
@@ -18,16 +14,8 @@ const SINGLE: [&str; 4] = ["anonymous", "authenticated", "admin", "core"];
 /// Characters with which a glob matches something other than themselves.
 const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
 
-/// One sentence for each mistake in `access.rules`.
-pub(super) fn mistakes(settings: &Settings, accepts_certificates: bool) -> Vec<String> {
-    let numbered = settings.rules.iter().zip(1_usize..).flat_map(|(rule, number)| {
-        let found = if settings.policy.is_some() {
-            under_own_policy(rule)
-        } else {
-            of_rule(settings, accepts_certificates, rule)
-        };
-        found.into_iter().map(move |mistake| format!("rule {number} of access.rules: {mistake}"))
-    });
+/// One sentence for each issuer that can admit nobody.
+pub(super) fn of_issuers(settings: &Settings) -> Vec<String> {
     let unmet = settings.issuers.iter().filter_map(|issuer| {
         let claim = issuer.groups_claim.as_ref().filter(|claim| issuer.require.contains_key(*claim))?;
         Some(format!(
@@ -35,57 +23,7 @@ pub(super) fn mistakes(settings: &Settings, accepts_certificates: bool) -> Vec<S
             issuer.name
         ))
     });
-    numbered.chain(unmet).collect()
-}
-
-/// One sentence for each pattern in `access.rules` that names images, and was probably meant for one of the `formats`.
-pub(super) fn meant_for_formats(settings: &Settings, formats: &BTreeSet<String>) -> Vec<String> {
-    let mut found = Vec::new();
-    for (rule, number) in settings.rules.iter().zip(1_usize..) {
-        for pattern in &rule.repositories {
-            let Some((format, rest)) = pattern.split_once('/').filter(|(first, _)| formats.contains(*first))
-            else {
-                continue;
-            };
-            let name = if rest == "*" || rest == "**" { format } else { pattern.trim_end_matches("/**") };
-            let long = format!("artifacts/{name}/**");
-            if !rule.repositories.contains(&long) {
-                found.push(format!(
-                    "rule {number} of access.rules: {pattern:?} covers only images of that name; for {format}, write {long:?}"
-                ));
-            }
-        }
-    }
-    found
-}
-
-/// An operator's policy may read rules in any way, but is often a copy of an earlier `authz.rego`.
-fn under_own_policy(rule: &Rule) -> Vec<String> {
-    let text = "it has `administer` and `repositories`; check that access.policy does not grant the whole admin API for it";
-    let unstored = without_storage(rule).map(|pattern| {
-        format!(
-            "with access.policy, {pattern:?} may not allow writes through the plugin, which stores its repositories \
-             below their names; add \"{pattern}/**\""
-        )
-    });
-    let is_newer = rule.actions.contains(&Right::Observe)
-        || rule.repositories.iter().any(|pattern| pattern.contains(OWN_NAMESPACE));
-    let newer = "`observe` and `${user}` have an effect only if access.policy reads them as authz.rego does";
-    let nested = "it names a nested repository of pypi, and so opens the parent's project of that name, unless \
-                  access.policy reads `input.access.is_part` as authz.rego does";
-    let is_nested = rule.repositories.iter().any(|pattern| is_nested_in_pypi(pattern));
-    let texts = [(is_limited_admin(rule), text), (is_newer, newer), (is_nested, nested)];
-    texts
-        .into_iter()
-        .filter(|(applies, _)| *applies)
-        .map(|(_, text)| text.to_owned())
-        .chain(unstored)
-        .collect()
-}
-
-fn is_nested_in_pypi(pattern: &str) -> bool {
-    let repository = pattern.strip_prefix("artifacts/pypi/").and_then(|rest| rest.strip_suffix("/**"));
-    repository.is_some_and(|repository| repository.contains('/'))
+    unmet.collect()
 }
 
 /// The patterns that allow writes to a plugin's names and say nothing of what is below those names.
@@ -192,9 +130,7 @@ fn is_limited_admin(rule: &Rule) -> bool {
 fn shares_namespaces(settings: &Settings, accepts_certificates: bool, rule: &Rule) -> bool {
     let issuers = settings.issuers.iter().map(|issuer| format!("oidc/{}/a", issuer.name));
     let issuers = issuers.chain(settings.ldap.iter().map(|directory| format!("ldap/{}/a", directory.name)));
-    // Beside a directory, there is a local administrator.
-    let has_accounts = settings.accounts.is_some() || !settings.ldap.is_empty();
-    let others = [(has_accounts, "user/a"), (accepts_certificates, "certificate/a")];
+    let others = [(true, "user/a"), (accepts_certificates, "certificate/a")];
     let namesakes =
         issuers.chain(others.iter().filter(|(exists, _)| *exists).map(|(_, name)| (*name).to_owned()));
     let is_meant = |name: &String| {

@@ -1,21 +1,16 @@
-//! The users, teams and rules of the catalog, as access control needs them, and how they go together with the files.
+//! The users, teams and rules of the catalog, as access control needs them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError};
 
 use gossamer_access::accounts::Account;
 use gossamer_oci::RepositoryName;
-use serde::{Deserialize, Serialize};
 
 use super::authz::{self, Question};
 use super::principal::LDAP;
 use super::settings::{Rule, Settings};
 use super::teams::{Role, Teams};
 use super::{Access, Action, AuthzError, Principal, Refusal, User, UserKind, lint, user};
-
-/// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
-const HASH_END_BYTES: usize = 16;
-const SEEN_MAX: usize = 64;
 
 /// In [`Managed::ended`], for as long as a user is disabled.
 pub const DISABLED: u64 = u64::MAX;
@@ -26,8 +21,6 @@ pub struct Managed {
     pub accounts: HashMap<String, Arc<Account>>,
     /// The names of those whose password is temporary.
     pub temporary: HashSet<String>,
-    /// By the names of their users.
-    pub moved: HashMap<String, MovedLine>,
     /// For each principal that is or was disabled, the last second in which the ended sessions and tokens were issued.
     pub ended: HashMap<String, u64>,
     /// By a team and a principal, the second in which that ceased to be one of its owners.
@@ -42,92 +35,18 @@ pub struct Managed {
     pub unreadable: Vec<String>,
 }
 
-/// A line of the accounts file as it was when the catalog took its user over. Only later edits of that line count.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MovedLine {
-    /// For every password that the line has had at any core, the latest first. None of them comes into force again.
-    seen: Vec<SeenLine>,
-    /// Whether removing the line removes the user, as it does for the one that `gossamer init` has written.
-    pub is_required: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct SeenLine {
-    hash_end: String,
-    groups: Vec<String>,
-}
-
 /// What the files define at one moment.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     pub settings: Arc<Settings>,
-    pub accounts: HashMap<String, Arc<Account>>,
     pub accepts_certificates: bool,
-}
-
-// === impl MovedLine ===
-
-impl MovedLine {
-    pub fn of(line: &Account, earlier: Option<&Self>, is_required: bool) -> Self {
-        let hash = line.hash.as_str();
-        let hash_end = hash.get(hash.len().saturating_sub(HASH_END_BYTES)..).unwrap_or(hash).to_owned();
-        let mut seen = earlier.map(|earlier| earlier.seen.clone()).unwrap_or_default();
-        seen.retain(|other| other.hash_end != hash_end);
-        seen.insert(0, SeenLine { hash_end, groups: line.groups.iter().map(ToString::to_string).collect() });
-        seen.truncate(SEEN_MAX);
-        Self { seen, is_required }
-    }
-
-    pub fn has_password(&self, line: &Account) -> bool {
-        self.with_password(line).is_some()
-    }
-
-    fn with_password(&self, line: &Account) -> Option<&SeenLine> {
-        self.seen.iter().find(|seen| line.hash.as_str().ends_with(&seen.hash_end))
-    }
-
-    fn has_groups(&self, line: &Account) -> bool {
-        let seen = self.with_password(line).or(self.seen.first());
-        seen.is_some_and(|seen| line.groups.iter().map(|group| group.as_str()).eq(&seen.groups))
-    }
-}
-
-/// The account that is in force, of the file's `line` and the catalog's `stored` one for the same name.
-pub fn in_force(
-    line: Option<Arc<Account>>,
-    stored: Option<&Arc<Account>>,
-    moved: Option<&MovedLine>,
-    has_file: bool,
-) -> Option<Arc<Account>> {
-    let Some(moved) = moved else { return line.or_else(|| stored.cloned()) };
-    let Some(line) = line else { return stored.filter(|_| !(moved.is_required && has_file)).cloned() };
-    let has_new_password = !moved.has_password(&line);
-    let has_new_groups = !moved.has_groups(&line);
-    let Some(stored) = stored else { return has_new_password.then_some(line) };
-    if !has_new_password && !has_new_groups {
-        return Some(Arc::clone(stored));
-    }
-    let hash = if has_new_password { &line.hash } else { &stored.hash };
-    let groups = if has_new_groups { &line.groups } else { &stored.groups };
-    Some(Arc::new(Account { name: line.name.clone(), hash: hash.clone(), groups: groups.clone() }))
 }
 
 // === impl Managed ===
 
 impl Managed {
-    pub(super) fn account(
-        &self,
-        name: &str,
-        line: Option<Arc<Account>>,
-        has_file: bool,
-    ) -> Option<Arc<Account>> {
-        in_force(line, self.accounts.get(name), self.moved.get(name), has_file)
-    }
-
     pub(super) fn is_temporary(&self, account: &Account) -> bool {
-        let name = account.name.as_str();
-        self.temporary.contains(name)
-            && self.accounts.get(name).is_some_and(|stored| stored.hash == account.hash)
+        self.temporary.contains(account.name.as_str())
     }
 
     pub fn is_disabled(&self, principal: &Principal) -> bool {
@@ -161,11 +80,6 @@ impl Files {
     }
 }
 
-/// One sentence for each pattern in `access.rules` that names images, and was probably meant for one of the `formats`.
-pub fn meant_for_formats(settings: &Settings, formats: &BTreeSet<String>) -> Vec<String> {
-    lint::meant_for_formats(settings, formats)
-}
-
 // === impl Access ===
 
 impl Access {
@@ -186,13 +100,7 @@ impl Access {
 
     pub fn files(&self) -> Files {
         let rules = self.rules.load();
-        rules.logins.reload_if_changed();
-        let named = |account: Arc<Account>| (account.name.to_string(), account);
-        Files {
-            settings: Arc::clone(&rules.settings),
-            accounts: rules.logins.accounts().into_iter().map(named).collect(),
-            accepts_certificates: rules.accepts_certificates,
-        }
+        Files { settings: Arc::clone(&rules.settings), accepts_certificates: rules.accepts_certificates }
     }
 
     /// The role with which a request may read or manage the team itself.

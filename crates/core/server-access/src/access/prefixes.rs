@@ -22,7 +22,8 @@ impl Access {
         let rules = self.rules.load();
         let holder = principal.owner();
         // The administrator and nodes need no rule.
-        let needs_rule = matches!(holder, Principal::User(_) | Principal::Anonymous) && !rules.is_all_public;
+        let is_private = rules.settings.mode == super::Mode::Private;
+        let needs_rule = is_private && matches!(holder, Principal::User(_) | Principal::Anonymous);
         match rules.authz.index().filter(|_| needs_rule) {
             Some(index) => index.starts(&holder, Action::Pull).into_iter().map(str::to_owned).collect(),
             None => vec![String::new()],

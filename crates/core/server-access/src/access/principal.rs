@@ -44,7 +44,7 @@ pub struct User {
     pub kind: UserKind,
     /// The name within its kind, without a prefix such as `user/`.
     pub name: String,
-    /// For accounts, the groups in the accounts file. For others, groups prefixed with the issuer's name or
+    /// For accounts, their groups. For others, groups prefixed with the issuer's name or
     /// `certificate`.
     pub groups: Vec<String>,
 }
@@ -52,7 +52,7 @@ pub struct User {
 /// How a user was identified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum UserKind {
-    /// By a password of the accounts file.
+    /// By the password of an account.
     Password,
     /// By a token of a configured issuer, or by the password of a directory.
     Oidc,

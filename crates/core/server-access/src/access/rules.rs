@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use gossamer_access::oidc::Issuers;
+use gossamer_access::password::HashedPassword;
 use gossamer_access::{KnownUser, Logins};
 use gossamer_policy::Policies;
 use gossamer_server_base::warn;
@@ -14,7 +15,7 @@ use super::managed::Managed;
 use super::memo::Memo;
 use super::settings::{Right, Settings};
 use super::sso::Provider;
-use super::{AccessError, AuthzError, Mode, Principal, Refusal, lint};
+use super::{AccessError, AuthzError, Principal, Refusal, lint};
 
 #[derive(Clone, Debug)]
 pub struct Rules {
@@ -24,16 +25,16 @@ pub struct Rules {
     pub(super) authz: Arc<Authz>,
     pub(super) memo: Arc<Memo>,
     pub(super) logins: Arc<Logins>,
+    /// See [`Logins::stand_in`]. None while nobody has a password.
+    pub(super) stand_in: Option<HashedPassword>,
     pub(super) issuers: Arc<Issuers>,
     pub(super) providers: Arc<[Provider]>,
     pub(super) directories: Arc<Directories>,
     pub(super) token_days_max: u16,
     pub(super) has_observers: bool,
-    /// Whether the core is private, and a rule or a setting lets anonymous clients into some repository.
+    /// Whether the core is private, and a rule lets anonymous clients into some repository.
     pub(super) is_partly_public: bool,
     pub(super) has_own_policy: bool,
-    /// Whether the configuration lets everybody pull everything.
-    pub(super) is_all_public: bool,
     pub mistakes: Vec<String>,
 }
 
@@ -44,9 +45,9 @@ impl Rules {
         settings: &Settings,
         accepts_certificates: bool,
     ) -> Result<Self, AccessError> {
-        let mistakes = lint::mistakes(settings, accepts_certificates);
+        let mistakes = lint::of_issuers(settings);
         for mistake in &mistakes {
-            warn!(mistake, "An access rule does not do what it seems to");
+            warn!(mistake, "An issuer does not do what it seems to");
         }
         let is_provider = |name: &str| settings.sso.iter().any(|sso| sso.issuer == name);
         let issuers = Issuers::with_local(settings.issuers.clone(), is_provider)?;
@@ -56,15 +57,15 @@ impl Rules {
             managed: Arc::default(),
             authz: Arc::new(Authz::new(policies, settings)?),
             memo: Arc::default(),
-            logins: Arc::new(settings.accounts.clone().map_or_else(Logins::without_file, Logins::open)?),
+            logins: Arc::default(),
+            stand_in: None,
             providers: Provider::all(&settings.sso, &issuers)?.into(),
             issuers: Arc::new(issuers),
             directories: Arc::new(Directories::open(settings)?),
             token_days_max: settings.token_days_max.0,
-            has_observers: settings.rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
-            is_partly_public: settings.is_partly_public(&settings.rules),
+            has_observers: false,
+            is_partly_public: false,
             has_own_policy: settings.policy.is_some(),
-            is_all_public: settings.mode == Mode::Open || settings.anonymous_pull,
             mistakes,
         })
     }
@@ -75,12 +76,13 @@ impl Rules {
             && managed.readers == self.managed.readers
             && managed.closed_namespaces == self.managed.closed_namespaces
             && managed.teams.rules() == self.managed.teams.rules();
+        let stand_in = Logins::stand_in(managed.accounts.values());
         if has_same_rules {
-            return Ok(Self { managed, ..self.clone() });
+            return Ok(Self { managed, stand_in, ..self.clone() });
         }
-        let rules = [self.settings.rules.as_slice(), &managed.rules].concat();
+        let rules = &managed.rules;
         let grants = Grants {
-            rules: &rules,
+            rules,
             readers: &managed.readers,
             roles: managed.teams.rules(),
             closed_namespaces: &managed.closed_namespaces,
@@ -89,15 +91,16 @@ impl Rules {
             authz: Arc::new(self.authz.with_rules(&self.settings, grants)?),
             memo: Arc::default(),
             has_observers: rules.iter().any(|rule| rule.actions.contains(&Right::Observe)),
-            is_partly_public: self.settings.is_partly_public(&rules)
+            is_partly_public: self.settings.is_partly_public(rules)
                 || self.settings.is_partly_public(&managed.readers),
             managed,
+            stand_in,
             ..self.clone()
         })
     }
 
     pub(super) fn has_accounts(&self) -> bool {
-        self.settings.accounts.is_some() || !self.managed.accounts.is_empty()
+        !self.managed.accounts.is_empty()
     }
 
     /// Refuses a user who is disabled, or who is in none of the groups that may sign in.
@@ -112,10 +115,7 @@ impl Rules {
         Err(refusal.of_account(principal.name()))
     }
 
-    /// The account that is in force under this name, from the file or from the catalog.
     pub(super) fn find(&self, name: &str) -> Option<KnownUser> {
-        let line = self.logins.find(name).map(|known| known.account);
-        let account = self.managed.account(name, line, self.settings.accounts.is_some())?;
-        Some(KnownUser { account })
+        self.managed.accounts.get(name).cloned().map(|account| KnownUser { account })
     }
 }

@@ -19,28 +19,12 @@ pub struct Settings {
     /// With `private`, a client needs rights for what it does. With `open`, everyone may do everything, and the core
     /// starts only if `listen` is a loopback address.
     pub mode: Mode,
-    /// Lets clients pull without credentials.
-    pub anonymous_pull: bool,
-    /// The file of users. Each line is `name:hash`, with a bcrypt or argon2id hash, and may have groups after a second
-    /// colon. `gossamer user` edits the file, and the core reads it again when it changes. Example:
-    /// `"/etc/gossamer/accounts"`.
-    pub accounts: Option<PathBuf>,
-    /// The user of the accounts file whom the core moves into the catalog when it first starts, as `gossamer init` asks.
-    /// Changes to that user's line in the file still count. Example: `"ada"`.
-    pub first_user: Option<String>,
-    /// The end of the hash that `gossamer init` has written for that user. This password never replaces the one in the
-    /// catalog, so `init` can be run for each of several cores. Example: `"b2R5IGlz"`.
-    pub first_hash_end: Option<String>,
-    /// A core that starts on a registry without users adds the user `admin`, and a rule that allows the group `admins`
-    /// everything. The user's temporary password is in this file, which the core creates if it is missing. Example:
-    /// `"/var/lib/gossamer/admin.password"`.
+    /// A core that starts on a registry without users adds `first_user`, and a rule that allows the group `admins`
+    /// everything. This file has the user's temporary password, or the hash of a lasting one, as `gossamer init` writes
+    /// it. The core creates the file if it is missing. Example: `"/var/lib/gossamer/admin.password"`.
     pub first_password_file: Option<PathBuf>,
-    /// With `true`, a rule or a token with `update` also allows changing a repository's settings. With `false`, that
-    /// takes the right `configure`. A team's role never gets settings through `update`. `gossamer doctor` warns
-    /// while it is `true`.
-    pub update_includes_configure: bool,
-    /// The grants that the policy reads.
-    pub rules: Vec<Rule>,
+    /// The name of the user that `first_password_file` is for, in place of `admin`. Example: `"ada"`.
+    pub first_user: Option<String>,
     /// A file or a directory of Rego that replaces the built-in access policy. That policy is `policies/authz.rego`,
     /// and documents the input. Example: `"/etc/gossamer/authz.rego"`.
     pub policy: Option<PathBuf>,
@@ -166,7 +150,7 @@ impl Settings {
 
     pub(super) fn is_partly_public(&self, rules: &[Rule]) -> bool {
         let mut principals = rules.iter().flat_map(|rule| &rule.principals);
-        self.mode == Mode::Private && (self.anonymous_pull || principals.any(|name| name == "anonymous"))
+        self.mode == Mode::Private && principals.any(|name| name == "anonymous")
     }
 }
 

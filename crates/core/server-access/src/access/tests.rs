@@ -72,7 +72,7 @@ fn repository(name: &str) -> RepositoryName {
 #[tokio::test]
 async fn strangers_pull_only_where_they_may_and_never_push() {
     let closed = crate::testing::access(&Settings::default()).await;
-    let public = crate::testing::access(&Settings { anonymous_pull: true, ..Settings::default() }).await;
+    let public = crate::testing::access_by(vec![rule(&["anonymous"], &["**"], &[Right::Pull])]).await;
     let library = repository("library/alpine");
     assert!(!closed.may(&Principal::Anonymous, Action::Pull, &library).await);
     assert!(public.may(&Principal::Anonymous, Action::Pull, &library).await);
@@ -164,7 +164,7 @@ async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
         .zip(patterns)
         .map(|(number, pattern)| rule(&[&format!("user/u{number}")], &[pattern], &[Right::Pull]))
         .collect();
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let users = (0..patterns.len()).map(|number| user(&format!("u{number}"), &[]));
     for principal in users.chain([Principal::Admin, Principal::Plugin("yum".parse().unwrap())]) {
         let prefixes = access.pull_prefixes(&principal);
@@ -177,7 +177,7 @@ async fn a_search_by_prefixes_misses_nothing_that_may_be_pulled() {
     }
     let rules =
         vec![rule(&["user/ann"], &["**"], &[Right::Pull]), rule(&["user/bob"], &["b/**"], &[Right::Pull])];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     assert_eq!(access.pull_prefixes(&user("bob", &[])), ["b"]);
 }
 
@@ -191,7 +191,7 @@ async fn rules_grant_what_they_say_and_no_more() {
         rule(&["oidc/github/*"], &["**"], &[Right::All]),
         rule(&["user/operator"], &[], &[Right::Administer]),
     ];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let alice = user("alice", &["dev"]);
     let eve = user("eve", &["de", "developers"]);
     let robot = user("ci-1", &[]);
@@ -237,7 +237,7 @@ async fn rules_grant_what_they_say_and_no_more() {
 #[tokio::test]
 async fn a_token_narrows_and_never_widens() {
     let rules = vec![rule(&["user/alice"], &["team/app"], &[Right::Pull, Right::Push])];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let scoped = |texts: &[&str]| {
         let access = gossamer_access::scope::parse(texts.iter().copied()).unwrap();
         user("alice", &[]).scoped_to(&access).unwrap()
@@ -297,7 +297,7 @@ async fn names_of_groups_are_patterns_too() {
         rule(&["group/idp/**"], &["c"], &[Right::Pull]),
         rule(&["*/dev-web"], &["d"], &[Right::Pull]),
     ];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     for (groups, expected) in [(&["dev-web"][..], "ab"), (&["dev"], "b"), (&["idp/dev-a/b"], "c"), (&[], "")]
     {
         let ann = user("ann", groups);
@@ -312,7 +312,7 @@ async fn a_rule_names_the_path_of_a_group_with_or_without_its_first_slash() {
         rule(&["group/idp//dev"], &["b"], &[Right::Pull]),
         rule(&["group/idp/sales/*"], &["c"], &[Right::Pull]),
     ];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     for (group, expected) in [("dev", "a"), ("/dev", "ab"), ("/sales/dev", "c"), ("sales//dev", "")] {
         let groups = vec![format!("idp/{group}")];
         let ann =
@@ -324,11 +324,11 @@ async fn a_rule_names_the_path_of_a_group_with_or_without_its_first_slash() {
 #[tokio::test]
 async fn the_code_of_plugins_is_for_administrators_even_in_a_public_registry() {
     let rules = vec![
+        rule(&["anonymous"], &["**"], &[Right::Pull]),
         rule(&["user/bob", "plugin/scan"], &["**"], &[Right::All]),
         rule(&["user/ada"], &[], &[Right::Administer]),
     ];
-    let access =
-        crate::testing::access(&Settings { rules, anonymous_pull: true, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let code = repository(gossamer_oci::PLUGIN_ARCHIVES);
     let scan = Principal::Plugin("scan".parse().unwrap());
     for action in [Action::Pull, Action::Push] {
@@ -345,7 +345,7 @@ async fn only_a_rule_for_all_repositories_opens_the_admin_api() {
         [(&[][..], true), (&["**"], true), (&["a", "**"], true), (&["team/**"], false), (&["*"], false)]
     {
         let rules = vec![rule(&["user/lead"], repositories, &[Right::All, Right::Administer])];
-        let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+        let access = crate::testing::access_by(rules).await;
         assert_eq!(
             access.may_everywhere(&user("lead", &[]), Action::Administer).await,
             is_global,

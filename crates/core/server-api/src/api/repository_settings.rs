@@ -30,6 +30,10 @@ requests! {
         readers: Vec<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
         upstream: Option<UpstreamSettings>,
+        /// The same for other servers that the upstream leads to, by a redirect, a link or an option. Each `url` has only
+        /// a scheme, a host and a port.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        logins: Vec<UpstreamSettings>,
         #[serde(skip_serializing_if = "Option::is_none")]
         keep: Option<KeepRule>,
         /// Those that differ from their defaults: of a format, such as `reserved`, of images, such as `immutable`, or of a
@@ -39,7 +43,7 @@ requests! {
         /// As for a user.
         #[serde(skip_serializing_if = "Option::is_none")]
         revision: Option<String>,
-        /// Only read: `catalog` or `file`.
+        /// Only read: `catalog`.
         #[serde(skip_serializing_if = "Option::is_none")]
         source: Option<String>,
     }

@@ -32,7 +32,7 @@ requests! {
         /// A write that has it is made only if the resource still has it. Empty for one that must not exist yet.
         #[serde(skip_serializing_if = "Option::is_none")]
         revision: Option<String>,
-        /// Only read: `catalog` or `file`.
+        /// Only read: `catalog`.
         #[serde(skip_serializing_if = "Option::is_none")]
         source: Option<String>,
     }
@@ -69,7 +69,6 @@ requests! {
     /// What an entry of `access.rules` can say.
     #[serde(default)]
     struct RuleResource {
-        /// Those of the configuration are called `file:NUMBER`.
         name: String,
         principals: Vec<String>,
         repositories: Vec<String>,
@@ -77,7 +76,7 @@ requests! {
         /// As for a user.
         #[serde(skip_serializing_if = "Option::is_none")]
         revision: Option<String>,
-        /// Only read: `catalog` or `file`.
+        /// Only read: `catalog`.
         #[serde(skip_serializing_if = "Option::is_none")]
         source: Option<String>,
     }
@@ -126,9 +125,8 @@ requests! {
 
     #[serde(default)]
     struct ImportUsers {
-        /// The text of an accounts file. By default the core reads its own.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        accounts: Option<String>,
+        /// The text of a file in the format of htpasswd. A line may have groups after a second colon.
+        accounts: String,
         dry_run: bool,
     }
 

@@ -8,7 +8,7 @@ requests! {
     struct WebhookResource {
         /// `NAME`, or `TEAM/NAME` for one that gets only the events of that team's repositories.
         name: String,
-        /// Its path may be a secret, so lists of changes leave it out, as does a webhook of the configuration.
+        /// Its path may be a secret, so lists of changes leave it out.
         url: String,
         /// Never read. One a line, and each signs every request. If it is left out, it stays for as long as the URL has
         /// the same scheme, host and port. Without one, events wait.
@@ -21,7 +21,8 @@ requests! {
         /// keeps the stored one.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         secret_url: bool,
-        /// Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all.
+        /// Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. After a slash, a pattern matches the
+        /// names in events as they are, such as `/artifacts/npm/shop/files`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         repositories: Vec<String>,
         #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,7 +51,7 @@ requests! {
         /// As for a user.
         #[serde(skip_serializing_if = "Option::is_none")]
         revision: Option<String>,
-        /// Only read: `catalog` or `file`.
+        /// Only read: `catalog`.
         #[serde(skip_serializing_if = "Option::is_none")]
         source: Option<String>,
     }

@@ -1,13 +1,8 @@
-//! The `[[caches]]` tables of the configuration.
+//! The settings of a cache, and their checks.
 
-use std::io;
 use std::net::IpAddr;
-use std::path::PathBuf;
 
-use gossamer_egress::{
-    Client, Guard, InvalidSettings, Network, OwnSettings, OwnUpstream, RemoteRegistry, Settings,
-    authorization,
-};
+use gossamer_egress::{Client, Guard, Network, OwnSettings, OwnUpstream, RemoteRegistry, Settings};
 use gossamer_oci::RepositoryName;
 use http::uri::Authority;
 use serde::Deserialize;
@@ -23,9 +18,6 @@ pub struct Config {
     pub prefix: RepositoryName,
     /// The upstream registry, without a path. Example: `"https://registry.example.org"`.
     pub url: String,
-    /// A file with one line for the upstream: `user:password`, or a token. Everyone who may pull from the cache can
-    /// then get all that these credentials may pull. Example: `"/run/secrets/hub"`.
-    pub credentials_file: Option<PathBuf>,
     /// Is put before names without a slash, so that `hub/alpine` fetches `library/alpine`. Example: `"library"`.
     pub default_namespace: Option<RepositoryName>,
     /// Private networks that the cache may reach. An address that is written in `url` needs no entry. Example:
@@ -63,21 +55,9 @@ pub struct Config {
     pub(super) age_exceptions: Vec<String>,
 }
 
-/// Why a cache cannot be set up.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum InvalidCache {
-    #[error("the cache {0}: {1}")]
-    Setting(RepositoryName, &'static str),
-    #[error("the cache {0}: cannot read credentials_file")]
-    Credentials(RepositoryName, #[source] io::Error),
-    #[error(transparent)]
-    Egress(#[from] InvalidSettings),
-}
-
 /// A cache whose settings have been checked.
 #[derive(Debug)]
-pub struct Upstream {
+pub(super) struct Upstream {
     pub(super) config: Config,
     pub(super) remote: RemoteRegistry,
     pub(super) has_login: bool,
@@ -90,28 +70,6 @@ pub(super) fn tag_seconds() -> u32 {
 
 pub(super) fn keep_days() -> u16 {
     30
-}
-
-/// Reads the credentials, and contacts nobody.
-pub fn open(configs: &[Config]) -> Result<Vec<Upstream>, InvalidCache> {
-    for (at, config) in configs.iter().enumerate() {
-        if let Some(reason) = configs.iter().take(at).find_map(|other| config.conflict(other)) {
-            return Err(config.invalid(reason));
-        }
-    }
-    configs.iter().map(Config::open).collect()
-}
-
-impl Upstream {
-    /// With the login and the certificates that the catalog has.
-    pub(super) fn with_own(self, own: OwnUpstream) -> Result<Self, String> {
-        // The registry's client sends the login, since it may have to exchange it for tokens.
-        let login = own.authorization();
-        let settings = OwnSettings { is_of_team: false, upstream: Some(OwnUpstream { secret: None, ..own }) };
-        let client = self.remote.client().with_own(&settings)?;
-        let base = self.remote.base().clone();
-        Ok(Self { has_login: login.is_some(), remote: RemoteRegistry::new(client, base, login), ..self })
-    }
 }
 
 impl Config {
@@ -161,16 +119,9 @@ impl Config {
         Ok((self.url()?, pulls))
     }
 
-    pub(super) fn open(&self) -> Result<Upstream, InvalidCache> {
-        let (url, pulls) = self.check().map_err(|reason| self.invalid(reason))?;
-        let read = |path| {
-            gossamer_disk::text::read_value(path)
-                .map_err(|error| InvalidCache::Credentials(self.prefix.clone(), error))
-        };
-        let secret = self.credentials_file.as_ref().map(read).transpose()?;
-        if secret.as_ref().is_some_and(|secret| secret.is_empty() || secret.contains(char::is_control)) {
-            return Err(self.invalid("credentials_file has one line: user:password, or a token"));
-        }
+    /// `own` are the login and the certificates for the upstream, and `others` those for where that leads. Contacts nobody.
+    pub(super) fn open(&self, own: OwnUpstream, others: Vec<OwnUpstream>) -> Result<Upstream, String> {
+        let (url, pulls) = self.check()?;
         // The operator has chosen this address, but not those that the upstream redirects to.
         let named: Vec<IpAddr> = match url.host() {
             Some(Host::Ipv4(address)) => vec![address.into()],
@@ -180,12 +131,17 @@ impl Config {
             }
             Some(Host::Domain(_)) | None => Vec::new(),
         };
-        let client = Client::with(Guard::allowing(self.allow.clone()).and(named), Settings::from_env()?)?;
+        let guard = Guard::allowing(self.allow.clone()).and(named);
+        let client = Settings::from_env().and_then(|settings| Client::with(guard, settings));
+        let client = client.map_err(|error| gossamer_node::Chain(&error).to_string())?;
+        // The registry's client sends the login, since it may have to exchange it for tokens.
+        let login = own.authorization();
+        let servers = std::iter::once(OwnUpstream { secret: None, ..own }).chain(others).collect();
+        let client = client.with_own(&OwnSettings { is_of_team: false, servers })?;
         Ok(Upstream {
             config: self.clone(),
-            remote: RemoteRegistry::new(client, url, secret.as_deref().map(authorization))
-                .rotated_in(self.credentials_file.as_deref()),
-            has_login: secret.is_some(),
+            has_login: login.is_some(),
+            remote: RemoteRegistry::new(client, url, login),
             pulls,
         })
     }
@@ -194,14 +150,10 @@ impl Config {
         let url = self.url.trim().parse::<Url>().ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or("url begins with https:// or http://")?;
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("url has credentials; put them into credentials_file");
+            return Err("url has credentials; give them with --upstream-user");
         }
         let is_root = matches!(url.path().trim_matches('/'), "" | "v2") && url.query().is_none();
         is_root.then_some(url).ok_or("url names a registry, without a path")
-    }
-
-    fn invalid(&self, reason: &'static str) -> InvalidCache {
-        InvalidCache::Setting(self.prefix.clone(), reason)
     }
 }
 
@@ -209,34 +161,36 @@ impl Config {
 mod tests {
     use super::*;
 
+    fn config(prefix: &str, url: &str, more: &str) -> Config {
+        toml::from_str(&format!("prefix = {prefix:?}\nurl = {url:?}\n{more}")).unwrap()
+    }
+
+    const GOOD: &str = "https://registry.example/v2/";
+
     #[test]
     fn a_mistake_is_named() {
-        let config = |(prefix, url): &(&str, &str)| {
-            toml::from_str::<Config>(&format!("prefix = {prefix:?}\nurl = {url:?}")).unwrap()
-        };
-        let good = "https://registry.example/v2/";
-        for (caches, reason) in [
-            (&[("hub", "registry.example")][..], "begins with"),
-            (&[("hub", "https://a:secret@registry.example")], "credentials_file"),
-            (&[("hub", "https://registry.example/library")], "without a path"),
-            (&[("artifacts/hub", good)], "belong to plugins"),
-            (&[("hub", good), ("hub", good)], "another cache"),
-            (&[("hub/a", good), ("hub", good)], "another cache"),
+        for (prefix, url, more, reason) in [
+            ("hub", "registry.example", "", "begins with"),
+            ("hub", "https://a:secret@registry.example", "", "--upstream-user"),
+            ("hub", "https://registry.example/library", "", "without a path"),
+            ("artifacts/hub", GOOD, "", "belong to plugins"),
+            ("hub", GOOD, "mirror_of = ['https://a.example']", "mirror_of"),
         ] {
-            let error = open(&caches.iter().map(config).collect::<Vec<_>>()).unwrap_err().to_string();
+            let error = config(prefix, url, more).check().unwrap_err();
             assert!(error.contains(reason) && !error.contains("secret"), "{error}");
         }
-        for (key, reason) in [
-            ("at_root = true", "at_root, too"),
-            ("mirror_of = ['a.example']", "the same registry"),
-            ("mirror_of = ['https://a.example']", "mirror_of"),
+    }
+
+    #[test]
+    fn two_caches_do_not_serve_the_same_names() {
+        for (one, other, more, reason) in [
+            ("hub", "hub", "", "another cache"),
+            ("hub", "hub/a", "", "another cache"),
+            ("a", "b", "at_root = true", "at_root, too"),
+            ("a", "b", "mirror_of = ['a.example']", "the same registry"),
         ] {
-            let config =
-                |prefix| toml::from_str(&format!("prefix = '{prefix}'\nurl = '{good}'\n{key}")).unwrap();
-            let caches: Vec<Config> =
-                ["a", "b"].into_iter().skip(key.contains("://").into()).map(config).collect();
-            assert!(open(&caches).unwrap_err().to_string().contains(reason), "{key}");
+            assert!(config(one, GOOD, more).conflict(&config(other, GOOD, more)).unwrap().contains(reason));
         }
-        assert_eq!(open(&[("hub", good), ("hubble", good)].each_ref().map(config)).unwrap().len(), 2);
+        assert_eq!(config("hub", GOOD, "").conflict(&config("hubble", GOOD, "")), None);
     }
 }

@@ -108,9 +108,7 @@ impl Proxied {
 
     /// Tells wrong credentials from a wrong name.
     pub(super) async fn is_locked_out(&self) -> bool {
-        let has_login = self.cache.has_login
-            || self.upstream.client().login(self.host()).await.is_ok_and(|login| login.is_some());
-        has_login && self.ping().await.is_ok_and(|status| matches!(status.as_u16(), 401 | 403))
+        self.cache.has_login && self.ping().await.is_ok_and(|status| matches!(status.as_u16(), 401 | 403))
     }
 
     /// A proxy whose registry is away may answer 404 to everything, which must not pass for a deletion.

@@ -1,12 +1,25 @@
-//! A cache as a resource of the catalog, which passes the same checks as a `[[caches]]` table.
+//! A cache as a resource of the catalog.
 
-use gossamer_egress::{Network, OwnUpstream};
+use gossamer_egress::OwnUpstream;
 use gossamer_server_api::api;
 use gossamer_settings::images::ImageSettings;
 use serde_json::{Map, Value, json};
 
 use super::Config;
-use super::config::{keep_days, tag_seconds};
+
+/// The keys of a cache that its `upstream` does not cover.
+const KEYS: [&str; 10] = [
+    "age_exceptions",
+    "at_root",
+    "bytes_max",
+    "default_namespace",
+    "keep_days",
+    "keep_deleted_tags",
+    "minimum_age_seconds",
+    "mirror_of",
+    "offline",
+    "tag_seconds",
+];
 
 /// What the code that makes requests takes.
 pub fn own_upstream(settings: &api::UpstreamSettings) -> OwnUpstream {
@@ -31,13 +44,12 @@ impl Config {
         table.insert("url".to_owned(), json!(upstream.url));
         table.insert("allow".to_owned(), json!(upstream.allow));
         let mut config = parse(&table).map_err(|error| error.to_string())?;
-        let keys = config.settings().map(|(key, ..)| key);
         // One by one, because serde does not name the key of a wrong value.
         for (key, value) in
             resource.settings.iter().filter(|(key, _)| !ImageSettings::KEYS.contains(&key.as_str()))
         {
-            if !keys.contains(&key.as_str()) {
-                return Err(format!("a cache of images has no setting {key:.80}, only {}", keys.join(", ")));
+            if !KEYS.contains(&key.as_str()) {
+                return Err(format!("a cache of images has no setting {key:.80}, only {}", KEYS.join(", ")));
             } else if value.is_null() {
                 return Err(format!("{key} has no value: for its default, leave it out"));
             }
@@ -46,36 +58,5 @@ impl Config {
         }
         config.check()?;
         Ok(config)
-    }
-
-    /// As the API shows a table of the file.
-    pub fn to_resource(&self) -> api::RepositoryResource {
-        let mut upstream = api::UpstreamSettings::default();
-        upstream.url.clone_from(&self.url);
-        upstream.allow = self.allow.iter().map(|network: &Network| format!("{network:?}")).collect();
-        let changed = self.settings().into_iter().filter(|(_, value, default)| value != default);
-        let mut resource = api::RepositoryResource::default();
-        resource.name = self.prefix.to_string();
-        resource.upstream = Some(upstream);
-        resource.settings = changed.map(|(key, value, _)| (key.to_owned(), value)).collect();
-        resource.revision = Some("file".to_owned());
-        resource.source = Some("file".to_owned());
-        resource
-    }
-
-    /// The keys that `upstream` does not cover, each with its value and its default.
-    fn settings(&self) -> [(&'static str, Value, Value); 10] {
-        [
-            ("age_exceptions", json!(self.age_exceptions), json!([])),
-            ("at_root", json!(self.at_root), json!(false)),
-            ("bytes_max", json!(self.bytes_max), Value::Null),
-            ("default_namespace", json!(self.default_namespace), Value::Null),
-            ("keep_days", json!(self.keep_days), json!(keep_days())),
-            ("keep_deleted_tags", json!(self.keep_deleted_tags), json!(false)),
-            ("minimum_age_seconds", json!(self.minimum_age_seconds), json!(0)),
-            ("mirror_of", json!(self.mirror_of), json!([])),
-            ("offline", json!(self.offline), json!(false)),
-            ("tag_seconds", json!(self.tag_seconds), json!(tag_seconds())),
-        ]
     }
 }

@@ -1,10 +1,9 @@
-//! Starts, replaces and ends the caches of the catalog, beside those of the file.
+//! Starts, replaces and ends the caches of the catalog.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gossamer_node::Chain;
 use gossamer_registry::Registry;
 use gossamer_server_api::api;
 use gossamer_server_base::warn;
@@ -12,42 +11,35 @@ use gossamer_settings::images::ImageSettings;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{Cache, Caches, Config, Upstream, own_upstream};
+use super::{Cache, Caches, Config, own_upstream};
 
 pub struct RunningCaches {
     registry: Registry,
     spools: PathBuf,
     tasks: TaskTracker,
     closing: CancellationToken,
-    of_file: Vec<Arc<Cache>>,
-    /// By prefix, each with what it was started from.
-    of_catalog: BTreeMap<String, (api::RepositoryResource, Arc<Cache>)>,
+    /// Each with what it was started from.
+    by_prefix: BTreeMap<String, (api::RepositoryResource, Arc<Cache>)>,
 }
 
 impl RunningCaches {
-    /// Starts those of the file.
-    pub fn start(
-        upstreams: Vec<Upstream>,
+    pub fn new(
         registry: &Registry,
         spools: &Path,
         (tasks, closing): (&TaskTracker, CancellationToken),
     ) -> Self {
-        let start = |upstream| Cache::start(upstream, registry, spools, (tasks, closing.clone()));
-        let of_file = upstreams.into_iter().map(start).collect();
         Self {
             registry: registry.clone(),
             spools: spools.to_owned(),
             tasks: tasks.clone(),
             closing,
-            of_file,
-            of_catalog: BTreeMap::new(),
+            by_prefix: BTreeMap::new(),
         }
     }
 
     /// Puts these caches of the catalog into force. Returns all that the core has now, if it has any.
-    pub fn adopt(&mut self, mut wanted: Vec<api::RepositoryResource>) -> Option<Caches> {
-        wanted.retain(|wanted| self.of_file.iter().all(|cache| cache.config.prefix.as_str() != wanted.name));
-        let mut before = std::mem::take(&mut self.of_catalog);
+    pub fn adopt(&mut self, wanted: Vec<api::RepositoryResource>) -> Option<Caches> {
+        let mut before = std::mem::take(&mut self.by_prefix);
         let mut unusable = BTreeMap::new();
         for mut resource in wanted {
             // Other parts of the core act on these.
@@ -56,7 +48,7 @@ impl RunningCaches {
             match self.cache_for(&resource, before.get(&resource.name)) {
                 Ok(cache) => {
                     before.remove(&resource.name);
-                    self.of_catalog.insert(resource.name.clone(), (resource, cache));
+                    self.by_prefix.insert(resource.name.clone(), (resource, cache));
                 }
                 Err(reason) => {
                     warn!(cache = resource.name, reason, "Cannot start a cache of the catalog");
@@ -66,8 +58,7 @@ impl RunningCaches {
         }
         // Users may push there now, so nothing more may be stored or evicted.
         before.values().for_each(|(_, removed)| removed.closing.cancel());
-        let of_catalog = self.of_catalog.values().map(|(_, cache)| cache);
-        let all: Arc<[_]> = self.of_file.iter().chain(of_catalog).cloned().collect();
+        let all: Arc<[_]> = self.by_prefix.values().map(|(_, cache)| Arc::clone(cache)).collect();
         (!all.is_empty() || !unusable.is_empty()).then(|| Caches(all, Arc::new(unusable)))
     }
 
@@ -80,13 +71,8 @@ impl RunningCaches {
             return Ok(Arc::clone(same));
         }
         let config = Config::of_resource(resource)?;
-        for other in self.of_file.iter().map(|cache| &cache.config) {
-            if let Some(reason) = config.conflict(other) {
-                return Err(format!("{reason}: remove it, or {} from the core's file", other.prefix));
-            }
-        }
-        let upstream = config.open().map_err(|error| Chain(&error).to_string())?;
-        let upstream = upstream.with_own(resource.upstream.as_ref().map(own_upstream).unwrap_or_default())?;
+        let own = resource.upstream.as_ref().map(own_upstream).unwrap_or_default();
+        let upstream = config.open(own, resource.logins.iter().map(own_upstream).collect())?;
         let closing = match before {
             // A new password must not break the downloads that are under way.
             Some((_, old)) if old.config.url == config.url && !config.offline => {

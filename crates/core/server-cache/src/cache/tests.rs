@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{Caches, Config, Miss, Proxied, open};
+use super::{Cache, Caches, Config, Miss, Proxied};
 
 /// The cache `hub`. Images are named as at the upstream, such as `app:1`, and a layer is a text.
 struct Hub {
@@ -194,7 +194,9 @@ impl Hub {
 
 fn caches(config: Config, registry: &Registry, directory: &TempDir) -> Caches {
     let lifetime = (&TaskTracker::new(), CancellationToken::new());
-    Caches::start(open(&[config]).unwrap(), registry, directory.path(), lifetime).unwrap()
+    let own = gossamer_egress::OwnUpstream { url: config.url.clone(), ..Default::default() };
+    let cache = Cache::start(config.open(own, Vec::new()).unwrap(), registry, directory.path(), lifetime);
+    Caches([cache].into(), Default::default())
 }
 
 /// Waits for a condition, for at most three minutes of the paused clock.

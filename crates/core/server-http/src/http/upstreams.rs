@@ -40,9 +40,11 @@ async fn show(
     }
     // A core that cannot reach its catalog keeps what it last knew.
     let in_force = resources.latest().await.unwrap_or_else(|_| resources.in_force());
+    let servers =
+        in_force.upstream(repository.as_str()).into_iter().chain(in_force.logins(repository.as_str()));
     let settings = OwnSettings {
         is_of_team: registry.team_shares().owner(repository.as_str()).is_some(),
-        upstream: in_force.upstream(repository.as_str()).as_ref().map(own_upstream),
+        servers: servers.map(|server| own_upstream(&server)).collect(),
     };
     (known, Json(settings)).into_response()
 }

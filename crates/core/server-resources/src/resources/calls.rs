@@ -1,7 +1,7 @@
 //! The changes that the admin API makes to resources.
 
 use gossamer_access::KnownUser;
-use gossamer_access::accounts::{Account, Accounts};
+use gossamer_access::accounts;
 use gossamer_access::password::{CHARACTERS_MIN, HashedPassword, Scheme, is_short};
 use gossamer_node::Chain;
 use gossamer_registry::management::{HistoryEntry, ResourceChange};
@@ -14,18 +14,18 @@ use time::OffsetDateTime;
 use tokio::task::spawn_blocking;
 
 use super::repositories::{Repository, is_of_format};
-use super::writing::Writing;
+use super::writing::{PutOptions, Writing};
 use super::{ATTEMPTS_MAX, Client, Document, Error, Kind, Request, Resources, history_entry};
 
 impl Resources {
-    /// Creates or replaces a resource, and returns it as it is then, with warnings. If it `creates`, a format's
-    /// repository exists afterwards.
+    /// Creates or replaces a resource, and returns it as it is then, with warnings.
     pub async fn put(
         &self,
         client: &dyn Client,
         mut wanted: Document,
-        creates: bool,
+        options: PutOptions,
     ) -> Result<(Document, Vec<String>), Error> {
+        let PutOptions { create: creates, force } = options;
         if let Document::User(user) = &mut wanted
             && let Some(password) = user.password.take()
             && self.access.may_everywhere(client.principal(), Action::Administer).await
@@ -43,7 +43,7 @@ impl Resources {
         // A name alone that resets nothing can only be meant to create the repository.
         let is_only_name =
             wanted.is_only_name() && self.read(|view| view.document(kind, name).is_none()).await?;
-        let writing = if creates || is_only_name { Writing::Create } else { Writing::Put };
+        let writing = Writing::Put(PutOptions { create: creates || is_only_name, force });
         let report = self.write(client, std::slice::from_ref(&wanted), writing).await?;
         let document = if kind == Kind::Repository {
             if creates && is_of_format(name) && !self.has_parts(name).await? {
@@ -68,10 +68,14 @@ impl Resources {
         if kind == Kind::User {
             return self.delete_user(client.principal(), name).await;
         } else if kind == Kind::Repository {
-            return self.write(client, &[Repository::unset(name)], Writing::Put).await;
+            return self.write(client, &[Repository::unset(name)], Writing::Put(PutOptions::default())).await;
         } else if kind == Kind::Guard {
             return self
-                .write(client, &[Document::Guard(Box::new(api::GuardResource::empty(name)))], Writing::Put)
+                .write(
+                    client,
+                    &[Document::Guard(Box::new(api::GuardResource::empty(name)))],
+                    Writing::Put(PutOptions::default()),
+                )
                 .await;
         }
         self.change(Request::of(client.principal()), &|draft, caller| draft.delete(caller, kind, name)).await
@@ -92,38 +96,21 @@ impl Resources {
         self.get(principal, Kind::Plugin, name).await
     }
 
-    /// Moves the users of the core's accounts file into the catalog, or copies those of another file.
+    /// Copies the users of a file in the format of htpasswd.
     pub async fn import(
         &self,
         principal: &Principal,
         call: api::ImportUsers,
     ) -> Result<api::ResourceChanges, Error> {
-        let given = call.accounts.as_ref().map(|text| Accounts::parse(text.as_bytes())).transpose();
-        let given = given.map_err(|error| Error::invalid(format!("the accounts: {error}")))?;
+        let given = accounts::parse(&call.accounts)
+            .map_err(|error| Error::invalid(format!("the accounts: {error}")))?;
         let request = Request { is_dry_run: call.dry_run, ..Request::of(principal) };
         self.change(request, &|draft, caller| {
             caller.require_administrator("import users")?;
-            let accounts: Vec<Account> = match &given {
-                Some(given) => given.iter().cloned().collect(),
-                None if draft.files.settings.accounts.is_none() => {
-                    return Err(Error::invalid("the core has no accounts file: name one with --accounts"));
-                }
-                None => draft.files.accounts.values().map(|account| Account::clone(account)).collect(),
-            };
-            accounts.iter().for_each(|account| draft.import_user(account, false));
+            given.iter().for_each(|account| draft.import_user(account));
             Ok(())
         })
         .await
-    }
-
-    pub(super) async fn move_first_user(&self) -> Result<(), Error> {
-        let Some(name) = self.access.settings().first_user.clone() else { return Ok(()) };
-        self.change(Request::of(&Principal::Core), &|draft, _| {
-            draft.move_first_user(&name);
-            Ok(())
-        })
-        .await
-        .map(drop)
     }
 
     /// `known` is the user whose present password was checked.

@@ -16,17 +16,12 @@ pub(super) fn cache(cache: &api::RepositoryResource) -> Result<(), Error> {
     Config::of_resource(cache).map(drop).map_err(Error::Invalid)
 }
 
-/// One that the file defines takes the place of the catalog's with its name.
-pub(super) fn among_caches(
-    catalog: &[api::RepositoryResource],
-    defined: &[api::RepositoryResource],
-) -> Result<(), Error> {
+pub(super) fn among_caches(catalog: &[api::RepositoryResource]) -> Result<(), Error> {
     if catalog.len() > CACHES_MAX {
         return Err(Error::invalid(format!("there can be {CACHES_MAX} caches of images at most")));
     }
-    let in_force = catalog.iter().filter(|cache| defined.iter().all(|defined| defined.name != cache.name));
     let mut earlier: Vec<Config> = Vec::new();
-    for cache in defined.iter().chain(in_force) {
+    for cache in catalog {
         let name = &cache.name;
         let config =
             Config::of_resource(cache).map_err(|why| Error::invalid(format!("the cache {name}: {why}")))?;

@@ -12,8 +12,8 @@ use gossamer_server_api::{Fields, api};
 
 use super::repositories::Rights;
 use super::state::{Entry, Key, Kind, Record, State};
-use super::users::{self, Passwords};
-use super::view::{Document, View, defined_by_file};
+use super::users::Passwords;
+use super::view::{Document, View};
 use super::{Error, checks};
 
 /// The revision of a repository or a guard of which the catalog stores nothing.
@@ -68,6 +68,14 @@ pub(super) struct Outcome {
     pub(super) ends_this_second: bool,
     /// The deleted users whose names another person can get.
     pub(super) released: BTreeSet<String>,
+}
+
+impl Now {
+    pub(super) fn at(now: time::OffsetDateTime) -> Self {
+        let nanoseconds = now.unix_timestamp_nanos();
+        let microseconds = i64::try_from(nanoseconds / 1000).unwrap_or(i64::MAX);
+        Self { seconds: super::seconds(now), microseconds, stamp: nanoseconds.to_string() }
+    }
 }
 
 impl Caller<'_> {
@@ -131,12 +139,12 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn before(&self) -> View<'_> {
-        View { state: self.before, files: self.files }
+        View { state: self.before }
     }
 
     /// With the edits so far.
     pub(super) fn view(&self) -> View<'_> {
-        View { state: &self.after, files: self.files }
+        View { state: &self.after }
     }
 
     pub(super) fn is_edited(&self, kind: Kind, name: &str) -> bool {
@@ -228,10 +236,6 @@ impl<'a> Draft<'a> {
         } else {
             caller.require_administrator("delete users, teams and rules")?;
         }
-        if kind == Kind::User && self.view().is_of_file(name) {
-            // Deleting the catalog's record would enable the user.
-            return Err(users::defined_by_file().about(kind, name));
-        }
         if kind == Kind::User && self.is_of_person(name) {
             return self.release(name);
         }
@@ -250,8 +254,7 @@ impl<'a> Draft<'a> {
         let stored = self.after.entry(kind, name).map(|entry| Arc::clone(&entry.record));
         match (stored.as_deref(), self.view().document(kind, name)) {
             (_, Some(Document::User(_))) => self.delete_user(name)?,
-            (Some(Record::User(_)) | None, None) => return Err(Error::unknown(kind, name)),
-            (None, Some(_)) => return Err(defined_by_file()),
+            (Some(Record::User(_)) | None, _) => return Err(Error::unknown(kind, name)),
             (Some(_), _) => self.set(kind, name, None),
         }
         if kind == Kind::Team {
@@ -290,6 +293,13 @@ impl<'a> Draft<'a> {
                 }
             }
         }
+        if self.before.has_administrator() && !self.after.has_administrator() {
+            return Err(Error::Conflict(
+                "pruning would leave no administrator: add one to the file, with the rule that grants `administer`. \
+                 `gossamer export` shows both"
+                    .to_owned(),
+            ));
+        }
         Ok(())
     }
 
@@ -301,7 +311,7 @@ impl<'a> Draft<'a> {
         self.check_webhooks()?;
         self.check_room_of_teams()?;
         if self.after.caches() != self.before.caches() {
-            checks::among_caches(&self.after.caches(), &self.after.defined.caches)?;
+            checks::among_caches(&self.after.caches())?;
         }
         if self.has_edits_of(Kind::Repository) {
             self.check_image_layout()?;
@@ -337,9 +347,7 @@ impl<'a> Draft<'a> {
             views.map(|view| view.document(kind, name).as_ref().map(Document::recorded));
         if let (Kind::User, Some(fields)) = (kind, after.as_mut().and_then(|after| after.as_object_mut())) {
             let [old, new] = views.map(|view| view.account(name).map(|account| account.hash.clone()));
-            let is_moved = self.before().is_of_file(name) && !self.view().is_of_file(name);
             fields.extend((old != new).then(|| ("password".to_owned(), "(set)".into())));
-            fields.extend(is_moved.then(|| ("source".to_owned(), "catalog".into())));
         }
         if let Some(fields) = after.as_mut().and_then(|after| after.as_object_mut()) {
             let secrets = |view: View<'_>| -> Vec<_> {

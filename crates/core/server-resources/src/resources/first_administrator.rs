@@ -3,6 +3,8 @@
 use std::io;
 use std::path::Path;
 
+use gossamer_access::accounts::Name;
+use gossamer_access::password::HashedPassword;
 use gossamer_disk::Readers;
 use gossamer_server_access::access::Principal;
 use gossamer_server_api::api;
@@ -18,37 +20,48 @@ const PASSWORD_BYTES: usize = 12;
 
 impl Resources {
     pub(super) async fn add_first_administrator(&self) -> Result<(), Error> {
-        let Some(file) = self.access.settings().first_password_file.clone() else { return Ok(()) };
+        let settings = self.access.settings();
+        let Some(file) = &settings.first_password_file else { return Ok(()) };
         if !self.read(|view| is_without_users(&view)).await? {
             return Ok(());
         }
+        let user = settings.first_user.as_deref().unwrap_or(USER);
+        user.parse::<Name>().map_err(|error| Error::invalid(format!("first_user: {error}")))?;
         let password =
-            password(&file).map_err(|error| Error::invalid(format!("{}: {error}", file.display())))?;
-        let hash = self.hash(password).await?;
-        let mut rule = api::RuleResource::default();
-        rule.name = GROUP.to_owned();
-        rule.principals = vec![format!("group/{GROUP}")];
-        rule.repositories = vec!["**".to_owned()];
-        rule.actions = ["*", "administer", "deploy"].map(str::to_owned).into();
+            password(file).map_err(|error| Error::invalid(format!("{}: {error}", file.display())))?;
+        let (hash, is_temporary) = match password.parse::<HashedPassword>() {
+            Ok(lasting) => (lasting, false),
+            Err(_) => (self.hash(password).await?, true),
+        };
         self.change(Request::of(&Principal::Core), &|draft, _| {
             // Another core may have been quicker.
             if is_without_users(&draft.view()) {
-                draft.add_first_user(USER, GROUP, &hash);
-                draft.put_rule(&rule)?;
+                draft.add_first_user(user, GROUP, &hash, is_temporary);
+                draft.put_rule(&administrators_rule())?;
             }
             Ok(())
         })
         .await?;
-        info!(user = USER, file = %file.display(), "Created the first user, whose temporary password is in this file");
+        if is_temporary {
+            info!(user, file = %file.display(), "Created the first user, whose temporary password is in this file");
+        }
         Ok(())
     }
 }
 
+/// The rule that allows the group `admins` everything.
+pub fn administrators_rule() -> api::RuleResource {
+    let mut rule = api::RuleResource::default();
+    rule.name = GROUP.to_owned();
+    rule.principals = vec![format!("group/{GROUP}")];
+    rule.repositories = vec!["**".to_owned()];
+    rule.actions = ["*", "administer", "deploy"].map(str::to_owned).into();
+    rule
+}
+
 /// Also without one who was deleted.
 fn is_without_users(view: &View<'_>) -> bool {
-    view.files.accounts.is_empty()
-        && view.state.of_kind(Kind::User).next().is_none()
-        && view.state.entry(Kind::Rule, GROUP).is_none()
+    view.state.of_kind(Kind::User).next().is_none() && view.state.entry(Kind::Rule, GROUP).is_none()
 }
 
 fn password(file: &Path) -> io::Result<String> {

@@ -64,6 +64,8 @@ pub(super) struct FormatPart {
     /// None for a plugin that has no such call.
     settings: Option<Settings>,
     keep: api::KeepRule,
+    /// See [`PutOptions::force`](super::PutOptions::force).
+    force: bool,
 }
 
 /// A change that the format has accepted in a dry run.
@@ -78,9 +80,20 @@ pub(super) struct FormatChange {
 
 impl FormatPart {
     pub(super) async fn read(client: &dyn Client, repository: RepositoryName) -> Result<Self, Error> {
+        Self::read_forcing(client, repository, false).await
+    }
+
+    pub(super) async fn read_forcing(
+        client: &dyn Client,
+        repository: RepositoryName,
+        force: bool,
+    ) -> Result<Self, Error> {
+        if force && MirrorKind::of(repository.as_str()).is_none() {
+            return Err(Error::invalid("only yum, ostree and mirror take --force"));
+        }
         let settings = read_settings(client, &repository).await?;
         let retention = find(client, &repository, RETENTION, json!({})).await?;
-        Ok(Self { settings, keep: keep_of(&retention)?, repository })
+        Ok(Self { settings, keep: keep_of(&retention)?, repository, force })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -105,8 +118,7 @@ impl FormatPart {
         let Some(Settings { mut settings, defaults, .. }) = self.settings.clone() else { return };
         let url = settings.remove(UPSTREAM);
         let mirror = MirrorKind::of(self.name());
-        let defaults =
-            defaults.unwrap_or_else(|| mirror.into_iter().flat_map(MirrorKind::defaults).collect());
+        let defaults = defaults.unwrap_or_default();
         settings.retain(|key, value| !value.is_null() && defaults.get(key) != Some(value));
         document.settings = settings;
         match url {
@@ -142,19 +154,13 @@ impl FormatPart {
             return Err(Error::invalid("its plugin has not joined, or has no such settings"));
         };
         if let Some(kind) = MirrorKind::of(self.name()) {
-            let present = Present { settings: &stored.settings, login, is_writable: self.is_writable() };
+            let present = Present { settings: &stored.settings, login };
             let settings =
                 kind.defaults().into_iter().chain(present.replaced_by(wanted, knowledge)?).collect();
-            if !self.is_writable() && settings != stored.settings {
-                return Err(Error::Conflict(format!(
-                    "its plugin has not joined, or is older than 0.4.0: upgrade it, or see `gossamer {} --help`",
-                    kind.plugin()
-                )));
-            }
             notes.extend(present.note(wanted, &settings));
             return Ok(settings);
         }
-        let mut settings = stored.defaults.clone().ok_or_else(too_old)?;
+        let mut settings = stored.defaults.clone().ok_or_else(takes_none)?;
         if wanted.settings.contains_key(UPSTREAM) {
             return Err(Error::invalid("the upstream belongs in upstream.url, not in settings"));
         }
@@ -180,7 +186,7 @@ impl FormatPart {
             let allow = wanted.upstream.as_ref().map(|it| it.allow.as_slice()).unwrap_or_default();
             let fields = json!({ "settings": settings, "dry_run": true, "allow": allow });
             let checked = serde_json::from_value::<Settings>(self.put(client, SETTINGS, fields).await?);
-            stored.settings = checked.map_err(|_| too_old())?.settings;
+            stored.settings = checked.map_err(|_| takes_none())?.settings;
         }
         after.keep = wanted.keep.clone().unwrap_or_default();
         if after.keep != self.keep {
@@ -202,6 +208,7 @@ impl FormatPart {
     }
 
     async fn put(&self, client: &dyn Client, path: &'static str, fields: Value) -> Result<Value, Error> {
+        let fields = with_force(fields, self.force && path == SETTINGS);
         client.call(FormatCall { method: "PUT", repository: &self.repository, path, fields }).await
     }
 }
@@ -241,18 +248,16 @@ impl FormatChange {
 }
 
 async fn read_settings(client: &dyn Client, repository: &RepositoryName) -> Result<Option<Settings>, Error> {
-    let Some(kind) = MirrorKind::of(repository.as_str()) else {
-        let answer = find(client, repository, SETTINGS, json!({ "defaults": true })).await?;
-        return Ok(serde_json::from_value(answer).ok());
-    };
     let answer = find(client, repository, SETTINGS, json!({ "defaults": true })).await?;
-    if let Ok(settings) = serde_json::from_value(answer) {
-        return Ok(Some(settings));
+    Ok(serde_json::from_value(answer).ok())
+}
+
+/// Only the plugins of mirrors know this parameter.
+fn with_force(mut fields: Value, force: bool) -> Value {
+    if force && let Some(fields) = fields.as_object_mut() {
+        fields.insert("force".to_owned(), true.into());
     }
-    // An export that lacked the mirrors of a plugin before 0.4.0 would reset them after its upgrade.
-    let answer = find(client, repository, "", json!({})).await?;
-    let settings = kind.shown(answer.get("properties").unwrap_or(&Value::Null));
-    Ok(Some(Shown::new(settings.into_iter().collect(), None, None)))
+    fields
 }
 
 /// Null if the plugin has no such call.
@@ -272,11 +277,11 @@ fn keep_of(answer: &Value) -> Result<api::KeepRule, Error> {
     match answer.get("keep").filter(|keep| !keep.is_null()) {
         Some(keep) => api::KeepRule::deserialize(keep)
             .map_err(|_| Error::Conflict("this core cannot read its clean-up: upgrade the core".to_owned())),
-        None if answer.get("keep_versions").and_then(Value::as_u64) > Some(0) => Err(too_old()),
+        None if answer.get("keep_versions").and_then(Value::as_u64) > Some(0) => Err(takes_none()),
         None => Ok(api::KeepRule::default()),
     }
 }
 
-fn too_old() -> Error {
-    Error::Conflict("its plugin is older than 0.3.0: upgrade it".to_owned())
+fn takes_none() -> Error {
+    Error::Conflict("its plugin does not answer these calls as a format does".to_owned())
 }

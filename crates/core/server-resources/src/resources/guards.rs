@@ -96,7 +96,7 @@ impl Draft<'_> {
     /// It would cover none of the images of the cache, or of the group.
     pub(super) fn refuse_guard_named_like_cache(&self, name: &str) -> Result<(), Error> {
         let state = self.view().state;
-        let is_cache = || state.caches().iter().chain(&state.defined.caches).any(|cache| cache.name == name);
+        let is_cache = || state.caches().iter().any(|cache| cache.name == name);
         let is_group = || state.repository(name).is_some_and(|it| it.of_images().is_group());
         if state.guard(name).is_some() && (is_cache() || is_group()) {
             return Err(Error::invalid(format!(

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gossamer_events::owner_key;
-use gossamer_oci::RepositoryName;
 use gossamer_registry::clean_up::KeepRules;
 
 use super::state::State;
@@ -43,14 +42,8 @@ impl Resources {
             last = row.name.to_string();
             let has_content =
                 rows.iter().filter(|row| row.pushed.is_some() && !row.name.as_str().contains("/gossamer."));
-            let names = has_content.clone().map(|row| owner_key(&row.name));
+            let names = has_content.map(|row| owner_key(&row.name));
             gained.extend(names.filter(|name| gains_rule(&before, &after, name)).map(str::to_owned));
-            let is_left_to_file = |name: &&RepositoryName| {
-                before.inherited(name.as_str()).is_some()
-                    && before.named(name.as_str()).is_none()
-                    && self.registry.is_left_to_file(name, &after)
-            };
-            gained.extend(has_content.map(|row| &row.name).filter(is_left_to_file).map(ToString::to_string));
         }
         let mut unseen = Vec::new();
         for name in gained {

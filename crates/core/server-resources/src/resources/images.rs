@@ -28,8 +28,7 @@ impl State {
 
     pub(super) fn image_layout(&self) -> Layout {
         let mut layout = Layout::default();
-        // One of the file takes the place of the catalog's with its name.
-        for cache in self.caches().iter().chain(&self.defined.caches) {
+        for cache in self.caches() {
             layout.add_cache(&cache.name, cache.settings.get("default_namespace").and_then(Value::as_str));
         }
         self.image_settings().for_each(|(name, settings)| layout.add(name, &settings));

@@ -15,9 +15,23 @@ use super::state::{Kind, Record, State};
 pub struct InForce(pub(super) Arc<State>);
 
 impl InForce {
+    /// For a registry that no core serves. It has no secrets.
+    pub async fn read(registry: &gossamer_registry::Registry) -> Result<Self, super::Error> {
+        Ok(Self(Arc::new(State::read(registry.resources().await?))))
+    }
+
+    pub fn is_of_team(&self, repository: &str) -> bool {
+        self.0.shares().owner(repository).is_some()
+    }
+
     /// How to reach the upstream of a format's repository. Its `url` is the one origin for which that holds.
     pub fn upstream(&self, repository: &str) -> Option<api::UpstreamSettings> {
         Some(self.0.repository(repository)?.upstream.as_ref()?.opened(repository, &self.0.keys))
+    }
+
+    /// The same for the other servers that its upstream leads to.
+    pub fn logins(&self, repository: &str) -> Vec<api::UpstreamSettings> {
+        self.0.repository(repository).map(|it| it.opened_logins(repository, &self.0.keys)).unwrap_or_default()
     }
 
     pub fn guards(&self) -> Arc<gossamer_guards::GuardSet> {
@@ -40,7 +54,7 @@ impl InForce {
 
     /// The clean-up of repositories of images, of caches by their prefixes, and of patterns and teams.
     pub fn keep_rules(&self) -> KeepRules {
-        let caches = self.caches().into_iter().chain(self.0.defined.caches.clone());
+        let caches = self.caches().into_iter();
         let mut rules = KeepRules {
             caches: caches.map(|cache| cache.name).collect(),
             forbids_deletes: self.0.defined.forbids_deletes,
@@ -59,8 +73,10 @@ impl InForce {
     /// One sentence for each login, signature or plugin that lacks its secret.
     pub fn missing_secrets(&self) -> Vec<String> {
         let keys = &self.0.keys;
-        let of_upstreams =
-            self.0.repositories().filter_map(|(name, it)| it.upstream.as_ref()?.lacks(name, keys));
+        let of_upstreams = self
+            .0
+            .repositories()
+            .flat_map(|(name, it)| it.servers().filter_map(move |server| server.lacks(name, keys)));
         let of_webhooks = self.0.of_kind(Kind::Webhook).filter_map(|(name, record)| {
             if let Record::Webhook(webhook) = record { webhook.lacks(name, keys) } else { None }
         });
@@ -76,6 +92,7 @@ impl State {
             let upstream = repository.upstream.as_ref()?.opened(name, &self.keys);
             let mut cache = repository.document(name, None);
             cache.upstream = Some(upstream);
+            cache.logins = repository.opened_logins(name, &self.keys);
             Some(cache)
         });
         caches.collect()

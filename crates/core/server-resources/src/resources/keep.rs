@@ -100,7 +100,8 @@ impl Draft<'_> {
         self.check_revision(Kind::Repository, name, revision)?;
         let invalid = |reason| Error::invalid(reason).about(Kind::Repository, name);
         let has_others = wanted.settings.keys().any(|key| key != "immutable");
-        if !wanted.readers.is_empty() || wanted.upstream.is_some() || has_others {
+        if !wanted.readers.is_empty() || wanted.upstream.is_some() || !wanted.logins.is_empty() || has_others
+        {
             return Err(invalid("a pattern or a team has no setting but keep and immutable".to_owned()));
         }
         super::images::check(wanted).map_err(|error| error.about(Kind::Repository, name))?;

@@ -38,8 +38,6 @@ pub(super) struct Present<'a> {
     pub(super) settings: &'a Values,
     /// The origin for which the catalog has a login, an authority or networks.
     pub(super) login: Option<&'a str>,
-    /// Whether the plugin is one that takes settings.
-    pub(super) is_writable: bool,
 }
 
 impl Present<'_> {
@@ -85,11 +83,10 @@ impl Present<'_> {
         if is_mirror && is_only_url(upstream) {
             return Err(Error::invalid(
                 "for an existing mirror, a URL without a path only says where a login, an authority or a network holds: \
-                 add the path. To mirror a server's root, use `gossamer yum mirror`, `ostree mirror` or `mirror set`",
+                 add the path. To mirror a server's root, add --force",
             ));
         }
-        let is_meant_as_mirror =
-            is_only_url(upstream) || (knowledge == Knowledge::Present && self.is_writable);
+        let is_meant_as_mirror = is_only_url(upstream) || knowledge == Knowledge::Present;
         Ok(if is_meant_as_mirror && !is_mirror { Some(&upstream.url) } else { present })
     }
 
@@ -100,10 +97,9 @@ impl Present<'_> {
         let consequence = match after.get(UPSTREAM).and_then(Value::as_str) {
             _ if wanted.settings.contains_key(UPSTREAM) => return None,
             Some(url) if url == given || self.login == Some(given) => return None,
-            Some(url) => format!(
-                "{name} still mirrors {url}. To mirror the server's root instead, see `gossamer {} --help`",
-                name.split('/').next()?
-            ),
+            Some(url) => {
+                format!("{name} still mirrors {url}. To mirror the server's root instead, add --force")
+            }
             None => format!(
                 "{name} mirrors nothing until `gossamer repo set {name} --upstream {}/PATH`",
                 given.trim_end_matches('/')
@@ -138,8 +134,8 @@ mod tests {
                     add_url(&mut read, url.to_owned());
                 }
                 let settings = Values::from([(UPSTREAM.to_owned(), json!(url))]);
-                let here = Present { settings: &settings, login, is_writable: true };
-                let there = Present { settings: &empty, login: None, is_writable: true };
+                let here = Present { settings: &settings, login };
+                let there = Present { settings: &empty, login: None };
                 for (present, knowledge) in [
                     (&here, Knowledge::Present),
                     (&here, Knowledge::Exported),

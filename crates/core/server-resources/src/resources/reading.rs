@@ -118,18 +118,9 @@ impl Resources {
         Ok(exported.into())
     }
 
-    /// The users of the catalog who have another password or other groups in this core's accounts file.
-    pub fn overridden_users(&self) -> Vec<String> {
-        let files = self.access.files();
-        let view = View { state: &self.in_force().0, files: &files };
-        let names: BTreeSet<_> =
-            files.accounts.keys().filter(|name| view.is_overridden(name)).cloned().collect();
-        names.into_iter().collect()
-    }
-
     pub(super) async fn read<T>(&self, read: impl FnOnce(View<'_>) -> T) -> Result<T, Error> {
         let state = self.refresh().await?;
-        Ok(read(View { state: &state, files: &self.access.files() }))
+        Ok(read(View { state: &state }))
     }
 }
 
@@ -212,6 +203,9 @@ impl Resources {
 
     /// Settings for images called `npm/shop` would be a misunderstanding, unless they are older than that format.
     pub(super) fn check_repository_name(&self, name: &str) -> Result<(), Error> {
+        if name == gossamer_guards::ALL_IMAGES {
+            return Ok(());
+        }
         // A pattern or a team is checked as the name of a repository that it could mean.
         let example = name.strip_prefix("team:").unwrap_or(name).replace("**", "a/a").replace('*', "a");
         parse_name(&example).map_err(|error| error.about(Kind::Repository, name))?;

@@ -85,9 +85,6 @@ impl Draft<'_> {
         let principal = users::principal(name);
         let Ok(user) = principal.parse::<Principal>() else { return Vec::new() };
         let mut left = Vec::new();
-        for (rule, number) in self.files.settings.rules.iter().zip(1_usize..) {
-            left.extend(rule.left_to(&user).map(|what| format!("rule {number} of access.rules {what}")));
-        }
         // A pattern stays in the catalog, and so does a name that the file of an `apply` still has.
         let state = self.view().state;
         for (name, record) in state.of_kind(Kind::Rule) {

@@ -16,14 +16,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::draft::{Caller, Draft};
+use super::secrets::Keyring;
 use super::state::{Kind, Record};
-use super::upstreams::{Upstream, is_only_url};
+use super::upstreams::{Upstream, is_only_url, origin};
 use super::users::PRINCIPAL_BYTES_MAX;
 use super::{Document, Error, Request, Resources, checks, images};
 
 /// A bundle of a hundred authorities fits.
 const BYTES_MAX: usize = 256 << 10;
 const TEAM_READERS_MAX: usize = 256;
+/// Each has connections of its own.
+const LOGINS_MAX: usize = 16;
 /// More readers are a group.
 const READERS_MAX: usize = 200;
 
@@ -36,6 +39,9 @@ const TEAM_BYTES_MAX: usize = 4 << 20;
 pub(super) struct Repository {
     readers: Vec<String>,
     pub(super) upstream: Option<Upstream>,
+    /// For the other servers that the upstream leads to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    logins: Vec<Upstream>,
     pub(super) keep: Option<api::KeepRule>,
     pub(super) settings: BTreeMap<String, Value>,
 }
@@ -80,6 +86,30 @@ impl Repository {
         ImageSettings::read(&self.settings).unwrap_or_default()
     }
 
+    /// The upstream, and the other servers for which it has settings.
+    pub(super) fn servers(&self) -> impl Iterator<Item = &Upstream> {
+        self.upstream.iter().chain(&self.logins)
+    }
+
+    fn server(&self, origin: &str) -> Option<&Upstream> {
+        self.servers().find(|server| server.origin == origin)
+    }
+
+    pub(super) fn opened_logins(&self, name: &str, keys: &Keyring) -> Vec<api::UpstreamSettings> {
+        self.logins.iter().map(|login| login.opened(name, keys)).collect()
+    }
+
+    fn check_servers(&self) -> Result<(), Error> {
+        let origins: BTreeSet<_> = self.servers().map(|server| &server.origin).collect();
+        if self.logins.len() > LOGINS_MAX {
+            Err(Error::invalid(format!("it can have logins for {LOGINS_MAX} other servers at most")))
+        } else if origins.len() < self.servers().count() {
+            Err(Error::invalid("it has two logins for one server; that of the upstream needs no --login-for"))
+        } else {
+            Ok(())
+        }
+    }
+
     pub(super) fn unset(name: &str) -> Document {
         Document::Repository(Box::new(Self::default().document(name, None)))
     }
@@ -91,9 +121,10 @@ impl Repository {
 
     /// Leaves only the readers that `latest` still has. The same goes for what reaches its upstream.
     pub(super) fn narrow_to(&mut self, latest: Option<&Self>) {
-        if let Some(upstream) = &mut self.upstream {
-            upstream.narrow_to(latest.and_then(|latest| latest.upstream.as_ref()));
+        for server in self.upstream.iter_mut().chain(&mut self.logins) {
+            server.narrow_to(latest.and_then(|latest| latest.server(&server.origin)));
         }
+        self.logins.retain(Upstream::is_needed);
         self.readers.retain(|reader| latest.is_some_and(|latest| latest.readers.contains(reader)));
     }
 
@@ -113,6 +144,7 @@ impl Repository {
         document.name = name.to_owned();
         document.readers.clone_from(&self.readers);
         document.upstream = self.upstream.as_ref().map(Upstream::document);
+        document.logins = self.logins.iter().map(Upstream::document).collect();
         document.keep.clone_from(&self.keep);
         document.settings.clone_from(&self.settings);
         document.revision = revision;
@@ -160,19 +192,20 @@ impl Draft<'_> {
         let name = wanted.name.as_str();
         parse_name(name)?;
         let state = self.view().state;
-        if let Some(defined) = state.defined.caches.iter().find(|cache| cache.name == name) {
-            return if defined == wanted { Ok(()) } else { Err(super::view::defined_by_file()) };
-        }
         let present = state.repository(name).cloned().unwrap_or_default();
-        let upstream = |wanted| Upstream::of(name, wanted, present.upstream.as_ref(), &state.keys);
+        let upstream = |wanted: &api::UpstreamSettings| {
+            Upstream::of(name, wanted, present.server(&origin(&wanted.url)?), &state.keys)
+        };
         // A mirror checks its URL itself, which may be one of rsync or have variables.
         let reached =
             wanted.upstream.as_ref().filter(|it| MirrorKind::of(name).is_none() || !is_only_url(it));
         let mut repository = Repository {
             readers: without_widening(&wanted.readers, &present.readers),
             upstream: reached.map(upstream).transpose()?,
+            logins: wanted.logins.iter().map(upstream).collect::<Result<_, _>>()?,
             ..Repository::default()
         };
+        repository.logins.retain(Upstream::is_needed);
         if is_of_format(name) {
             repository.upstream = repository.upstream.filter(Upstream::is_needed);
         } else {
@@ -182,15 +215,16 @@ impl Draft<'_> {
             tidied.settings.clone_from(&repository.settings);
             check_for_images(&tidied)?;
         }
+        repository.check_servers()?;
         self.require_rights(caller, name, &present, &repository)?;
         if repository.readers != present.readers {
             self.check_readers(&repository.readers, &present.readers)?;
             self.check_shares(name, &repository.readers)?;
         }
-        if let Some(upstream) = &repository.upstream {
-            checks::upstream(&upstream.opened(name, &state.keys))?;
-            let lacks = upstream.lacks(name, &state.keys);
-            self.notes.extend(lacks);
+        let keys = state.keys.clone();
+        for server in repository.servers() {
+            checks::upstream(&server.opened(name, &keys))?;
+            self.notes.extend(server.lacks(name, &keys));
         }
         let record = repository.into_record();
         let bytes = record.as_ref().map_or(0, |record| record.text().len());
@@ -307,8 +341,8 @@ impl Draft<'_> {
             caller.require_administrator("change a cache of images")?;
         }
         self.require_image_rights(caller, name, [&present.of_images(), &wanted.of_images()])?;
-        if let Some(Upstream { origin, allow, .. }) = &wanted.upstream {
-            let same = present.upstream.as_ref().filter(|present| present.origin == *origin);
+        for Upstream { origin, allow, .. } in wanted.servers() {
+            let same = present.server(origin);
             if !allow.iter().all(|network| same.is_some_and(|same| same.allow.contains(network))) {
                 caller.require_administrator("let an upstream be in a private network")?;
             }
@@ -352,6 +386,8 @@ fn check_for_images(wanted: &api::RepositoryResource) -> Result<(), Error> {
     let is_group = images::check(wanted)?.is_group();
     if wanted.upstream.is_some() {
         checks::cache(wanted)?;
+    } else if !wanted.logins.is_empty() {
+        return Err(Error::invalid("images without an upstream have no logins"));
     } else if let Some(key) = wanted.settings.keys().find(|key| !ImageSettings::KEYS.contains(&key.as_str()))
     {
         let advice = if is_group { ": give it to the cache that the group includes" } else { "" };

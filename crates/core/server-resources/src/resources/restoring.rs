@@ -52,7 +52,7 @@ impl Resources {
         }
         let wanted = Document::Repository(wanted);
         if !wanted.is_only_name() {
-            self.put(client, wanted, false).await?;
+            self.put(client, wanted, super::PutOptions::default()).await?;
         }
         Ok(had_login)
     }

@@ -1,4 +1,4 @@
-//! Rules: what `access.rules` can say, under a name. Pure.
+//! Rules: who may do what in which repositories. Pure.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +11,6 @@ use serde_json::json;
 use super::Error;
 use super::draft::Draft;
 use super::state::{Kind, Record};
-use super::view::defined_by_file;
-
-/// How the names of the configuration's rules begin. No other name can have a colon.
-const OF_FILE: &str = "file:";
 
 /// Every core holds every rule several times.
 const BYTES_MAX: usize = 64 << 10;
@@ -29,6 +25,11 @@ pub(super) struct Rule {
 }
 
 impl Rule {
+    pub(super) fn of(document: &api::RuleResource) -> Self {
+        let api::RuleResource { principals, repositories, actions, .. } = document.clone();
+        Self { principals, repositories, actions }
+    }
+
     /// Only what `latest` names too. None if that leaves nothing.
     pub(super) fn narrowed_to(&self, latest: &Self) -> Option<Self> {
         let common = |own: &[String], other: &[String]| {
@@ -60,34 +61,21 @@ impl Rule {
         rule.principals.clone_from(&self.principals);
         rule.repositories.clone_from(&self.repositories);
         rule.actions.clone_from(&self.actions);
-        rule.source = Some(if revision.is_some() { "catalog" } else { "file" }.to_owned());
+        rule.source = Some("catalog".to_owned());
         rule.revision = revision;
         rule
     }
 }
 
-pub(super) fn names_in_file(rules: &[settings::Rule]) -> impl Iterator<Item = String> {
-    (1..=rules.len()).map(|number| format!("{OF_FILE}{number}"))
-}
-
-pub(super) fn of_file(rules: &[settings::Rule], name: &str) -> Option<api::RuleResource> {
-    let number: usize = name.strip_prefix(OF_FILE)?.parse().ok()?;
-    let rule: Rule = serde_json::from_value(json!(rules.get(number.checked_sub(1)?)?)).ok()?;
-    Some(rule.document(name, None))
-}
-
 impl Draft<'_> {
-    /// Unlike a rule of the configuration, one that cannot work is refused: nobody depends on it yet.
+    /// A rule that cannot work is refused, unless it is stored already.
     pub(super) fn put_rule(&mut self, wanted: &api::RuleResource) -> Result<(), Error> {
-        let api::RuleResource { name, principals, repositories, actions, .. } = wanted.clone();
-        if let Some(present) = of_file(&self.files.settings.rules, &name) {
-            return if present == *wanted { Ok(()) } else { Err(defined_by_file()) };
-        }
+        let name = &wanted.name;
         name.parse::<Name>().map_err(Error::invalid)?;
-        let rule = Rule { principals, repositories, actions };
+        let rule = Rule::of(wanted);
         let mut parsed = rule.for_access().map_err(|error| Error::invalid(format!("actions: {error}")))?;
         let record = Record::Rule(rule);
-        if self.view().state.entry(Kind::Rule, &name).is_some_and(|present| *present.record == record) {
+        if self.view().state.entry(Kind::Rule, name).is_some_and(|present| *present.record == record) {
             return Ok(());
         } else if record.text().len() > BYTES_MAX {
             return Err(Error::invalid(format!(
@@ -105,7 +93,7 @@ impl Draft<'_> {
         if let Some(mistake) = self.files.mistakes(&parsed).into_iter().next() {
             return Err(Error::invalid(mistake));
         }
-        self.set(Kind::Rule, &name, Some(record));
+        self.set(Kind::Rule, name, Some(record));
         Ok(())
     }
 }

@@ -7,15 +7,17 @@ use gossamer_guards::{Guard, GuardSet, Scope};
 use gossamer_registry::immutable::ImmutableRules;
 use gossamer_registry::management::{ResourceRow, ResourcesVersion, TeamShares, UNLIMITED_LOG};
 use gossamer_server_access::access::managed::{DISABLED, Managed};
+use gossamer_server_access::access::settings::Right;
 use gossamer_server_access::access::teams::Teams;
-use gossamer_server_api::api;
 use gossamer_settings::images::Layout;
+use gossamer_wildcard::Syntax;
 
 use super::plugins::Plugin;
 use super::repositories::{Repository, is_of_format};
 use super::rules::Rule;
 use super::secrets::{self, Keyring, Sealed, Wrapped};
 use super::teams::Team;
+use super::upgrading::CARRIED;
 use super::users::{self, User};
 use super::webhooks::Webhook;
 
@@ -57,6 +59,8 @@ pub(super) struct State {
     pub(super) entries: BTreeMap<Key, Entry>,
     /// A migration notes that, so that the default limits delete no event of an earlier release.
     pub(super) had_unlimited_log: bool,
+    /// What an upgrade has carried into the catalog, such as `webhook ci`.
+    pub(super) carried: BTreeSet<String>,
     pub(super) wrapped: Wrapped,
     /// Those of `wrapped` that this core has.
     pub(super) keys: Keyring,
@@ -69,8 +73,6 @@ pub(super) struct State {
 /// What the core's configuration defines for as long as it runs, without secrets.
 #[derive(Debug, Default)]
 pub struct Defined {
-    pub caches: Vec<api::RepositoryResource>,
-    pub webhooks: Vec<api::WebhookResource>,
     /// The names of the other receivers of events, which no webhook can have.
     pub other_sinks: Vec<String>,
     /// The opposite of `registry.deletes`.
@@ -164,7 +166,7 @@ impl Record {
 
     pub(super) fn secrets(&self) -> Vec<&Sealed> {
         match self {
-            Self::Repository(repository) => repository.upstream.iter().flat_map(|it| it.secrets()).collect(),
+            Self::Repository(repository) => repository.servers().flat_map(|it| it.secrets()).collect(),
             Self::Webhook(webhook) => webhook.secrets(),
             Self::Plugin(plugin) => plugin.secrets(),
             Self::User(_) | Self::Team(_) | Self::Rule(_) | Self::Guard(_) | Self::Unreadable => Vec::new(),
@@ -181,6 +183,7 @@ impl State {
         let key = |row: &ResourceRow| Some((row.name.clone(), serde_json::from_str(&row.record).ok()?));
         let wrapped = Wrapped(rows.iter().filter(|row| row.kind == secrets::KIND).filter_map(key).collect());
         let had_unlimited_log = rows.iter().any(|row| row.kind == UNLIMITED_LOG);
+        let carried = rows.iter().filter(|row| row.kind == CARRIED).map(|row| row.name.clone()).collect();
         let entry = |ResourceRow { kind, name, revision, record }| {
             let kind = Kind::ALL.into_iter().find(|known| known.word() == kind)?;
             Some(((kind, name), Entry { revision, record: Arc::new(Record::read(kind, &record)) }))
@@ -189,6 +192,7 @@ impl State {
             version,
             entries: rows.into_iter().filter_map(entry).collect(),
             had_unlimited_log,
+            carried,
             wrapped,
             ..Self::default()
         }
@@ -259,6 +263,30 @@ impl State {
             }
         }
         managed
+    }
+
+    /// Whether a rule lets somebody administer: an account that is not disabled, or anybody whom others sign in.
+    pub(super) fn has_administrator(&self) -> bool {
+        let managed = self.managed();
+        let accounts = managed.accounts.values();
+        let enabled =
+            accounts.filter(|it| managed.ended.get(&users::principal(it.name.as_str())) != Some(&DISABLED));
+        let mut local = vec![];
+        for account in enabled {
+            local.push(users::principal(account.name.as_str()));
+            local.extend(account.groups.iter().map(|group| format!("group/{group}")));
+        }
+        let is_somebody = |pattern: &String| match pattern.split_once('/') {
+            Some(("user" | "group", name)) if !name.contains('/') => {
+                local.iter().any(|name| Syntax::Rule.matches(pattern, name))
+            }
+            Some(_) | None => true,
+        };
+        let administering = managed.rules.iter().filter(|rule| {
+            rule.actions.contains(&Right::Administer)
+                && (rule.repositories.is_empty() || rule.repositories.iter().any(|pattern| pattern == "**"))
+        });
+        administering.flat_map(|rule| &rule.principals).any(is_somebody)
     }
 
     pub(super) fn shares(&self) -> TeamShares {

@@ -7,7 +7,6 @@ mod webhooks;
 
 use std::sync::LazyLock;
 
-use gossamer_access::accounts::Accounts;
 use gossamer_registry::management::ResourceRow;
 use gossamer_server_access::access::managed::{DISABLED, Files};
 use gossamer_server_access::access::teams::Role;
@@ -41,8 +40,7 @@ struct World {
 impl World {
     fn new() -> Self {
         let issuer = json!({ "name": "ci", "issuer": "https://ci.example.org", "audience": ["a"] });
-        let rule = json!({ "principals": ["group/admins"], "actions": ["administer"] });
-        let settings = json!({ "accounts": "accounts", "issuers": [issuer], "rules": [rule] });
+        let settings = json!({ "issuers": [issuer] });
         let files =
             Files { settings: Arc::new(serde_json::from_value(settings).unwrap()), ..Files::default() };
         Self { files, ..Self::default() }
@@ -54,15 +52,6 @@ impl World {
             defined: Arc::clone(&self.defined),
             ..State::read(self.rows.clone())
         }
-    }
-
-    fn write_file(&mut self, lines: &[(&str, char, &str)]) {
-        let text: String = lines
-            .iter()
-            .map(|(name, letter, groups)| format!("{name}:{}:{groups}\n", hash(*letter)))
-            .collect();
-        let accounts = Accounts::parse(text.as_bytes()).unwrap();
-        self.files.accounts = accounts.iter().map(|it| (it.name.to_string(), Arc::new(it.clone()))).collect();
     }
 
     /// `owns` is the team of a caller who is no administrator. Returns the changes as `ACTION KIND NAME`.
@@ -120,29 +109,30 @@ impl World {
         self.change(None, |draft, caller| draft.apply(caller, &wanted, pruned))
     }
 
-    fn import(&mut self, is_required: bool) -> Vec<String> {
+    fn import(&mut self, name: &str, letter: char, groups: &str) -> Vec<String> {
+        let accounts =
+            gossamer_access::accounts::parse(&format!("{name}:{}:{groups}", hash(letter))).unwrap();
         let import = |draft: &mut Draft<'_>, _: &Caller<'_>| {
-            let files = draft.files;
-            files.accounts.values().for_each(|account| draft.import_user(account, is_required));
+            draft.import_user(&accounts[0]);
             Ok(())
         };
         self.change(None, import).unwrap()
     }
 
     fn documents(&self, kind: Kind) -> Vec<Document> {
-        View { state: &self.state(), files: &self.files }.documents(kind)
+        View { state: &self.state() }.documents(kind)
     }
 
     fn export(&self) -> Value {
         let state = self.state();
-        let view = View { state: &state, files: &self.files };
+        let view = View { state: &state };
         let of = |kind| view.catalog_documents(kind).iter().map(Document::written).collect::<Vec<_>>();
         json!({ "users": of(Kind::User), "teams": of(Kind::Team), "rules": of(Kind::Rule) })
     }
 
     /// The letter of the password and the groups with which the user logs in.
     fn login(&self, name: &str) -> Option<String> {
-        let account = View { state: &self.state(), files: &self.files }.account(name)?;
+        let account = View { state: &self.state() }.account(name)?;
         let groups: Vec<_> = account.groups.iter().map(|group| group.as_str()).collect();
         Some(format!("{} {}", account.hash.as_str().chars().nth_back(1)?, groups.join(",")))
     }
@@ -154,46 +144,33 @@ fn assert_refused(result: Result<Vec<String>, String>, cause: &str) {
 }
 
 #[test]
-fn a_moved_user_follows_the_catalog_and_later_edits_of_the_line() {
+fn an_import_creates_a_user_and_changes_none() {
     let mut world = World::new();
-    world.write_file(&[("ada", 'a', "admins")]);
-    assert_refused(world.put(Kind::User, "ada", json!({ "groups": ["dev"] })), "the accounts file defines");
-    assert_refused(world.delete(Kind::User, "ada"), "the accounts file defines");
-    assert_eq!(world.import(false), ["change user ada"]);
-    assert!(world.import(false).is_empty());
-
-    world.put(Kind::User, "ada", json!({ "groups": ["dev"], "password_hash": hash('b') })).unwrap();
-    assert_eq!(world.login("ada").unwrap(), "b dev");
-    world.write_file(&[("ada", 'a', "ops")]);
-    assert_eq!(world.login("ada").unwrap(), "b ops", "the old password must not come back");
-    world.write_file(&[("ada", 'c', "admins")]);
-    assert_eq!(world.login("ada").unwrap(), "c dev");
-    world.put(Kind::User, "ada", json!({ "groups": ["web"] })).unwrap();
-    world.write_file(&[]);
-    assert_eq!(world.login("ada").unwrap(), "c web");
-}
-
-#[test]
-fn a_removed_user_does_not_come_back_from_the_file() {
-    let mut world = World::new();
-    world.write_file(&[("ada", 'a', ""), ("bob", 'b', "")]);
-    world.import(true);
-    assert_eq!(world.delete(Kind::User, "bob").unwrap(), ["delete user bob"]);
-    assert!(world.import(true).is_empty());
-    assert_eq!(world.login("bob"), None);
-
-    // The first user is also removed with the line, as releases have it.
-    world.write_file(&[("bob", 'c', "")]);
-    assert_eq!([world.login("ada"), world.login("bob")], [None, Some("c ".to_owned())]);
+    assert_eq!(world.import("ada", 'a', "admins"), ["create user ada"]);
+    assert!(world.import("ada", 'b', "dev").is_empty());
+    assert_eq!(world.login("ada").unwrap(), "a admins");
+    world.delete(Kind::User, "ada").unwrap();
     assert_eq!(world.put(Kind::User, "ada", json!({ "revision": "" })).unwrap(), ["create user ada"]);
     assert_eq!(world.login("ada"), None, "a namesake does not get the old password");
 }
 
 #[test]
+fn pruning_leaves_an_administrator() {
+    let mut world = World::new();
+    world.import("ada", 'a', "admins");
+    let rule = json!({ "name": "admins", "principals": ["group/admins"], "actions": ["administer"] });
+    let ada = json!({ "name": "ada", "groups": ["admins"] });
+    world.apply(json!({ "rules": [rule] }), false).unwrap();
+    assert_refused(world.apply(json!({ "users": [ada] }), true), "no administrator");
+    assert_refused(world.apply(json!({ "rules": [rule] }), true), "no administrator");
+    let bob = json!({ "name": "bob", "groups": ["admins"], "password_hash": hash('b') });
+    world.apply(json!({ "users": [bob], "rules": [rule] }), true).unwrap();
+}
+
+#[test]
 fn any_user_can_be_disabled_and_what_was_issued_before_stays_ended() {
     let mut world = World::new();
-    world.write_file(&[("ada", 'a', "")]);
-    for (name, principal) in [("ada", "user/ada"), ("oidc/ci/x", "oidc/ci/x"), ("robot/ci", "robot/ci")] {
+    for (name, principal) in [("oidc/ci/x", "oidc/ci/x"), ("robot/ci", "robot/ci")] {
         world.put(Kind::User, name, json!({ "disabled": true })).unwrap();
         assert_eq!(world.state().managed().ended[principal], DISABLED);
         assert!(world.delete(Kind::User, name).is_err());
@@ -204,8 +181,6 @@ fn any_user_can_be_disabled_and_what_was_issued_before_stays_ended() {
     assert_refused(world.put(Kind::User, "oidc/typo/x", json!({ "disabled": true })), "no issuer");
     assert_refused(world.put(Kind::User, "oidc/ci/*", json!({ "disabled": true })), "without wildcards");
     assert_refused(world.put(Kind::User, "plugin/npm", json!({ "disabled": true })), "a user is");
-    world.write_file(&[]);
-    assert!(world.documents(Kind::User).iter().all(|user| user.name() != "ada"));
 }
 
 #[test]
@@ -286,7 +261,7 @@ fn a_binding_must_name_whose_builds_it_is_for() {
 }
 
 #[test]
-fn a_rule_that_cannot_work_is_refused_and_those_of_the_file_are_only_shown() {
+fn a_rule_that_cannot_work_is_refused() {
     let mut world = World::new();
     let rule = |principal, repository, actions: &[&str]| json!({ "principals": [principal], "repositories": [repository], "actions": actions });
     assert_refused(world.put(Kind::Rule, "a", rule("alice", "a/**", &["pull"])), "can never match");
@@ -296,9 +271,6 @@ fn a_rule_that_cannot_work_is_refused_and_those_of_the_file_are_only_shown() {
         "whole admin API",
     );
     world.put(Kind::Rule, "a", rule("user/alice", "a/**", &["administer", "delete"])).unwrap();
-    assert_refused(world.put(Kind::Rule, "file:1", rule("user/alice", "a/**", &["pull"])), "configuration");
-    assert_refused(world.delete(Kind::Rule, "file:1"), "configuration");
-    assert_eq!(world.documents(Kind::Rule).iter().map(Document::name).collect::<Vec<_>>(), ["file:1", "a"]);
 }
 
 #[test]
@@ -331,19 +303,15 @@ fn edit_at_random(world: &mut World, random: &mut StdRng) {
     let groups = *["", "dev"].choose(random).unwrap();
     let members = json!({ format!("user/{name}"): "owner", format!("robot/{team}/ci"): "reader" });
     let listed: Vec<_> = groups.split_terminator(',').collect();
-    let _refused = match random.random_range(0..9) {
+    let _refused = match random.random_range(0..8) {
         0 => world.put(Kind::User, name, json!({ "groups": listed, "password_hash": hash(letter) })),
         1 => world.put(Kind::User, name, json!({ "groups": listed, "disabled": random.random_bool(0.5) })),
         2 => world.delete(Kind::User, name),
         3 => world.put(Kind::Team, team, json!({ "members": members })),
         4 => world.delete(Kind::Team, team),
         5 => world.put(Kind::Rule, team, json!({ "principals": ["group/dev"], "actions": ["observe"] })),
-        6 => Ok(world.import(random.random_bool(0.5))),
-        7 => world.apply(json!({ "users": [{ "name": name }] }), true),
-        _ => {
-            world.write_file(&[(name, letter, groups)]);
-            return;
-        }
+        6 => Ok(world.import(name, letter, groups)),
+        _ => world.apply(json!({ "users": [{ "name": name }] }), true),
     };
 }
 
@@ -369,51 +337,6 @@ fn what_is_read_or_exported_can_be_written_back_and_changes_nothing() {
             );
         }
     }
-}
-
-#[test]
-fn a_change_at_a_core_without_the_line_holds_at_one_that_has_it() {
-    let mut world = World::new();
-    world.write_file(&[("ada", 'a', "admins")]);
-    let with_line = world.files.clone();
-    let import = |draft: &mut Draft<'_>, _: &Caller<'_>| {
-        draft.import_user(&with_line.accounts["ada"], true);
-        Ok(())
-    };
-    world.change(None, import).unwrap();
-    let account = |world: &World| View { state: &world.state(), files: &with_line }.account("ada");
-
-    world.files = Files::default();
-    world.put(Kind::User, "ada", json!({ "password_hash": hash('b') })).unwrap();
-    assert_eq!(account(&world).unwrap().hash.as_str(), hash('b'));
-    world.delete(Kind::User, "ada").unwrap();
-    assert!(account(&world).is_none());
-}
-
-#[test]
-fn the_first_password_of_a_further_core_replaces_none() {
-    let start = |world: &mut World, written_by_init: char, in_file: char| {
-        let settings = json!({ "accounts": "accounts", "first_hash_end": format!("{written_by_init}A") });
-        world.files.settings = Arc::new(serde_json::from_value(settings).unwrap());
-        world.write_file(&[("ada", in_file, "")]);
-        let moving = world.change(None, |draft, _| {
-            draft.move_first_user("ada");
-            Ok(())
-        });
-        moving.unwrap();
-        world.login("ada").unwrap()
-    };
-    let mut world = World::new();
-    assert_eq!(start(&mut world, 'a', 'a'), "a ");
-    assert_eq!(start(&mut world, 'b', 'b'), "a ");
-    world.put(Kind::User, "ada", json!({ "password_hash": hash('c') })).unwrap();
-    assert_eq!(start(&mut world, 'a', 'a'), "c ");
-
-    assert_eq!(start(&mut world, 'a', 'd'), "d ", "a lost password is reset in the file");
-    assert!(View { state: &world.state(), files: &world.files }.is_overridden("ada"));
-    world.write_file(&[("ada", 'd', "ops")]);
-    world.import(false);
-    assert_eq!(start(&mut world, 'b', 'b'), "d ops");
 }
 
 #[test]

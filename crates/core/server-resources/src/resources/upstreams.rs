@@ -25,6 +25,12 @@ pub(super) struct Upstream {
 pub(super) fn origin(url: &str) -> Result<String, Error> {
     // As cargo's own settings have it.
     let url = Url::parse(url.trim_start_matches("sparse+")).ok();
+    if let Some(url) = url.as_ref().filter(|url| url.scheme() == "rsync" && url.password().is_none())
+        && let Some(host) = url.host_str()
+    {
+        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        return Ok(format!("rsync://{}{port}", host.to_ascii_lowercase()));
+    }
     let url = url.filter(|url| ["http", "https"].contains(&url.scheme()));
     let url = url.ok_or_else(|| Error::invalid("the URL must begin with https:// or http://"))?;
     if !url.username().is_empty() || url.password().is_some() {
@@ -34,7 +40,7 @@ pub(super) fn origin(url: &str) -> Result<String, Error> {
 }
 
 pub(super) fn has_no_path(url: &str) -> bool {
-    Url::parse(url).is_ok_and(|url| url.path() == "/" && url.query().is_none())
+    Url::parse(url).is_ok_and(|url| ["", "/"].contains(&url.path()) && url.query().is_none())
 }
 
 /// Whether it says no more than where the upstream is.
@@ -68,11 +74,9 @@ impl Upstream {
             return Err(Error::invalid("a secret needs username, or bearer = true"));
         } else if client_key.is_some() && client_certificate.is_none() {
             return Err(Error::invalid("client_key needs client_certificate"));
-        } else if url.starts_with("rsync:") {
-            return Err(Error::invalid(
-                "only the plugin mirror speaks rsync, and takes that login from its GOSSAMER_NETRC. To allow a network, set \
-                 the rsync URL alone, and then --upstream https://HOST:873 with --upstream-allow",
-            ));
+        } else if url.starts_with("rsync:") && (bearer || client_certificate.is_some() || authority.is_some())
+        {
+            return Err(Error::invalid("rsync takes a user with a password, and no token or certificate"));
         }
         let origin = origin(&url)?;
         let present = present.filter(|present| present.origin == origin);

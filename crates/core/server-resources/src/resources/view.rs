@@ -1,13 +1,10 @@
-//! Resources as they are shown: those of the catalog together with what the files define. Pure.
+//! Resources as they are shown. Pure.
 
-use std::collections::BTreeSet;
-
-use gossamer_server_access::access::managed::Files;
 use gossamer_server_api::api;
 use serde_json::{Value, json};
 
 use super::state::{Kind, Record, State};
-use super::{Error, rules, webhooks};
+use super::{Error, webhooks};
 
 /// The fields that say how a resource stands, and not what it should be.
 const ONLY_READ: [&str; 6] =
@@ -31,11 +28,6 @@ pub enum Document {
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
     pub(super) state: &'a State,
-    pub(super) files: &'a Files,
-}
-
-pub(super) fn defined_by_file() -> Error {
-    Error::Conflict("the core's configuration defines this: change it there".to_owned())
 }
 
 // === impl Document ===
@@ -135,7 +127,8 @@ impl Document {
         match self {
             Self::User(user) => user.password.is_some(),
             Self::Repository(repository) => {
-                repository.upstream.as_ref().is_some_and(|it| it.secret.is_some() || it.client_key.is_some())
+                let mut servers = repository.upstream.iter().chain(&repository.logins);
+                servers.any(|it| it.secret.is_some() || it.client_key.is_some())
             }
             Self::Webhook(webhook) => webhooks::has_secret(webhook),
             Self::Plugin(plugin) => !plugin.settings.secret_values.is_empty(),
@@ -178,72 +171,30 @@ impl Document {
 
 impl View<'_> {
     pub(super) fn document(&self, kind: Kind, name: &str) -> Option<Document> {
-        if let Some(defined) = self.defined().find(|it| it.kind() == kind && it.name() == name) {
-            return Some(defined);
-        }
-        let entry = self.state.entry(kind, name);
-        let revision = Some(entry.map_or("file".to_owned(), |entry| entry.revision.to_string()));
-        match (kind, entry.map(|entry| &*entry.record)) {
-            (_, Some(Record::Unreadable))
-            | (Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard | Kind::Plugin, None) => None,
-            (_, Some(Record::Plugin(it))) => Some(Document::Plugin(Box::new(it.document(name, revision)))),
-            (_, Some(Record::Repository(it))) => {
-                Some(Document::Repository(Box::new(it.document(name, revision))))
-            }
-            (_, Some(Record::Webhook(it))) => Some(Document::Webhook(Box::new(it.document(name, revision)))),
-            (_, Some(Record::Guard(it))) => {
-                Some(Document::Guard(Box::new(api::GuardResource { revision, ..*it.clone() })))
-            }
-            (_, Some(Record::User(_))) | (Kind::User, None) => {
-                let mut user = self.user_document(name)?;
-                user.revision = revision;
-                Some(Document::User(user))
-            }
-            (_, Some(Record::Team(team))) => Some(Document::Team(team.document(name, revision))),
-            (_, Some(Record::Rule(rule))) => Some(Document::Rule(rule.document(name, revision))),
-            (Kind::Rule, None) => rules::of_file(&self.files.settings.rules, name).map(Document::Rule),
-        }
+        let entry = self.state.entry(kind, name)?;
+        let revision = Some(entry.revision.to_string());
+        Some(match &*entry.record {
+            Record::Unreadable => return None,
+            Record::Plugin(it) => Document::Plugin(Box::new(it.document(name, revision))),
+            Record::Repository(it) => Document::Repository(Box::new(it.document(name, revision))),
+            Record::Webhook(it) => Document::Webhook(Box::new(it.document(name, revision))),
+            Record::Guard(it) => Document::Guard(Box::new(api::GuardResource { revision, ..*it.clone() })),
+            Record::User(it) => Document::User(it.document(name, revision)?),
+            Record::Team(it) => Document::Team(it.document(name, revision)),
+            Record::Rule(it) => Document::Rule(it.document(name, revision)),
+        })
     }
 
-    /// The configuration's caches and webhooks. Each takes the place of the catalog's with its name.
-    fn defined(&self) -> impl Iterator<Item = Document> {
-        let defined = &self.state.defined;
-        let caches = defined.caches.iter().cloned().map(Box::new).map(Document::Repository);
-        caches.chain(defined.webhooks.iter().cloned().map(Box::new).map(Document::Webhook))
-    }
-
-    /// Those of the files and of the catalog.
     pub(super) fn documents(&self, kind: Kind) -> Vec<Document> {
-        let mut names: Vec<String> = self.state.of_kind(kind).map(|(name, _)| name.to_owned()).collect();
-        match kind {
-            Kind::User => {
-                let all: BTreeSet<_> = names.into_iter().chain(self.files.accounts.keys().cloned()).collect();
-                names = all.into_iter().collect();
-            }
-            Kind::Rule => names = rules::names_in_file(&self.files.settings.rules).chain(names).collect(),
-            Kind::Team | Kind::Repository | Kind::Webhook | Kind::Guard | Kind::Plugin => {
-                names.extend(self.defined().filter(|it| it.kind() == kind).map(|it| it.name().to_owned()));
-                names.sort();
-                names.dedup();
-            }
-        }
-        names.iter().filter_map(|name| self.document(kind, name)).collect()
+        self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name)).collect()
     }
 
     /// What `export` writes and `--prune` deletes. Of other users than its own, the catalog says only that they are disabled.
     pub(super) fn catalog_documents(&self, kind: Kind) -> Vec<Document> {
-        let stored = self.state.of_kind(kind).filter_map(|(name, _)| self.document(kind, name));
-        let is_external = |name: &str| self.is_of_file(name) || name.contains('/');
-        let says_nothing = |document: &Document| match document {
-            Document::User(user) => is_external(&user.name) && !user.disabled,
-            Document::Team(_)
-            | Document::Rule(_)
-            | Document::Repository(_)
-            | Document::Webhook(_)
-            | Document::Guard(_)
-            | Document::Plugin(_) => false,
-        };
-        let defined: Vec<_> = self.defined().collect();
-        stored.filter(|document| !says_nothing(document) && !defined.contains(document)).collect()
+        let says_nothing =
+            |it: &Document| matches!(it, Document::User(user) if user.name.contains('/') && !user.disabled);
+        let mut documents = self.documents(kind);
+        documents.retain(|document| !says_nothing(document));
+        documents
     }
 }

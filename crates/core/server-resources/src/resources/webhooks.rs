@@ -1,4 +1,4 @@
-//! Webhooks: what `[[webhooks]]` can say, for all repositories or for those of a team. Pure.
+//! Webhooks, for all repositories or for those of a team. Pure.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -17,7 +17,6 @@ use super::draft::{Caller, Draft};
 use super::secrets::{Keyring, Sealed};
 use super::state::{Kind, Record, State};
 use super::upstreams::origin;
-use super::view::defined_by_file;
 use super::{Error, InForce};
 
 const PER_TEAM_MAX: usize = 10;
@@ -31,7 +30,7 @@ const TEAM_TIMEOUT_MS: RangeInclusive<u64> = 1..=30_000;
 const TEAM_BACKOFF_MIN_MS: RangeInclusive<u64> = 500..=3_600_000;
 const TEAM_BACKOFF_MAX_MS: RangeInclusive<u64> = 60_000..=3_600_000;
 
-/// The name of a sink is `STEM--ID`. Older cores read it from the catalog, so it has at most 40 bytes and no slash.
+/// The name of a sink is `STEM--ID`. Like that of a plugin, it has at most 40 bytes and no slash.
 const STEM_BYTES_MAX: usize = 26;
 const ID_DIGITS: usize = 12;
 
@@ -171,14 +170,15 @@ impl Webhook {
         Ok(())
     }
 
-    /// Read as a table of the configuration is.
     fn config(&self, url: Option<String>) -> Result<WebhookConfig, Error> {
         let mut settings = self.settings.clone();
         settings.url = url.unwrap_or(settings.url);
         settings.name.clone_from(&self.creation.sink);
-        // Events name the parts of a format's repository.
+        // Events name the parts of a format's repository. A slash before a pattern says that it names them itself.
         for pattern in &mut settings.repositories {
-            if pattern.starts_with("artifacts/") && !pattern.ends_with("**") {
+            if let Some(literal) = pattern.strip_prefix('/') {
+                *pattern = literal.to_owned();
+            } else if pattern.starts_with("artifacts/") && !pattern.ends_with("**") {
                 pattern.push_str("/**");
             }
         }
@@ -186,7 +186,6 @@ impl Webhook {
         if let Some(table) = table.as_object_mut() {
             table
                 .retain(|key, _| !["unsigned", "secret_url", "derived", "authority"].contains(&key.as_str()));
-            table.insert("secret_file".to_owned(), "".into());
         }
         serde_json::from_value(table).map_err(Error::invalid)
     }
@@ -194,13 +193,6 @@ impl Webhook {
     fn for_delivery(&self, name: &str, state: &State) -> Result<StoredWebhook, Error> {
         let owned = |team: &str| state.team(team).map(|it| it.document(team, None).repositories);
         let team = team_of(name);
-        let obstacle = if state.defined_webhook(name).is_some() {
-            Some(format!(
-                "the configuration has a webhook {name} too: `gossamer webhook delete {name}` deletes the catalog's"
-            ))
-        } else {
-            self.lacks(name, &state.keys)
-        };
         let with_owned = |team: &str| {
             let owned = owned(team).ok_or_else(|| Error::unknown(Kind::Team, team))?;
             Ok::<_, Error>((team.to_owned(), owned))
@@ -213,7 +205,7 @@ impl Webhook {
             takes_derived: self.settings.derived.unwrap_or(true),
             created: OffsetDateTime::UNIX_EPOCH + Duration::from_secs(self.creation.seconds),
             begins_after: Sequence::new(self.creation.log_head),
-            obstacle,
+            obstacle: self.lacks(name, &state.keys),
         })
     }
 }
@@ -223,10 +215,6 @@ impl Webhook {
 impl State {
     fn webhook(&self, name: &str) -> Option<&Webhook> {
         if let Record::Webhook(it) = &*self.entry(Kind::Webhook, name)?.record { Some(it) } else { None }
-    }
-
-    fn defined_webhook(&self, name: &str) -> Option<&api::WebhookResource> {
-        self.defined.webhooks.iter().find(|webhook| webhook.name == name)
     }
 }
 
@@ -245,13 +233,16 @@ impl InForce {
     /// Whether this subscriber was a webhook of the catalog, and is none now.
     pub fn is_deleted_webhook(&self, subscriber: &SubscriberName) -> bool {
         let sink = subscriber.as_str().strip_prefix("sink:").unwrap_or_default();
-        let Some((start, id)) = sink.rsplit_once("--") else { return false };
+        let (start, id) = sink.rsplit_once("--").unwrap_or((sink, ""));
         let may_be = |(name, record): (&str, &Record)| {
-            if let Record::Webhook(it) = record { it.creation.sink == sink } else { stem(name) == start }
+            if let Record::Webhook(it) = record {
+                it.creation.sink == sink
+            } else {
+                stem(name) == stem(start)
+            }
         };
-        id.len() == ID_DIGITS
-            && id.bytes().all(|byte| byte.is_ascii_hexdigit())
-            && self.0.defined_webhook(sink).is_none()
+        let has_id = id.len() == ID_DIGITS && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        (has_id || self.0.carried.contains(&format!("webhook {sink}")))
             && !self.0.defined.other_sinks.iter().any(|other| other == sink)
             && !self.0.of_kind(Kind::Webhook).any(may_be)
     }
@@ -265,13 +256,31 @@ impl Draft<'_> {
         caller: &Caller<'_>,
         wanted: &api::WebhookResource,
     ) -> Result<(), Error> {
+        let present = self.view().state.webhook(&wanted.name).map(|it| it.creation.clone());
+        let creation = present.map_or_else(|| self.create_webhook(&wanted.name), Ok)?;
+        self.store_webhook(caller, wanted, creation)
+    }
+
+    /// Stores a webhook that goes on with the cursors and dead letters of `sink`.
+    pub(super) fn continue_webhook(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &api::WebhookResource,
+        sink: &str,
+    ) -> Result<(), Error> {
+        let creation = Creation { sink: sink.to_owned(), seconds: self.now.seconds, log_head: 0 };
+        self.store_webhook(caller, wanted, creation)
+    }
+
+    fn store_webhook(
+        &mut self,
+        caller: &Caller<'_>,
+        wanted: &api::WebhookResource,
+        creation: Creation,
+    ) -> Result<(), Error> {
         let name = wanted.name.as_str();
         let state = self.view().state;
-        if let Some(defined) = state.defined_webhook(name) {
-            return if defined == wanted { Ok(()) } else { Err(defined_by_file()) };
-        }
         let present = state.webhook(name);
-        let creation = present.map_or_else(|| self.create_webhook(name), |it| Ok(it.creation.clone()))?;
         check_settings(wanted)?;
         if wanted.backfill && present.is_some_and(|it| !it.settings.backfill) {
             return Err(Error::invalid("only a new webhook gets a backfill: delete this one first"));

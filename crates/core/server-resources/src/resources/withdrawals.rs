@@ -85,6 +85,12 @@ impl Withdrawals {
         }
     }
 
+    /// The latest resources that a core has recorded, and the deleted ones as `KIND/NAME`. Blocks.
+    pub(super) fn latest(&self, registry: &Registry) -> io::Result<(State, BTreeSet<String>)> {
+        let Some(Latest { rows, deleted, .. }) = self.read(registry)? else { return Ok(Default::default()) };
+        Ok((state_of(rows), deleted.into_iter().map(|(item, _)| item).collect()))
+    }
+
     /// Blocks.
     pub(super) fn save(&self, registry: &Registry, rows: &[ResourceRow]) -> io::Result<()> {
         let newest = ResourcesVersion::of(rows).newest();
@@ -110,13 +116,7 @@ impl Withdrawals {
         else {
             return Ok(None);
         };
-        let rows = rows.into_iter().map(|(kind, name, revision, record)| ResourceRow {
-            kind,
-            name,
-            revision,
-            record,
-        });
-        let latest = State::read(rows.collect());
+        let latest = state_of(rows);
         let saved = fs::metadata(self.file(registry)).and_then(|file| file.modified());
         let until = saved.map_err(gossamer_registry::Error::from)?.into();
         for _ in 0..ATTEMPTS_MAX {
@@ -145,6 +145,12 @@ impl Withdrawals {
         }
         Err(Error::contended())
     }
+}
+
+fn state_of(rows: Vec<(String, String, u64, String)>) -> State {
+    let rows =
+        rows.into_iter().map(|(kind, name, revision, record)| ResourceRow { kind, name, revision, record });
+    State::read(rows.collect())
 }
 
 /// What gives access in a registry, for an operator to check.

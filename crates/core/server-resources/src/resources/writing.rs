@@ -14,11 +14,18 @@ use super::{Document, Error, Kind, Request, Resources};
 /// The first release that exports the settings of yum, ostree and mirror.
 const EXPORTS_MIRRORS: [u64; 2] = [0, 4];
 
+/// How a repository's settings are written.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PutOptions {
+    /// A format's repository exists afterwards.
+    pub create: bool,
+    /// A repository with content may become a mirror.
+    pub force: bool,
+}
+
 #[derive(Clone, Copy)]
 pub(super) enum Writing<'a> {
-    Put,
-    /// Like `Put`, and a format's repository that does not exist is created.
-    Create,
+    Put(PutOptions),
     Apply(&'a Applying<'a>),
 }
 
@@ -35,7 +42,7 @@ impl Resources {
         let caches = self.caches_around(client, wanted).await?;
         let edit = |draft: &mut Draft<'_>, caller: &Caller<'_>| {
             match writing {
-                Writing::Put | Writing::Create => {
+                Writing::Put(_) => {
                     wanted.iter().try_for_each(|it| draft.put(caller, it, Passwords::Replace))?
                 }
                 Writing::Apply(applying) => draft.apply(caller, wanted, &applying.pruned)?,
@@ -125,7 +132,8 @@ impl Resources {
             }
             return Ok(None);
         }
-        let part = FormatPart::read(client, parse_name(&wanted.name)?).await?;
+        let force = matches!(writing, Writing::Put(PutOptions { force: true, .. }));
+        let part = FormatPart::read_forcing(client, parse_name(&wanted.name)?, force).await?;
         let expected = wanted.revision.as_ref().and_then(|revision| revision.split_once('.'));
         if expected.is_some_and(|(_, expected)| expected != part.revision()) {
             return Err(Error::outdated(Kind::Repository, &wanted.name));
@@ -135,12 +143,12 @@ impl Resources {
             Writing::Apply(Applying { stamp: Some(stamp), .. }) if stamp.is_since(EXPORTS_MIRRORS) => {
                 Knowledge::Exported
             }
-            Writing::Put | Writing::Create | Writing::Apply(_) => Knowledge::Unknown,
+            Writing::Put(_) | Writing::Apply(_) => Knowledge::Unknown,
         };
         let login = stored.upstream.as_ref().map(|it| it.url.as_str());
         let settings = part.wanted_settings(wanted, login, knowledge, notes)?;
         let mut change = part.plan(client, wanted, settings, notes).await?;
-        change.creates = matches!(writing, Writing::Create)
+        change.creates = matches!(writing, Writing::Put(PutOptions { create: true, .. }))
             && change.before.is_writable()
             && !self.has_parts(&wanted.name).await?;
         let described = describe(&change, stored, Box::new(wanted.clone()));
@@ -185,7 +193,7 @@ fn describe(
 ) -> api::ResourceChange {
     change.before.add_to(&mut before);
     change.after.add_to(&mut after);
-    if let Some(upstream) = &mut after.upstream {
+    for upstream in after.upstream.iter_mut().chain(&mut after.logins) {
         upstream.secret = None;
         upstream.client_key = None;
     }

@@ -56,11 +56,6 @@ impl Snapshot {
         policy.presentation().is_some_and(|it| it.names_part(name)) && !policy.has_flat_repositories()
     }
 
-    /// Whether `stored` is a part that has packages, settings or indexes, by what its plugin declares or presents.
-    pub fn keeps_tags(&self, stored: &RepositoryName) -> bool {
-        self.is_hidden(stored) || self.part(stored).is_some_and(|part| part.is_declared())
-    }
-
     /// What the event means to users, by what the plugin of its repository declares and presents.
     pub fn summary(&self, event: &Event) -> Summary {
         let stored = &event.repository;

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use gossamer_access::accounts::Accounts;
 use gossamer_node::Chain;
 use gossamer_oci::Digest;
 use gossamer_wire::Finding;
@@ -24,17 +23,13 @@ use crate::settings::sections::{Written, section_of};
 const FIXED_IN_ACCESS: [&str; 2] = ["access.tokens", "access.admin_token_file"];
 
 /// The sections that must be the same on all cores, or the answer to a request depends on the core that gets it.
-const SHARED: [&str; 15] = [
-    "access.accounts",
-    "access.anonymous_pull",
+const SHARED: [&str; 11] = [
     "access.issuers",
     "access.ldap",
     "access.mode",
     "access.policy",
-    "access.rules",
     "access.sso",
     "access.token_days_max",
-    "access.update_includes_configure",
     "admission",
     "gateway.claims",
     "gateway.conflicts",
@@ -249,27 +244,13 @@ impl Section {
     fn portable(&self) -> Option<Digest> {
         let mut lines = Vec::new();
         for file in &self.files {
-            if file.key == "access.accounts" {
-                lines.extend(users(&file.path)?);
-            } else if followed::check_of(file.key).is_none() {
+            if followed::check_of(file.key).is_none() {
                 lines.push(format!("{} {}", file.key, file.content.as_ref().ok()?));
             }
         }
         lines.sort();
         Some(Digest::sha256(format!("{}\n{}", self.written?.portable, lines.join("\n")).as_bytes()))
     }
-}
-
-/// The users of an accounts file with their groups. Passwords are left out, as one password has many hashes.
-fn users(path: &Path) -> Option<Vec<String>> {
-    let accounts = Accounts::parse(text(path).ok()?.as_bytes()).ok()?;
-    let mut users = Vec::new();
-    for account in accounts.iter() {
-        let name = account.name.as_str();
-        users.push(name.to_owned());
-        users.extend(account.groups.iter().map(|group| format!("{name} {}", group.as_str())));
-    }
-    Some(users)
 }
 
 // === impl NamedFile ===
@@ -318,7 +299,7 @@ impl Remedy {
     fn finding(self, evidence: Vec<String>) -> Finding {
         let (cause, advice) = match self {
             // Fault `file-unusable`: A core cannot use its configuration or a file that the configuration names, such
-            // as an accounts file with a typo. What the file says is not in force.
+            // as a key with a typo. What the file says is not in force.
             Self::CorrectFile => (
                 "file-unusable",
                 "Correct the file. What it says is not in force, and the core may not start again with it.",

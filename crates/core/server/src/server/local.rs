@@ -10,7 +10,7 @@ use gossamer_node::generation;
 use gossamer_policy::Policies;
 use gossamer_registry::Registry;
 use gossamer_server_http::http::caches::LiveCaches;
-use gossamer_server_resources::resources::{self, Defined, Resources, Surroundings};
+use gossamer_server_resources::resources::{self, Carried, Defined, Resources, Surroundings};
 use gossamer_wire::Generation;
 use tokio::task::spawn_blocking;
 
@@ -19,7 +19,6 @@ use super::reload::Reloadable;
 use super::{Setup, StartError};
 use crate::access::{Access, AccessError, AdminToken, Administrators};
 use crate::admission::Compiled;
-use crate::cache::Upstream;
 use crate::decisions::Decisions;
 use crate::directory::Directory;
 use crate::evaluator;
@@ -46,7 +45,6 @@ pub(super) struct LocalState {
     pub(super) resources: Arc<Resources>,
     /// The admission policy, until the core serves.
     pub(super) admission: Option<Compiled>,
-    pub(super) upstreams: Vec<Upstream>,
     pub(super) decisions: Arc<Decisions>,
     /// Set once the core has joined the cluster.
     pub(super) directory: Arc<OnceLock<Directory>>,
@@ -74,7 +72,7 @@ impl LocalState {
         registry: Registry,
         in_force: InForce,
     ) -> Result<Self, StartError> {
-        let Setup { settings, root, administrators, workloads, upstreams, .. } = setup;
+        let Setup { settings, root, administrators, workloads, carried, .. } = setup;
         let layout = settings.layout()?;
         let issuing = issuer::Settings {
             names: settings.core_names(),
@@ -94,8 +92,9 @@ impl LocalState {
         access.read_blobs_from(Arc::new(RegistryLookups::new(registry.clone())));
         let access = Arc::new(access);
         let directory = Arc::default();
-        let resources =
-            Arc::new(open_resources(&settings, &registry, &access, &directory, issuer.clone()).await?);
+        let resources = Arc::new(
+            open_resources(&settings, &registry, &access, &directory, (issuer.clone(), carried)).await?,
+        );
         let caches = Arc::default();
         super::keep_rules::connect(&registry, &resources, &access, &caches, settings.registry.deletes);
         let decisions = Arc::new(Decisions::open(&settings.decisions).map_err(|source| {
@@ -114,7 +113,6 @@ impl LocalState {
             access,
             resources,
             admission,
-            upstreams,
             decisions,
             directory,
             fanout: Arc::default(),
@@ -132,7 +130,7 @@ async fn open_resources(
     registry: &Registry,
     access: &Arc<Access>,
     directory: &Arc<OnceLock<Directory>>,
-    issuer: Issuer,
+    (issuer, carried): (Issuer, Carried),
 ) -> Result<Resources, StartError> {
     let bundled = settings.bundled_names();
     let directory = Arc::clone(directory);
@@ -143,8 +141,6 @@ async fn open_resources(
         known.chain(bundled.iter().cloned()).filter(|name| name != "advisories").collect()
     };
     let defined = Defined {
-        caches: settings.defined_caches(),
-        webhooks: settings.defined_webhooks(),
         other_sinks: settings.other_sinks(),
         forbids_deletes: !settings.registry.deletes,
         limits_event_log: settings.retention.has_limit(),
@@ -152,7 +148,8 @@ async fn open_resources(
     };
     let wrapping_keys = Box::new(move || issuer.wrapping_keys());
     let withdrawals = resources::Withdrawals::in_data(&settings.data);
-    let surroundings = Surroundings { formats: Box::new(formats), wrapping_keys, defined, withdrawals };
+    let surroundings =
+        Surroundings { formats: Box::new(formats), wrapping_keys, defined, withdrawals, carried };
     match Resources::open(registry.clone(), Arc::clone(access), surroundings).await {
         Ok(resources) => Ok(resources),
         Err(resources::Error::Registry(error)) => Err(error.into()),
@@ -204,8 +201,7 @@ impl Settings {
         let config = self.sink_config();
         config.check()?;
         let mesh = self.mesh.clone();
-        let without_derived = self.sinks_without_derived();
-        let opened = spawn_blocking(move || Sinks::open_with(config, &mesh, &without_derived));
+        let opened = spawn_blocking(move || Sinks::open(config, &mesh));
         Ok(opened.await.map_err(|_| StartError::BrokenOff)??)
     }
 

@@ -63,6 +63,7 @@ impl Reloader {
     fn adopt(&self) -> Result<Vec<String>, InvalidSetup> {
         let Some(path) = &self.file else { return Ok(Vec::new()) };
         let settings = Settings::read(path)?;
+        settings.carried_at_start()?;
         let sections = Sections::read(&settings);
         settings.access.check(self.listen).map_err(StartError::from)?;
         let Reloadable { rules, admission } =

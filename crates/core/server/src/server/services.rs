@@ -158,7 +158,7 @@ impl Routing {
         Ok(Self { directory, proxy, trials })
     }
 
-    /// Has rights and retention go by what plugins declare of their parts.
+    /// Has rights go by what plugins declare of their parts.
     fn guard_parts(&self, local: &LocalState) {
         let directory = self.directory.clone();
         local.access.find_parts_by(move |stored| directory.snapshot().part(stored));
@@ -166,8 +166,6 @@ impl Routing {
         local
             .access
             .find_ambiguous_parts_by(move |stored| directory.snapshot().presents_ambiguous_part(stored));
-        let directory = self.directory.clone();
-        local.registry.keep_tags_where(move |stored| directory.snapshot().keeps_tags(stored));
     }
 
     /// Lets plugins read what they claim or subscribe to.

@@ -9,11 +9,11 @@ use gossamer_access::WatchError;
 use gossamer_identity::{InvalidRoot, SuppliedRoot};
 use gossamer_node::Address;
 
+use gossamer_server_resources::resources::Carried;
+
 use super::reload::Reloadable;
 use super::{Addresses, short_names};
 use crate::access::Administrators;
-use crate::access::managed::meant_for_formats;
-use crate::cache::{self, InvalidCache, Upstream};
 use crate::error::StartError;
 use crate::evaluator;
 use crate::issuer::entering;
@@ -33,7 +33,7 @@ pub struct Setup {
     pub(super) root: Option<SuppliedRoot>,
     pub(super) administrators: Option<Administrators>,
     pub(super) workloads: Workloads,
-    pub(super) upstreams: Vec<Upstream>,
+    pub(super) carried: Carried,
 }
 
 /// Why no core can run with a configuration.
@@ -50,8 +50,14 @@ pub enum InvalidSetup {
     AdminToken(#[from] WatchError),
     #[error("cannot use `join`")]
     Join(#[from] InvalidJoin),
-    #[error("cannot use `caches`")]
-    Cache(#[from] InvalidCache),
+    #[error(
+        "{file} has keys that 0.5.0 no longer reads: {keys}. Stop the registry, and run `gossamer upgrade {file}`"
+    )]
+    RemovedKeys { file: PathBuf, keys: String },
+    #[error(
+        "{file} has {key}, which 0.5.0 no longer reads. Run `gossamer upgrade {file}` if you have not yet: {reason}"
+    )]
+    RefusedKey { file: PathBuf, key: &'static str, reason: &'static str },
     #[error("cannot listen on {0}")]
     Listen(Address, #[source] io::Error),
     #[error(
@@ -84,6 +90,7 @@ impl Settings {
 impl Setup {
     /// Reads the root, the admin token and the rules for joining. `token` is as for [`Setup::start`].
     pub(crate) fn prepare(settings: Settings, token: Option<&str>) -> Result<Self, InvalidSetup> {
+        let carried = settings.carried_at_start()?;
         let token = entering::token(token, settings.join_file.as_deref()).map_err(StartError::from)?;
         if let Some((here, there)) = settings.ambiguous_data().filter(|_| token.is_none()) {
             return Err(InvalidSetup::AmbiguousData(here, there));
@@ -101,10 +108,9 @@ impl Setup {
         let administrators =
             settings.access.admin_token_file.as_deref().map(Administrators::supplied).transpose()?;
         let workloads = settings.join.workloads().open()?;
-        let upstreams = cache::open(&settings.caches)?;
         let metrics_listen = settings.metrics_listen.as_ref().map(resolve).transpose()?;
         let also_listen = settings.also_listen.iter().map(resolve).collect::<Result<_, _>>()?;
-        Ok(Self { settings, listen, also_listen, metrics_listen, root, administrators, workloads, upstreams })
+        Ok(Self { settings, listen, also_listen, metrics_listen, root, administrators, workloads, carried })
     }
 
     /// Reads every other file that a start would, and compiles the policies. Writes nothing, listens nowhere and
@@ -121,8 +127,7 @@ impl Setup {
         settings.stores(&layout).check()?;
         let policies = evaluator::start(&settings.policies).await?;
         let access = Reloadable::read(settings, &policies)?.rules.mistakes;
-        let retention = &settings.registry.collection;
-        Ok([access, retention.warnings(), retention.notes(), self.warnings(), self.doubts()].concat())
+        Ok([access, self.warnings(), self.doubts()].concat())
     }
 
     /// Each address for clients must be one at which these settings are safe.
@@ -165,9 +170,8 @@ impl Setup {
             ),
         ];
         let warnings = warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
-        let of_rules = meant_for_formats(&settings.access, &settings.bundled_names());
         let of_admission = settings.admission.as_ref().and_then(crate::admission::Config::warning);
-        warnings.chain(of_rules).chain(of_admission).chain(short_names::warnings(settings)).collect()
+        warnings.chain(of_admission).chain(short_names::warnings(settings)).collect()
     }
 }
 

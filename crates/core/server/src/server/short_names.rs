@@ -8,10 +8,6 @@ use crate::settings::Settings;
 
 pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     let mut warnings = Vec::new();
-    for webhook in &settings.webhooks {
-        let key = format!("webhook {}", webhook.name);
-        warnings.extend(of_list(settings, &key, &texts(&webhook.repositories), long_pattern));
-    }
     for nats in &settings.nats {
         let key = format!("nats {}", nats.name);
         warnings.extend(of_list(settings, &key, &texts(&nats.repositories), long_pattern));
@@ -20,13 +16,6 @@ pub(super) fn warnings(settings: &Settings) -> Vec<String> {
     let quotas = settings.registry.quotas.iter().filter_map(|quota| quota.below.as_ref());
     let quotas: Vec<&str> = quotas.map(|below| below.as_str()).collect();
     warnings.extend(of_list(settings, "registry.quotas", &quotas, long_name));
-
-    let rules = settings.registry.collection.rules.iter();
-    let rules: Vec<&str> = rules.map(|rule| as_written(rule.repositories.as_str())).collect();
-    for warning in of_list(settings, "registry.collection.rules", &rules, long_expression) {
-        // Even with the long spelling, a rule leaves the packages of most formats alone.
-        warnings.push(format!("{warning}, or use `gossamer repo keep`"));
-    }
     warnings
 }
 
@@ -59,60 +48,35 @@ fn long_pattern(pattern: &str) -> String {
     format!("artifacts/{}/**", without_last_stars(pattern))
 }
 
-fn long_expression(expression: &str) -> String {
-    let repositories = without_last_stars(expression);
-    if repositories.contains('|') {
-        // The last component is optional, because an alternative that ends with `.*` matches the parts already.
-        format!("artifacts/({repositories})(/.*)?")
-    } else if repositories.ends_with(".*") || repositories.ends_with(".+") {
-        long_name(repositories)
-    } else {
-        format!("artifacts/{repositories}/.*")
-    }
-}
-
 fn without_last_stars(pattern: &str) -> &str {
     pattern.trim_end_matches("/**").trim_end_matches("/*")
-}
-
-/// Without the anchors that the registry adds, and those that the author may have added.
-fn as_written(expression: &str) -> &str {
-    let inner = expression.strip_prefix("^(?:").and_then(|rest| rest.strip_suffix(")$"));
-    inner.unwrap_or(expression).trim_start_matches('^').trim_end_matches('$')
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn webhook(repositories: &str) -> String {
-        let keys = "name = 'ci', url = 'https://ci.example.org/', secret_file = '/secret'";
-        format!("webhooks = [{{ {keys}, repositories = [{repositories}] }}]")
+    fn nats(repositories: &str) -> String {
+        format!(
+            "nats = [{{ name = 'bus', url = 'nats://bus.example.org', repositories = [{repositories}] }}]"
+        )
     }
 
     fn quota(below: &str) -> String {
         format!("registry.quotas = [{{ below = '{below}', tags = 1 }}]")
     }
 
-    fn rule(repositories: &str) -> String {
-        format!("registry.collection.rules = [{{ repositories = '{repositories}', keep_newest = 1 }}]")
-    }
-
     #[test]
     fn a_filter_that_begins_with_a_format_is_told_its_long_spelling() {
         for (setting, expected) in [
-            (webhook("'npm/shop'"), Some("artifacts/npm/shop/**")),
-            (webhook("'npm/shop-*'"), Some("artifacts/npm/shop-*/**")),
-            (webhook("'team/**', 'npm/*'"), Some("artifacts/npm/**")),
-            (webhook("'npm/**', 'artifacts/npm/**'"), None),
-            (webhook("'npm-tools/**', 'team/npm/**'"), None),
+            (nats("'npm/shop'"), Some("artifacts/npm/shop/**")),
+            (nats("'npm/shop-*'"), Some("artifacts/npm/shop-*/**")),
+            (nats("'team/**', 'npm/*'"), Some("artifacts/npm/**")),
+            (nats("'npm/**', 'artifacts/npm/**'"), None),
+            (nats("'npm-tools/**', 'team/npm/**'"), None),
             (quota("npm/shop"), Some("artifacts/npm/shop")),
             (quota("npm"), Some("artifacts/npm")),
             (quota("artifacts/npm/shop"), None),
-            (rule("npm/shop"), Some("artifacts/npm/shop/.*")),
-            (rule("^npm/.*$"), Some("artifacts/npm/.*")),
-            (rule("npm/a|npm/b"), Some("artifacts/(npm/a|npm/b)(/.*)?")),
-            (rule(".*"), None),
             ("gateway.subscriptions.scan.repositories = ['npm/shop']".to_owned(), None),
         ] {
             let text = format!("mesh = 'test'\ndata = '/data'\n{setting}");

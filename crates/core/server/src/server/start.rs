@@ -1,11 +1,13 @@
 //! Starts a core, in the required order: what is local, the cluster, the services, and last the listeners.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, OptionFuture};
 use gossamer_node::Node;
+use gossamer_registry::Registry;
 use gossamer_server_http::activity::Activity;
 use gossamer_server_http::http::AppState;
 use gossamer_server_http::http::caches::LiveCaches;
@@ -24,7 +26,7 @@ use crate::admission::Admission;
 use crate::binding::OwnRegistry;
 use crate::cache::RunningCaches;
 use crate::health::ServedCertificate;
-use crate::issuer::entering;
+use crate::issuer::{self, Issuer, entering};
 use crate::listeners::{Listener, ListenerKind, descriptors};
 use crate::settings::Settings;
 use crate::{http, maintenance};
@@ -55,6 +57,20 @@ impl Setup {
         http::metrics::install();
         gossamer_node::traces::start("gossamer-core");
         descriptors::raise_limit();
+        let registry = self.enter(token, own).await?;
+        let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
+            .await
+            .transpose()?;
+        let mut further = Vec::new();
+        for address in &self.also_listen {
+            further.push(bind(settings, *address).await?.behind(settings.proxies()));
+        }
+        serve(LocalState::open(self, registry, in_force).await?, listen, certificate, metrics, further).await
+    }
+
+    /// Opens the registry, which migrates it, and makes sure that it is that of this core's mesh.
+    pub(crate) async fn enter(&self, token: Option<&str>, own: OwnRegistry) -> Result<Registry, StartError> {
+        let settings = &self.settings;
         let registry = settings.open_registry().await?;
         match &self.root {
             Some(root) => {
@@ -65,14 +81,15 @@ impl Setup {
             }
             None => settings.enter(entering::token(token, settings.join_file.as_deref())?, own).await?,
         }
-        let metrics = OptionFuture::from(self.metrics_listen.map(|address| bind(settings, address)))
-            .await
-            .transpose()?;
-        let mut further = Vec::new();
-        for address in &self.also_listen {
-            further.push(bind(settings, *address).await?.behind(settings.proxies()));
-        }
-        serve(LocalState::open(self, registry, in_force).await?, listen, certificate, metrics, further).await
+        Ok(registry)
+    }
+
+    /// The keys with which this core opens the catalog's secrets, once it has [entered](Self::enter). Blocks.
+    pub(crate) fn wrapping_keys(self) -> Result<Vec<[u8; 32]>, StartError> {
+        let Self { settings, root, .. } = self;
+        let issuing = issuer::Settings { names: Vec::new(), bundled: BTreeMap::new(), root };
+        let identity = settings.layout()?.identity();
+        Ok(Issuer::open_with(&identity, &settings.mesh, settings.lifetimes()?, issuing)?.wrapping_keys())
     }
 }
 
@@ -167,12 +184,8 @@ fn start_subsystems(local: &mut LocalState, state: &AppState, background: &Backg
         background.run(Arc::clone(&local.resources).follow());
     }
     background.run(Arc::clone(&local.resources).keep_recording_blocked_digests());
-    let running = RunningCaches::start(
-        std::mem::take(&mut local.upstreams),
-        &local.registry,
-        local.layout.root(),
-        (background.tasks(), background.closing()),
-    );
+    let running =
+        RunningCaches::new(&local.registry, local.layout.root(), (background.tasks(), background.closing()));
     let caches = local.caches.get_or_init(|| LiveCaches::new(running, &local.resources)).clone();
     background.run(caches.clone().follow());
     let resources = Arc::clone(&local.resources);
@@ -227,7 +240,6 @@ fn start_maintenance(local: &LocalState, background: &Background) {
     tasks.spawn(maintenance::limit_deleted(registry.clone(), background.closing()));
     tasks.spawn(maintenance::flush_downloads(registry.clone(), background.closing()));
     tasks.spawn(maintenance::check_presence(registry.clone(), background.closing()));
-    maintenance::warn_of_rules(registry);
     if settings.collect_seconds > 0 {
         let pause = Duration::from_secs(settings.collect_seconds);
         let core = local.identity.node().to_string();

@@ -1,16 +1,11 @@
-//! Connects the catalog's webhooks to delivery, and shows those of the configuration as resources.
+//! Connects the catalog's webhooks to delivery.
 
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossamer_events::delivery::GivenUp;
 use gossamer_node::Chain;
 use gossamer_registry::Registry;
-use gossamer_server_api::api;
 use gossamer_server_resources::resources::{Error, Resources};
-use gossamer_sinks::envelope::Mode;
-use gossamer_sinks::{WebhookConfig, without_path};
 use gossamer_wire::MeshName;
 use tokio::time::timeout;
 use tracing::{debug, info};
@@ -63,34 +58,7 @@ async fn release(resources: &Resources, sinks: &Sinks, registry: &Registry) -> R
 }
 
 impl Settings {
-    pub(super) fn defined_webhooks(&self) -> Vec<api::WebhookResource> {
-        self.webhooks.iter().map(document).collect()
-    }
-
     pub(super) fn other_sinks(&self) -> Vec<String> {
         self.nats.iter().map(|nats| nats.name.to_string()).collect()
     }
-}
-
-fn document(config: &WebhookConfig) -> api::WebhookResource {
-    let mut retry = api::WebhookRetry::default();
-    retry.attempts_max = config.retry.attempts_max.map(NonZeroU32::get);
-    retry.backoff_min_ms = Some(config.retry.backoff_min_ms);
-    retry.backoff_max_ms = Some(config.retry.backoff_max_ms);
-    retry.then = (config.retry.then == GivenUp::Hold).then(|| "hold".to_owned());
-    let mut webhook = api::WebhookResource::default();
-    webhook.name = config.name.to_string();
-    webhook.url = without_path(config.url.as_url().as_str());
-    webhook.repositories = config.repositories.iter().map(ToString::to_string).collect();
-    webhook.media_types = config.media_types.iter().map(|pattern| pattern.as_str().to_owned()).collect();
-    webhook.derived = Some(config.derived);
-    webhook.mode = (config.mode == Mode::Binary).then(|| "binary".to_owned());
-    webhook.manifest_bytes_max = Some(config.manifest_bytes_max);
-    webhook.timeout_ms = Some(config.timeout_ms);
-    webhook.allow = config.allow.iter().map(|network| format!("{network:?}")).collect();
-    webhook.backfill = config.backfill;
-    webhook.retry = Some(retry);
-    webhook.revision = Some("file".to_owned());
-    webhook.source = Some("file".to_owned());
-    webhook
 }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 
+use super::removed::Removed;
 use super::{Settings, sections};
 
 /// Why a configuration cannot be used.
@@ -19,7 +20,10 @@ impl Settings {
     /// Reads a TOML file. A relative path in it leads from the working directory or, if nothing is there, from the file's.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
         let text = read_text(path)?;
+        let removed: Removed = parse_from(path, &text)?;
+        let text = super::removed::without(&text, &removed.keys());
         let mut settings: Self = parse_from(path, &text)?;
+        settings.program.removed = removed;
         settings.program.sections = sections::of(parse_from(path, &text)?, &mut settings);
         settings.program.file = Some(path.to_owned());
         settings.find_beside(path);

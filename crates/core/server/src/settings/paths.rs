@@ -39,7 +39,6 @@ impl Settings {
         certificates.extend(issuers().map(|issuer| &issuer.ca));
         certificates.extend(self.registry.postgres.iter().map(|postgres| &postgres.ca));
         certificates.extend(self.nats.iter().flat_map(|nats| [&nats.ca_file, &nats.certificate_file]));
-        certificates.extend(self.webhooks.iter().map(|webhook| &webhook.ca_file));
         let certificates = certificates.into_iter().flatten().chain(self.ca.iter().map(|ca| &ca.certificate));
         let mut hidden: Vec<_> = self.clone().files().into_iter().map(|file| file.clone()).collect();
         let mut paths = PrivatePaths::of_process();
@@ -61,9 +60,9 @@ impl Settings {
         paths
     }
 
-    /// The accounts and the TLS key, relative to `data`, if they lie there as after `init --systemd`.
+    /// The TLS key and the accounts of 0.4.0, relative to `data`, if they lie there as after `init --systemd`.
     pub(crate) fn files_in_data(&self) -> Vec<PathBuf> {
-        let files = [&self.access.accounts, &self.tls.key].into_iter().flatten();
+        let files = [&self.program.removed.access.accounts, &self.tls.key].into_iter().flatten();
         let names = files.filter_map(|file| file.strip_prefix(&self.data).ok());
         names.filter(|name| name.iter().all(|part| part != "..")).map(Path::to_owned).collect()
     }
@@ -107,7 +106,6 @@ impl Settings {
             ("tls.certificate", self.tls.certificate.as_mut()),
             ("tls.key", self.tls.key.as_mut()),
             ("tls.client_authorities", self.tls.client_authorities.as_mut()),
-            ("access.accounts", self.access.accounts.as_mut()),
             ("access.policy", self.access.policy.as_mut()),
             ("access.admin_token_file", self.access.admin_token_file.as_mut()),
         ];
@@ -144,13 +142,7 @@ impl Settings {
         if let Some(objects) = &mut self.registry.objects {
             files.push(("registry.objects.options_file", objects.options_file.as_mut()));
         }
-        for cache in &mut self.caches {
-            files.push(("caches.credentials_file", cache.credentials_file.as_mut()));
-        }
-        for webhook in self.webhooks.iter_mut() {
-            files.push(("webhooks.secret_file", Some(&mut webhook.secret_file)));
-            files.push(("webhooks.ca_file", webhook.ca_file.as_mut()));
-        }
+        files.extend(self.program.removed.files());
         for nats in self.nats.iter_mut() {
             files.push(("nats.credentials_file", nats.credentials_file.as_mut()));
             files.push(("nats.ca_file", nats.ca_file.as_mut()));

@@ -11,6 +11,7 @@ use gossamer_oci::{Digest, PluginName};
 use gossamer_wire::MeshName;
 
 use super::Settings;
+use super::removed::Removed;
 use super::sections::Written;
 use crate::access::Mode;
 
@@ -21,6 +22,8 @@ pub(crate) struct Program {
     pub(crate) file: Option<PathBuf>,
     /// What that file said, by section.
     pub(crate) sections: BTreeMap<String, Written>,
+    /// The keys of that file which this release no longer reads.
+    pub(crate) removed: Removed,
     /// What these plugins are granted where an operator names no media types.
     pub(crate) bundled: BTreeMap<PluginName, Vec<GrantPattern>>,
     /// Plugins without which the core is not ready.

@@ -52,7 +52,6 @@ fn has_default(settings: &Settings, key: &str) -> bool {
     let access = Access::default();
     match key {
         "access.mode" => settings.access.mode == access.mode,
-        "access.anonymous_pull" => settings.access.anonymous_pull == access.anonymous_pull,
         "access.token_days_max" => settings.access.token_days_max.0 == access.token_days_max.0,
         "gateway.conflicts" => settings.gateway.conflicts == Conflicts::default(),
         _ => false,

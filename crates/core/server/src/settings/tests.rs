@@ -40,7 +40,6 @@ fn an_error_names_the_key_and_its_line() {
         ("[admission]\ndata = 'a.json'".to_owned(), ["line 3", "missing field `policy`"]),
         ("program = {}".to_owned(), ["line 3", "unknown field `program`"]),
         ("listen = 'core'".to_owned(), ["line 3", "is not an address"]),
-        ("[[access.rules]]\nprincipals = []\nactions = ['deplyo']".to_owned(), ["line 5", "`deploy`"]),
         (format!("{issuer}\ntoken_fiel = 'a'"), ["line 7", "`token_file`"]),
         (format!("{issuer}\ntoken_file = 1"), ["line 7", "expected path"]),
         (format!("{issuer}\nleeway_seconds = 'a'"), ["line 7", "expected u64"]),
@@ -65,8 +64,9 @@ fn a_file_may_have_a_byte_order_mark_and_crlf() {
 
 #[test]
 fn deploy_implies_push_and_pull() {
-    let settings = with("access.rules = [{ principals = [], actions = ['deploy', 'delete'] }]").unwrap();
-    assert_eq!(settings.access.rules[0].actions, [Right::Push, Right::Delete, Right::Pull, Right::Deploy]);
+    let rule: crate::access::settings::Rule =
+        toml::from_str("principals = []\nactions = ['deploy', 'delete']").unwrap();
+    assert_eq!(rule.actions, [Right::Push, Right::Delete, Right::Pull, Right::Deploy]);
 }
 
 #[test]

@@ -4,27 +4,22 @@ use super::*;
 
 fn parse(text: &str) -> Config {
     #[derive(Deserialize)]
-    struct Both {
-        #[serde(default)]
-        webhooks: Vec<WebhookConfig>,
-        #[serde(default)]
+    struct File {
         nats: Vec<NatsConfig>,
     }
-    let Both { webhooks, nats } = toml::from_str(text).unwrap();
-    Config { webhooks, nats }
+    Config { nats: toml::from_str::<File>(text).unwrap().nats }
 }
 
 fn check(text: &str) -> Result<(), InvalidSinks> {
     parse(text).check()
 }
 
-const HOOK: &str = "[[webhooks]]\nname = \"ci\"\nurl = \"https://x/\"\nsecret_file = \"s\"\n";
+const BUS: &str = "[[nats]]\nname = \"ci\"\nurl = \"nats://x\"\n";
 
 #[test]
-fn names_are_unique_over_all_kinds() {
-    assert_eq!(check(HOOK), Ok(()));
-    let same = "[[nats]]\nname = \"ci\"\nurl = \"nats://x\"\n";
-    assert_eq!(check(&format!("{HOOK}{same}")), Err(InvalidSinks::SameName("ci".parse().unwrap())));
+fn names_are_unique() {
+    assert_eq!(check(BUS), Ok(()));
+    assert_eq!(check(&format!("{BUS}{BUS}")), Err(InvalidSinks::SameName("ci".parse().unwrap())));
 }
 
 #[test]
@@ -35,24 +30,21 @@ fn a_certificate_needs_its_key() {
 
 #[test]
 fn no_time_is_a_mistake() {
-    assert_eq!(check(&format!("{HOOK}timeout_ms = 0\n")), Err(InvalidSinks::NoTime("ci".parse().unwrap())));
+    assert_eq!(check(&format!("{BUS}timeout_ms = 0\n")), Err(InvalidSinks::NoTime("ci".parse().unwrap())));
 }
 
 /// The tables at the end of the shipped example, without the first `#` of each line.
 #[test]
 fn the_example_is_understood_and_names_every_key() {
     let example = include_str!("../../../../../config/core.toml");
-    let tables = &example[example.find("# [[webhooks]]").unwrap()..];
+    let tables = &example[example.find("# [[nats]]").unwrap()..];
     let lines: Vec<_> = tables.lines().map(|line| line.strip_prefix("# ").unwrap_or(line)).collect();
     let config = parse(&lines.join("\n"));
     assert_eq!(config.check(), Ok(()));
-    assert_eq!((config.webhooks.len(), config.nats.len()), (1, 1));
+    assert_eq!(config.nats.len(), 1);
     for key in
         format!("{config:#?}").lines().filter_map(|line| line.trim().split_once(": ")).map(|pair| pair.0)
     {
-        assert!(
-            tables.contains(&format!("{key} =")) || key == "webhooks" || key == "nats",
-            "{key} is not shown"
-        );
+        assert!(tables.contains(&format!("{key} =")) || key == "nats", "{key} is not shown");
     }
 }

@@ -1,7 +1,6 @@
-//! `[[webhooks]]`: one receiver of events over HTTP.
+//! The settings of one receiver of events over HTTP.
 
 use std::fmt;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use gossamer_egress::Network;
@@ -18,21 +17,15 @@ use crate::retry::RetryPolicy;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookConfig {
-    /// The receiver's name in lanes, dead letters and metrics. A renamed receiver counts as a new one. Example: `"ci"`.
+    /// The receiver's name in lanes, dead letters and metrics. A renamed receiver counts as a new one.
     pub name: SinkName,
-    /// The URL to which events are posted, without credentials. Use https unless you trust the network. Example:
-    /// `"https://ci.example.org/hooks"`.
+    /// The URL to which events are posted, without credentials. Use https unless you trust the network.
     pub url: WebhookUrl,
-    /// A file with the secret that signs each event: `whsec_` followed by base64, or any text of at least 24 bytes.
-    /// During a rotation, write one secret a line. The core reads the file for each delivery. Example:
-    /// `"/run/secrets/ci-webhook"`.
-    pub secret_file: PathBuf,
     /// Sends only the events of these repositories, or all if the list is empty. `*` matches one part of a name, and
-    /// `**` any number of parts. Example: `["artifacts/static/**", "library/*"]`.
+    /// `**` any number of parts.
     #[serde(default, deserialize_with = "patterns")]
     pub repositories: Vec<RepositoryPattern>,
     /// Sends only the events of these media types, or all if the list is empty. A `*` at the end matches any rest.
-    /// Example: `["application/vnd.oci.*"]`.
     #[serde(default)]
     pub media_types: Vec<MediaPattern>,
     /// How a CloudEvent is sent. With `structured`, it is one JSON document. With `binary`, its attributes are in
@@ -45,22 +38,15 @@ pub struct WebhookConfig {
     /// How long one delivery may take, from connecting to the headers of the answer.
     #[serde(default = "timeout_ms")]
     pub timeout_ms: u64,
-    /// Private networks that the webhook may reach. Example: `["10.1.0.0/16"]`.
+    /// Private networks that the webhook may reach.
     #[serde(default)]
     pub allow: Vec<Network>,
-    /// A PEM file with the certificate authorities to trust for the receiver, in place of the system's. Example:
-    /// `"/etc/gossamer/ci-ca.pem"`.
-    #[serde(default)]
-    pub ca_file: Option<PathBuf>,
     /// With `true`, a new receiver first gets one event for everything that exists now. With `false`, it gets the whole
     /// log.
     #[serde(default)]
     pub backfill: bool,
     #[serde(default)]
     pub retry: RetryPolicy,
-    /// With `false`, no events are sent for what formats keep for themselves, such as indexes.
-    #[serde(default = "crate::takes_derived")]
-    pub derived: bool,
 }
 
 /// A URL that events can be posted to: `http` or `https`, with a host, without credentials or a fragment.
@@ -106,7 +92,7 @@ impl TryFrom<String> for WebhookUrl {
             return Err("url must begin with https:// or http:// and name a host".to_owned());
         }
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("url must not hold credentials; requests are signed with secret_file".to_owned());
+            return Err("url must not hold credentials; requests are signed with the secret".to_owned());
         }
         if url.fragment().is_some() {
             return Err("url must not have a fragment".to_owned());

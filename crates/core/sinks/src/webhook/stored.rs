@@ -1,17 +1,16 @@
-//! A webhook that a catalog stores: its secret and its authorities are given, and not read from files.
+//! A webhook with its secret and its authorities.
 
 use gossamer_egress::{Guard, Settings, Trust};
 use gossamer_events::Sequence;
 use gossamer_failure::chain;
 use time::OffsetDateTime;
 
-use super::{Signing, Webhook, WebhookConfig};
+use super::{Webhook, WebhookConfig};
 use crate::signature::Secrets;
 
 /// All that its delivery depends on.
 #[derive(Clone, PartialEq, Eq)]
 pub struct StoredWebhook {
-    /// Its files are not used.
     pub config: WebhookConfig,
     /// Without one, requests are not signed.
     pub secret: Option<String>,
@@ -57,9 +56,9 @@ impl StoredWebhook {
         opened.map_err(|error| chain(&error))
     }
 
-    fn signing(&self) -> Result<Signing, String> {
-        let Some(secret) = &self.secret else { return Ok(Signing::Unsigned) };
-        Secrets::parse(secret).map(Signing::Given).map_err(|error| format!("cannot use the secret: {error}"))
+    fn signing(&self) -> Result<Option<Secrets>, String> {
+        let secrets = self.secret.as_deref().map(Secrets::parse).transpose();
+        secrets.map_err(|error| format!("cannot use the secret: {error}"))
     }
 
     fn trust(&self) -> Result<Option<Trust>, String> {

@@ -3,11 +3,17 @@
 use super::*;
 use crate::testing::event;
 
-fn config(url: &str, directory: &tempfile::TempDir, rest: &str) -> WebhookConfig {
-    let secret = directory.path().join("secret");
-    std::fs::write(&secret, "s".repeat(32)).unwrap();
-    let text = format!("name = \"ci\"\nurl = {url:?}\nsecret_file = {secret:?}\n{rest}");
-    toml::from_str(&text).unwrap()
+fn webhook(url: &str, rest: &str) -> StoredWebhook {
+    StoredWebhook {
+        config: toml::from_str(&format!("name = \"ci\"\nurl = {url:?}\n{rest}")).unwrap(),
+        secret: Some("s".repeat(32)),
+        authority: None,
+        takes_derived: true,
+        team: None,
+        created: OffsetDateTime::UNIX_EPOCH,
+        begins_after: gossamer_events::Sequence::ZERO,
+        obstacle: None,
+    }
 }
 
 #[test]
@@ -29,7 +35,6 @@ fn only_four_statuses_say_that_the_event_is_wrong() {
 
 #[test]
 fn an_address_spelt_out_is_judged_before_anything_starts() {
-    let directory = tempfile::tempdir().unwrap();
     for url in [
         "http://127.0.0.1/",
         "http://2130706433/",
@@ -37,36 +42,24 @@ fn an_address_spelt_out_is_judged_before_anything_starts() {
         "http://[::1]/",
         "https://169.254.169.254/latest",
     ] {
-        let opened = config(url, &directory, "").open("m");
-        assert!(matches!(opened, Err(OpenError::Address { .. })), "{url}");
+        assert!(webhook(url, "").check().unwrap_err().contains("`allow`"), "{url}");
     }
-    assert!(config("http://127.0.0.1/", &directory, "allow = [\"127.0.0.0/8\"]").open("m").is_ok());
-    assert!(config("https://1.1.1.1/hook", &directory, "").open("m").is_ok());
+    assert!(webhook("http://127.0.0.1/", "allow = [\"127.0.0.0/8\"]").check().is_ok());
+    assert!(webhook("https://1.1.1.1/hook", "").check().is_ok());
 }
 
 #[tokio::test]
 async fn a_name_that_leads_to_this_machine_is_not_reached() {
-    let directory = tempfile::tempdir().unwrap();
-    let webhook = config("http://localhost:9/", &directory, "").open("m").unwrap();
+    let webhook = webhook("http://localhost:9/", "").open("m").unwrap();
     let failed = webhook.deliver(LogId::UNNAMED, &event()).await.unwrap_err();
     let DeliveryError::Unreachable { reason } = failed else { panic!("{failed:?}") };
     assert!(reason.contains("loopback") && reason.contains("allow"), "{reason}");
 }
 
-#[tokio::test]
-async fn a_secret_that_vanished_holds_the_event() {
-    let directory = tempfile::tempdir().unwrap();
-    let webhook = config("https://1.1.1.1/", &directory, "").open("m").unwrap();
-    std::fs::remove_file(directory.path().join("secret")).unwrap();
-    let failed = webhook.deliver(LogId::UNNAMED, &event()).await.unwrap_err();
-    let DeliveryError::Unreachable { reason } = failed else { panic!("{failed:?}") };
-    assert!(reason.starts_with("secret_file"), "{reason}");
-}
-
 #[test]
 fn a_mistaken_key_is_named() {
     let parse = |text: &str| toml::from_str::<WebhookConfig>(text).unwrap_err().to_string();
-    let base = "name = \"ci\"\nsecret_file = \"s\"\n";
+    let base = "name = \"ci\"\n";
     for (rest, word) in [
         ("url = \"ftp://x/\"", "url"),
         ("url = \"https://u:p@x/\"", "credentials"),
@@ -79,13 +72,11 @@ fn a_mistaken_key_is_named() {
         let error = parse(&format!("{base}{rest}"));
         assert!(error.contains(word), "{error}");
     }
-    assert!(parse("name = \"ci\"\nurl = \"https://x/\"").contains("secret_file"));
 }
 
 #[test]
 fn a_url_is_shown_without_its_query() {
-    let directory = tempfile::tempdir().unwrap();
-    let config = config("https://example.org/hook?token=hush", &directory, "");
+    let config = webhook("https://example.org/hook?token=hush", "").config;
     assert!(!format!("{config:?}").contains("hush"));
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use gossamer_sdk::PluginError;
 use gossamer_settings::HidingUploads;
 use tokio::time::Instant;
 use tracing::warn;
@@ -35,18 +34,6 @@ struct Groups {
 pub(super) struct Loss {
     repository: Repository,
     rule: HidingUploads,
-}
-
-/// The rule for repositories that are no groups, and have none of their own.
-pub fn hiding_uploads_of_variable() -> Result<Option<HidingUploads>, PluginError> {
-    // Variable `GOSSAMER_HIDING_UPLOADS`: What a format does with an upload that would hide versions which it has
-    // served from an upstream, unless the repository says otherwise: `warn` or `refuse`, which is the default.
-    match std::env::var("GOSSAMER_HIDING_UPLOADS").unwrap_or_default().trim() {
-        "" => Ok(None),
-        "warn" => Ok(Some(HidingUploads::Warn)),
-        "refuse" => Ok(Some(HidingUploads::Refuse)),
-        other => Err(format!("GOSSAMER_HIDING_UPLOADS is {other:?}, but must be warn or refuse").into()),
-    }
 }
 
 impl Shared {
@@ -167,7 +154,7 @@ impl Shared {
         if settings.includes.is_empty()
             && let Some(remote) = self.remote(repository, Arc::clone(&settings)).await?
         {
-            beside.push((remote, self.hiding_rule(&settings)));
+            beside.push((remote, settings.hiding_uploads.unwrap_or(HidingUploads::Refuse)));
         }
         for group in groups {
             let mut upstreams = member::concerned(&group.members, package);
@@ -192,11 +179,6 @@ impl Shared {
         let answer = self.as_plugin.reader()(format!("{GRANT_PATH}?group={group}&member={member}")).await;
         let Some(answer) = answer.map_err(unknown)? else { return Ok(true) };
         serde_json::from_slice(&answer).map_err(|error| unknown(error.to_string()))
-    }
-
-    /// The rule of a repository that is no group.
-    pub(in crate::host) fn hiding_rule(&self, settings: &Settings) -> HidingUploads {
-        settings.hiding_uploads.or(self.hiding_uploads).unwrap_or(HidingUploads::Refuse)
     }
 
     /// The upstream of a repository that is no group, unless the name is reserved.
@@ -295,7 +277,10 @@ impl Shared {
             && remote.is_exclusive(package)
             && remote.has_served(package).await?
         {
-            losses.push(Loss { repository: repository.clone(), rule: self.hiding_rule(&settings) });
+            losses.push(Loss {
+                repository: repository.clone(),
+                rule: settings.hiding_uploads.unwrap_or(HidingUploads::Refuse),
+            });
         }
         for group in groups {
             if group.loses(repository, package).await? && self.binds(&group.repository, repository).await? {

@@ -118,7 +118,7 @@ impl<'a> Part<'a> {
         match expected.saturating_sub(part.due.count()?) {
             0 => Ok(part),
             lost => Err(format!(
-                "{staged} lacks {lost} of the files of this sync: check that no retention rule applies to it"
+                "{staged} lacks {lost} of the files of this sync: check that nobody deletes in it"
             )
             .into()),
         }

@@ -28,7 +28,6 @@ pub(super) enum Kind {
     Environment,
     /// Rego, or the data beside it.
     Policy,
-    Accounts,
     AdminToken,
     JoinToken,
     Job,
@@ -52,7 +51,6 @@ impl Kind {
             "json" | "yaml" | "yml" => Self::of_document(file, name, &text),
             "env" => Self::Environment,
             "rego" => Self::Policy,
-            "accounts" | "htpasswd" => Self::Accounts,
             "token" if name == "admin.token" => Self::AdminToken,
             "token" => Self::JoinToken,
             "toml" if name.contains("agent") || has_line("[[process]]") => Self::Agent,
@@ -99,7 +97,6 @@ impl Kind {
             Self::Plugins => "plugins",
             Self::Environment => "environment",
             Self::Policy => "policy",
-            Self::Accounts => "accounts",
             Self::AdminToken | Self::JoinToken => "token",
             Self::Job => "job",
             Self::Project => "project",

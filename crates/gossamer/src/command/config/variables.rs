@@ -10,11 +10,11 @@ use super::{Verdict, agent};
 use crate::{logging, print};
 
 /// What follows `GOSSAMER_` in the settings. The jobs plugin judges the names that begin with `JOBS_` itself.
-const NAMES: &str = "ACCOUNTS ADDRESS ADVERTISE AGENT_CONFIG AGE_RECIPIENT BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_PLATFORM \
+const NAMES: &str = "ADDRESS ADVERTISE AGENT_CONFIG AGE_RECIPIENT BATCH_EXECUTION_ROLE BATCH_JOB_ROLE BATCH_PLATFORM \
                      BATCH_PUBLIC_IP BATCH_QUEUE BIND CONFIG CORES DATA DRIVERS EGRESS_ALLOW EGRESS_CERTS EPHEMERAL \
-                     HEALTH HIDING_UPLOADS HOST JOIN JOIN_FILE KUBERNETES_PULL_SECRETS KUBERNETES_SERVICE_ACCOUNT LISTEN LOG \
+                     HEALTH HOST JOIN JOIN_FILE KUBERNETES_PULL_SECRETS KUBERNETES_SERVICE_ACCOUNT LISTEN LOG \
                      MESH_CA_FILE MESH_CA_PIN NETRC OSTREE_UNSIGNED OWN_REGISTRY PLUGINS POSTGRES_PASSWORD REGISTRY_FILE \
-                     SIDECAR_PORT SIDECAR_RESTART SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_NETRC YUM_UNSIGNED";
+                     SIDECAR_PORT SIDECAR_RESTART SUPERVISED TOKEN TOKEN_FILE WORKLOAD_TOKEN_FILE YUM_UNSIGNED";
 
 pub(super) fn is_read(name: &str) -> bool {
     match name.strip_prefix("GOSSAMER_") {
@@ -44,7 +44,7 @@ fn check() -> Verdict {
             .context("cannot read GOSSAMER_WORKLOAD_TOKEN_FILE")?;
     }
     gossamer_plugin_jobs::check_environment().map_err(|error| anyhow!(error))?;
-    gossamer_format::embedded::hiding_uploads_of_variable().map_err(|error| anyhow!(error))?;
+    crate::command::upgrade::refuse_removed_variables()?;
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let mut warnings = Vec::new();
     for variable in variables.filter(|name| is_signing_key(name)) {
@@ -60,7 +60,7 @@ fn check() -> Verdict {
         }
     }
     let guard = Guard::from_env().context("GOSSAMER_EGRESS_ALLOW")?;
-    let client = Client::with(guard, Settings::from_env()?.netrc_in("GOSSAMER_YUM_NETRC")?)?;
+    let client = Client::with(guard, Settings::from_env()?)?;
     warnings.extend(client.findings(|_, evidence, advice| format!("{}. {advice}", evidence.join("; "))));
     if let Some(drivers) = path("GOSSAMER_DRIVERS") {
         warnings.extend(agent::check_drivers(&drivers)?);

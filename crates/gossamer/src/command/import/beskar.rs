@@ -109,7 +109,7 @@ impl<'a> Plugins<'a> {
             return Ok(if plugin == "yum" { Kind::HostedYum } else { Kind::Plain });
         };
         if clean(&mut properties) {
-            warnings.push(format!("an upstream of {owner} has credentials, which are left out: put them into the plugin's GOSSAMER_NETRC"));
+            warnings.push(format!("an upstream of {owner} has credentials, which are left out: give them with `gossamer repo set --upstream-user`"));
         }
         let target = Managed::new(self.copier.target, plugin, owner);
         if plugin == "mirror" && !is_beskar {

@@ -93,8 +93,8 @@ impl Layout {
         self.secrets().join("tls.key")
     }
 
-    pub(super) fn accounts(&self) -> PathBuf {
-        self.secrets().join("accounts")
+    pub(super) fn first_hash(&self) -> PathBuf {
+        self.secrets().join("first-user.hash")
     }
 
     pub(super) fn first_password(&self) -> PathBuf {

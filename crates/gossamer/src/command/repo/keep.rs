@@ -32,7 +32,7 @@ enum Keeper<'a> {
 /// Returns the answer, and its text.
 pub(super) async fn run(api: &Api, options: &RepoKeep) -> anyhow::Result<(Value, String)> {
     let given = options.repository.trim_matches('/');
-    let (name, keeper) = if given.starts_with("team:") {
+    let (name, keeper) = if given.starts_with("team:") || given == gossamer_guards::ALL_IMAGES {
         (given.to_owned(), Keeper::Wide(api, given.to_owned()))
     } else if given.contains('*') {
         (given.to_owned(), Keeper::Wide(api, pattern_of(api, &options.repository).await?))

@@ -4,14 +4,16 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::api::TriedUpstream;
+use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
 
-use super::images;
 use super::settings::{changed, changed_list, find_resource};
 use super::writing::{self, Intent, Written};
+use super::{images, sources};
 use crate::api::Api;
 use crate::cli::RepoSet;
+use crate::command::answer::items;
 use crate::command::resource::Fields;
 use crate::exit::Failure;
 use crate::print;
@@ -23,7 +25,12 @@ const LOGIN: [&str; 2] = ["username", "bearer"];
 pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Result<Written> {
     let given = read_files(change)?;
     let intent = if change.access.is_empty() { Intent::Settings } else { Intent::Whole };
+    ensure!(
+        change.destination.is_none() || MirrorKind::of(name) == Some(MirrorKind::Tree),
+        "only repositories of mirror take --destination"
+    );
     let edit = |fields: &mut Fields| {
+        let change = &sources::change_further(fields, change)?;
         let readers = changed_list(&json!(fields), "readers", &change.access.readers, change.remove)?;
         fields.insert("readers".to_owned(), readers.into());
         let mut settings = if name.starts_with("artifacts/") {
@@ -33,17 +40,21 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
         };
         // The core keeps the URL that a mirror has here, unless `upstream` replaces or removes it.
         settings.remove("upstream");
+        if change.force && MirrorKind::of(name).is_some() {
+            // Otherwise a URL without a path would only say where a login holds.
+            settings.extend(change.upstream.as_ref().map(|url| ("upstream".to_owned(), json!(url))));
+        }
         fields.insert("settings".to_owned(), settings.into());
-        let upstream = changed_upstream(fields.remove("upstream"), change, &given)?;
-        fields.extend(upstream.map(|upstream| ("upstream".to_owned(), upstream.into())));
-        Ok(())
+        change_servers(fields, change, &given)
     };
-    writing::change(api, name, intent, &edit).await
+    writing::change_forcing(api, name, intent, change.force, &edit).await
 }
 
 /// Makes a format's repository exist, and changes nothing of one that does.
 pub(super) async fn create(api: &Api, long_name: &str) -> anyhow::Result<()> {
-    writing::change(api, long_name, Intent::Settings, &|_| Ok(())).await.map(drop)
+    writing::change(api, long_name, Intent::Settings, &|_| Ok(()))
+        .await
+        .map(drop)
 }
 
 /// Whether the catalog has anything of it, such as a login for an earlier upstream.
@@ -52,7 +63,10 @@ pub(in crate::command) fn is_stored(resource: &Fields) -> bool {
 }
 
 pub(in crate::command) fn is_same_origin(one: &str, other: &str) -> bool {
-    let origin = |url: &str| Url::parse(url.trim_start_matches("sparse+")).ok().map(|url| url.origin());
+    let origin = |url: &str| Url::parse(url.trim_start_matches("sparse+")).ok();
+    // `Url` has no origin for rsync.
+    let origin =
+        |url| origin(url).map(|url| (url.scheme().to_owned(), url.host_str().map(str::to_owned), url.port()));
     origin(one) == origin(other)
 }
 
@@ -85,28 +99,48 @@ fn read_files(RepoSet { access, .. }: &RepoSet) -> anyhow::Result<Fields> {
     Ok(given)
 }
 
-fn changed_upstream(
-    stored: Option<Value>,
-    change: &RepoSet,
-    given: &Fields,
-) -> anyhow::Result<Option<Fields>> {
-    let mut upstream = stored.and_then(|stored| stored.as_object().cloned()).unwrap_or_default();
+/// Changes `upstream` and `logins`.
+fn change_servers(fields: &mut Fields, change: &RepoSet, given: &Fields) -> anyhow::Result<()> {
+    let url_of = |server: &Fields| server.get("url").and_then(Value::as_str).unwrap_or_default().to_owned();
+    let mut upstream =
+        fields.remove("upstream").and_then(|stored| stored.as_object().cloned()).unwrap_or_default();
+    let mut logins: Vec<Fields> =
+        fields.remove("logins").map(serde_json::from_value).transpose()?.unwrap_or_default();
     if let Some(url) = &change.upstream {
-        let before = upstream.remove("url");
-        if !upstream.is_empty()
-            && !before.as_ref().and_then(Value::as_str).is_some_and(|before| is_same_origin(before, url))
-        {
-            eprintln!(
-                "gossamer: the earlier upstream's login, authority and networks do not hold for this one"
-            );
+        if !upstream.is_empty() && !is_same_origin(&url_of(&upstream), url) {
+            if upstream.len() > 1 {
+                eprintln!(
+                    "gossamer: the earlier upstream's login, authority and networks do not hold for this one"
+                );
+            }
             upstream.clear();
+        }
+        if let Some(known) = logins.iter().position(|login| is_same_origin(&url_of(login), url)) {
+            upstream = logins.remove(known);
         }
         upstream.insert("url".to_owned(), json!(url));
     }
-    if change.no_upstream || upstream.is_empty() {
+    let other = change.access.login_for.as_ref().filter(|url| !is_same_origin(&url_of(&upstream), url));
+    if change.no_upstream || (upstream.is_empty() && other.is_none()) {
         ensure!(!change.access.is_about_upstream(), "the repository has no upstream: add --upstream URL");
-        return Ok(None);
+    } else if let Some(url) = other {
+        let known = logins.iter().position(|login| is_same_origin(&url_of(login), url));
+        let login = known.map_or_else(
+            || Fields::from_iter([("url".to_owned(), json!(url))]),
+            |known| logins.remove(known),
+        );
+        logins.push(changed_server(login, change, given)?);
+    } else {
+        upstream = changed_server(upstream, change, given)?;
     }
+    if !change.no_upstream {
+        fields.extend((!upstream.is_empty()).then(|| ("upstream".to_owned(), upstream.into())));
+        fields.extend((!logins.is_empty()).then(|| ("logins".to_owned(), json!(logins))));
+    }
+    Ok(())
+}
+
+fn changed_server(mut upstream: Fields, change: &RepoSet, given: &Fields) -> anyhow::Result<Fields> {
     if change.access.no_upstream_login || LOGIN.iter().any(|key| given.contains_key(*key)) {
         upstream.retain(|key, _| !LOGIN.contains(&key.as_str()));
     }
@@ -121,7 +155,7 @@ fn changed_upstream(
     ensure!(!lacks_user, "a password needs --upstream-user NAME");
     let allow = changed_list(&json!(upstream), "allow", &change.access.upstream_allow, change.remove)?;
     upstream.insert("allow".to_owned(), allow.into());
-    Ok(Some(upstream))
+    Ok(upstream)
 }
 
 /// A failure is a warning, because an upstream may be set while it is down. None if it cannot be tried.
@@ -196,8 +230,9 @@ pub(super) fn rows(resource: &Fields, of_format: Option<&Value>) -> Fields {
         rows.insert(key, value);
     }
     rows.extend(resource.get("settings").and_then(Value::as_object).cloned().unwrap_or_default());
-    let is_shown =
-        |key: &str, value: &Value| ["readers", "keep"].contains(&key) || (key == "source" && value == "file");
-    rows.extend(resource.clone().into_iter().filter(|(key, value)| is_shown(key, value)));
+    let logins =
+        items(&json!(resource), "logins").filter_map(|login| login.get("url").cloned()).collect::<Vec<_>>();
+    rows.extend((!logins.is_empty()).then(|| ("logins".to_owned(), logins.into())));
+    rows.extend(resource.clone().into_iter().filter(|(key, _)| ["readers", "keep"].contains(&key.as_str())));
     rows
 }

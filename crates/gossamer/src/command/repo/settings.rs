@@ -202,7 +202,6 @@ pub(super) fn changed(resource: &Value, change: &RepoSet) -> anyhow::Result<Sett
     Ok(new)
 }
 
-/// Keys that are not in use are left out, because an older plugin would refuse them.
 fn change_upstream(settings: &mut Settings, old_url: Option<&str>, change: &RepoSet) -> anyhow::Result<()> {
     if change.offline {
         settings.insert("offline".to_owned(), true.into());

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use gossamer_settings::MirrorKind;
 use reqwest::{Method, StatusCode, Url};
 use serde_json::{Value, json};
@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::api::Api;
 use crate::command::answer::{items, text};
 use crate::command::managed::Managed;
+use crate::command::ostree::with_flag;
 use crate::command::resource::{Fields, Resource};
 use crate::exit::Failure;
 
@@ -35,21 +36,24 @@ pub(in crate::command) struct Written {
 }
 
 /// `name` is the long one.
-pub(in crate::command) async fn change(
-    api: &Api,
-    name: &str,
-    intent: Intent,
-    edit: Edit<'_>,
-) -> anyhow::Result<Written> {
-    let query = format!("warnings=true&create={}", intent == Intent::Settings);
+pub(in crate::command) async fn change(api: &Api, name: &str, intent: Intent, edit: Edit<'_>) -> anyhow::Result<Written> {
+    change_forcing(api, name, intent, false, edit).await
+}
+
+/// `force` is that of `repo set`.
+pub(super) async fn change_forcing(api: &Api, name: &str, intent: Intent, force: bool, edit: Edit<'_>) -> anyhow::Result<Written> {
+    if force && MirrorKind::of(name).is_some() {
+        replace_unreadable(&Managed::parse(api, name)?, edit).await?;
+    }
+    let query = format!("warnings=true&force={force}&create={}", intent == Intent::Settings);
     let has_fallback = intent == Intent::Settings && name.starts_with("artifacts/");
     match Resource::new(api, "repository", name).with_query(&query).change(edit).await {
         Ok(mut answer) => {
             answer.typed.remove("warnings");
             Ok(Written { warnings: warnings(&answer.json), resource: Some(answer.typed) })
         }
-        Err(error) if has_fallback && may_suit_format(name, &error) => {
-            change_in_format(&Managed::parse(api, name)?, edit).await
+        Err(error) if has_fallback && may_suit_format(&error) => {
+            change_in_format(&Managed::parse(api, name)?, force, edit).await
         }
         Err(error) => Err(error),
     }
@@ -57,13 +61,21 @@ pub(in crate::command) async fn change(
 
 /// Resources refuse some users whom a format lets change its settings:
 /// visitors of an open registry, the users of a token server, and those with a right on the settings alone.
-fn may_suit_format(name: &str, error: &anyhow::Error) -> bool {
-    match Failure::status_of(error) {
-        Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND) => true,
-        // An older plugin of mirrors has no settings at all.
-        Some(StatusCode::CONFLICT) => MirrorKind::of(name).is_none(),
-        Some(_) | None => false,
+fn may_suit_format(error: &anyhow::Error) -> bool {
+    matches!(
+        Failure::status_of(error),
+        Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND)
+    )
+}
+
+/// A core cannot read the resource while the format cannot read its settings.
+async fn replace_unreadable(repository: &Managed<'_>, edit: Edit<'_>) -> anyhow::Result<()> {
+    let status = repository.settings().await.err().as_ref().and_then(Failure::status_of);
+    if matches!(status, Some(StatusCode::BAD_REQUEST | StatusCode::CONFLICT)) {
+        let fields = json!({ "settings": edited(&json!({}), edit)?, "force": true });
+        repository.call(Method::PUT, "/settings", fields).await?;
     }
+    Ok(())
 }
 
 /// A core would take a URL without a path for the place of a login, and never move a mirror there.
@@ -74,17 +86,16 @@ fn moves_mirror_to_root(name: &str, stored: &Value, settings: &Fields) -> bool {
     MirrorKind::of(name).is_some() && old.is_some() && old != new && is_root
 }
 
-async fn change_in_format(repository: &Managed<'_>, edit: Edit<'_>) -> anyhow::Result<Written> {
+async fn change_in_format(repository: &Managed<'_>, force: bool, edit: Edit<'_>) -> anyhow::Result<Written> {
     let mut stored = repository.settings().await?;
     for attempt in 0..ATTEMPTS_MAX {
         let settings = edited(&stored, edit)?;
-        if moves_mirror_to_root(&repository.name, &stored, &settings) {
-            bail!(
-                "{repository} is a mirror already: add the path to the URL, or see `gossamer {} --help`",
-                repository.plugin
-            );
-        }
-        let fields = json!({ "settings": settings, "revision": text(&stored, "revision") });
+        ensure!(
+            force || !moves_mirror_to_root(&repository.name, &stored, &settings),
+            "{repository} is a mirror already: add the path to the URL, or --force for the server's root"
+        );
+        let fields =
+            with_flag(json!({ "settings": settings, "revision": text(&stored, "revision") }), "force", force);
         let conflict = match repository.call(Method::PUT, "/settings", fields).await {
             Ok(answer) => return Ok(Written { resource: None, warnings: warnings(&answer) }),
             Err(error) => error.context(format!("cannot change the settings of {repository}")),

@@ -1,6 +1,4 @@
-//! `gossamer user` without an accounts file: changes the users of a running core.
-
-use std::path::Path;
+//! `gossamer user`: changes the users of a running core.
 
 use anyhow::{Context as _, ensure};
 use gossamer_server::api::{ChangePassword, ImportUsers, RebindUsers, ResourceChanges, Resources, Session};
@@ -17,13 +15,7 @@ use crate::exit::{Class, Failure};
 use crate::logins::{Login, Logins};
 use crate::print;
 
-/// `accounts` is a file to import.
-pub(super) async fn run(
-    command: UserCommand,
-    accounts: Option<&Path>,
-    api: &Api,
-    output: Output,
-) -> anyhow::Result<()> {
+pub(super) async fn run(command: UserCommand, api: &Api, output: Output) -> anyhow::Result<()> {
     match command {
         UserCommand::Add(UserAdd { name, groups, password, temporary }) => {
             let mut fields = with_password(password, temporary)?;
@@ -66,12 +58,10 @@ pub(super) async fn run(
         }
         UserCommand::List => list(api, output).await,
         UserCommand::Lookup { name } => super::lookup::run(api, name, output).await,
-        UserCommand::Import { dry_run } => {
-            let read = |path: &Path| {
-                gossamer_disk::text::read(path).with_context(|| format!("cannot read {}", path.display()))
-            };
+        UserCommand::Import { accounts, dry_run } => {
             let mut call = ImportUsers::default();
-            call.accounts = accounts.map(read).transpose()?;
+            call.accounts = gossamer_disk::text::read(&accounts)
+                .with_context(|| format!("cannot read {}", accounts.display()))?;
             call.dry_run = dry_run;
             let answer = api.call(api.request(Method::POST, "/api/v1/import-users").json(&call)).await?;
             resource::print_changes(&answer, dry_run, output)

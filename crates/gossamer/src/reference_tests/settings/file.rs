@@ -18,7 +18,7 @@ pub(super) struct File {
 }
 
 pub(super) struct Setting {
-    /// As on the page, such as `access.rules[].actions`.
+    /// As on the page, such as `access.issuers[].name`.
     pub(super) key: String,
     pub(super) meaning: String,
     pub(super) example: Option<String>,
@@ -128,7 +128,7 @@ pub(super) fn literal(text: &str) -> Value {
     table.map_or(Value::from(text), |table| table["value"].clone())
 }
 
-/// The key of a table, such as `access.rules` of `access.rules[].`.
+/// The key of a table, such as `access.issuers` of `access.issuers[].`.
 fn key_of(table: &str) -> &str {
     table.trim_end_matches('.').trim_end_matches("[]")
 }

@@ -42,8 +42,8 @@ impl Session {
         let host = source.url.host_str().unwrap_or_default();
         let (reader, writer) = client.connect(host, source.url.port().unwrap_or(PORT)).await?.into_split();
         let mut session = Self { reader: Reader::new(reader), writer };
-        let login = login(&source.url, client.login(host).await?);
-        let withheld = client.withheld_login(host).await?.filter(|_| source.url.password().is_none());
+        let login = login(&source.url, client.rsync_login(host, source.url.port().unwrap_or(PORT)).await?);
+        let withheld = client.withheld_login(host).await?.filter(|_| login.is_none());
         let note = withheld.map(|withheld| format!(" ({withheld})")).unwrap_or_default();
         session
             .greet(source, login)
@@ -92,7 +92,7 @@ impl Session {
             let line = self.reader.line().await?;
             if let Some(challenge) = line.strip_prefix("@RSYNCD: AUTHREQD ") {
                 let Login { user, password } = login.as_ref().ok_or_else(|| {
-                    refusal("it asks for a password; put one into the file that GOSSAMER_NETRC names")
+                    refusal("it asks for a password; give one with `gossamer repo set --upstream-user`")
                 })?;
                 let response = STANDARD_NO_PAD.encode(Md5::digest(format!("{password}{challenge}")));
                 self.writer.write_all(format!("{user} {response}\n").as_bytes()).await?;

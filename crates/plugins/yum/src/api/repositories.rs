@@ -115,7 +115,7 @@ impl MirrorSettings<Format> for Yum {
         if new.mirror && !old.mirror && self.has_packages(repository).await? {
             return Err(ApiError::FailedPrecondition(format!(
                 "{repository} has packages, and a mirror deletes all that its upstream lacks: mirror into another \
-                 repository, or accept that with --force of `gossamer yum mirror` (in the API: force)"
+                 repository, or accept that with --force of `gossamer repo set` (in the API: force)"
             )));
         }
         Ok(())

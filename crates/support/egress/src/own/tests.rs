@@ -8,7 +8,6 @@ use gossamer_test_stores::{Reply, Upstream};
 
 use super::*;
 use crate::OWN_SETTINGS_PATH;
-use crate::netrc::{Netrc, Withheld};
 
 /// The settings by repository. For others, no core answers.
 #[derive(Clone, Default)]
@@ -33,7 +32,7 @@ fn with_token(url: &Url, token: &str) -> Option<OwnSettings> {
     let allow = vec!["127.0.0.1".to_owned()];
     let upstream =
         OwnUpstream { url: url.to_string(), secret: Some(token.to_owned()), allow, ..OwnUpstream::default() };
-    Some(OwnSettings { is_of_team: false, upstream: Some(upstream) })
+    Some(OwnSettings { is_of_team: false, servers: vec![upstream] })
 }
 
 /// By name, so that it is the connection which the guard checks.
@@ -113,11 +112,11 @@ async fn a_change_reaches_a_client_that_is_in_use_and_an_outage_changes_nothing(
 }
 
 #[tokio::test]
-async fn a_team_gets_no_leave_and_no_unbound_login_of_the_process() {
+async fn a_team_gets_no_leave_of_the_process() {
     let core = Core::default();
     let upstream = Upstream::start();
     core.set("other", None);
-    core.set("shop", Some(OwnSettings { is_of_team: true, upstream: None }));
+    core.set("shop", Some(OwnSettings { is_of_team: true, servers: Vec::new() }));
     let client = core.client(loopback());
     client.for_repository("other").get(&url(&upstream)).await.unwrap();
     let shop = client.for_repository("shop");
@@ -128,11 +127,6 @@ async fn a_team_gets_no_leave_and_no_unbound_login_of_the_process() {
     assert!(shop.refusal_of(&literal, None).await.unwrap().is_some());
     assert_eq!(shop.refusal_of(&literal, Some(&["127.0.0.1".to_owned()])).await.unwrap(), None);
     assert_eq!(upstream.requests().len(), 1);
-
-    let netrc = Netrc::parse("machine h login a password b\ndefault login c password d repositories shop");
-    assert_eq!(netrc.choose_bound("h", Some("shop"), true).login.unwrap().user, "c");
-    let choice = netrc.choose_bound("h", Some("blog"), true);
-    assert_eq!((choice.login, choice.withheld), (None, Some(Withheld::Unbound)));
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use crate::Invalid;
 /// An upstream implies this property. It is an option for a mirror that gets its URL with each sync.
 pub(super) const MIRROR: &str = "mirror";
 pub(super) const MORE_UPSTREAMS: &str = "more_upstreams";
-/// The name that `gossamer ostree mirror` also gives a remote.
+/// The name of a remote that has no other.
 pub(super) const REMOTE: &str = "origin";
 
 pub(super) struct Property {

@@ -3,10 +3,10 @@
 use super::super::sql::{Connection, Result};
 use crate::Error;
 use crate::catalog::fault::Fault;
-use crate::catalog::{binding, released, safe_defaults};
+use crate::catalog::{account_lines, binding, released, safe_defaults};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 18] = [
+const STEPS: [&str; 19] = [
     include_str!("schema.sql"),
     include_str!("../residence.sql"),
     include_str!("usage.sql"),
@@ -25,12 +25,18 @@ const STEPS: [&str; 18] = [
     include_str!("deleted.sql"),
     include_str!("released.sql"),
     include_str!("../ended_teams.sql"),
+    include_str!("older_cores.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.
 const RELEASED: i64 = 17;
 /// The step with which the switches of the safe defaults end.
 const SAFE_DEFAULTS: i64 = 18;
+/// The step with which the accounts file ends.
+const ACCOUNT_LINES: i64 = 19;
+
+/// A core reads the end of the log and the version of the resources several times in this many seconds.
+const WATCH_SECONDS: u8 = 2;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
@@ -72,12 +78,17 @@ fn take(connection: &Connection) -> Result<std::result::Result<(), Error>> {
     if !(0..=KNOWN).contains(&found) {
         return Ok(Err(Error::CatalogVersion { found, known: KNOWN }));
     }
+    if (1..KNOWN).contains(&found) && is_in_use(connection)? {
+        return Ok(Err(Error::OlderCore));
+    }
     for (version, step) in (1..).zip(STEPS).filter(|(version, _)| *version > found) {
         connection.execute(step)?;
         if version == RELEASED {
             released::fill(connection)?;
         } else if version == SAFE_DEFAULTS {
             safe_defaults::migrate(connection)?;
+        } else if version == ACCOUNT_LINES {
+            account_lines::migrate(connection)?;
         }
         connection.execute(&format!("INSERT INTO schema_version (version) VALUES ({version})"))?;
     }
@@ -85,4 +96,18 @@ fn take(connection: &Connection) -> Result<std::result::Result<(), Error>> {
         connection.execute(binding::UNCLAIMED)?;
     }
     Ok(Ok(()))
+}
+
+/// Whether somebody else keeps reading the catalog. A connection's name and role say nothing, since operators choose them
+/// and a pooler shares them. So this locks what every core polls, and looks who comes to wait for it. Another core of this
+/// release waits for the writers' lock instead.
+fn is_in_use(connection: &Connection) -> Result<bool> {
+    let has_resources =
+        connection.integer("SELECT count(*) FROM pg_class WHERE oid = to_regclass('resources')")? > 0;
+    connection.execute(if has_resources { "LOCK TABLE log, resources" } else { "LOCK TABLE log" })?;
+    connection.execute(&format!("DO $$ BEGIN PERFORM pg_sleep({WATCH_SECONDS}); END $$"))?;
+    let waiting = "SELECT count(*) FROM pg_locks
+        WHERE NOT granted AND mode = 'AccessShareLock' AND relation IN (to_regclass('log'), to_regclass('resources'))
+            AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
+    Ok(connection.integer(waiting)? > 0)
 }

@@ -39,9 +39,9 @@ impl CollectionCatalog for SqlCatalog {
         Ok(self.select(sql, params![], row)?.pop().unwrap_or_default())
     }
 
-    fn confirmed(&self, rules: &Digest) -> Result<Amounts, Error> {
-        let sql = "SELECT tags, manifests, blobs FROM confirmations WHERE rules = ?1";
-        Ok(self.select(sql, [rules.to_string()], counts)?.pop().unwrap_or_default())
+    fn confirmed(&self) -> Result<Amounts, Error> {
+        let sql = "SELECT tags, manifests, blobs FROM confirmations";
+        Ok(self.select(sql, params![], counts)?.pop().unwrap_or_default())
     }
 
     fn orphans(&self) -> Result<HashMap<String, OrphanRow>, Error> {

@@ -6,10 +6,10 @@ use tracing::warn;
 use super::{SqliteConnection, statistics};
 use crate::Error;
 use crate::catalog::fault::Fault;
-use crate::catalog::{binding, released, safe_defaults, sql};
+use crate::catalog::{account_lines, binding, released, safe_defaults, sql};
 
 /// The migration from each version to the next. Append only; never edit a released one.
-const STEPS: [&str; 21] = [
+const STEPS: [&str; 22] = [
     include_str!("schema.sql"),
     include_str!("log_id.sql"),
     include_str!("events.sql"),
@@ -31,12 +31,15 @@ const STEPS: [&str; 21] = [
     include_str!("deleted.sql"),
     include_str!("released.sql"),
     include_str!("../ended_teams.sql"),
+    include_str!("older_cores.sql"),
 ];
 
 /// The step after which the table `released` is filled, which takes more than SQL.
 const RELEASED: i64 = 20;
 /// The step with which the switches of the safe defaults end.
 const SAFE_DEFAULTS: i64 = 21;
+/// The step with which the accounts file ends.
+const ACCOUNT_LINES: i64 = 22;
 
 /// The version that this program requires.
 pub(in crate::catalog) const KNOWN: i64 = STEPS.len() as i64;
@@ -81,6 +84,8 @@ fn take(catalog: &SqliteConnection, version: i64, step: &str) -> sql::Result<()>
         released::fill(catalog)?;
     } else if version == SAFE_DEFAULTS {
         safe_defaults::migrate(catalog)?;
+    } else if version == ACCOUNT_LINES {
+        account_lines::migrate(catalog)?;
     }
     transaction.pragma_update(None, "user_version", version)?;
     Ok(transaction.commit()?)

@@ -8,13 +8,13 @@ use gossamer_oci::attachments::named_after;
 use gossamer_oci::{Digest, RepositoryName, Tag};
 
 use super::{BATCH, LISTED_MAX, Run};
-use crate::clean_up::{Cleaned, KeepRule, KeepRules, is_wide, note_tag};
-use crate::retention::{Item, OwnRule, Removal, Rules, UNTAGGED, ages, records};
-use crate::{CollectionPolicy, Error, Registry};
+use crate::clean_up::{Cleaned, KeepRule, KeepRules, is_notes, is_wide, note_tag};
+use crate::retention::{Item, OwnRule, Removal, Rules, UNTAGGED, ages};
+use crate::{Error, Registry};
 
 impl Registry {
     /// Removes the images that the rule with this name does not keep, and nothing else. A repository without a rule
-    /// gets the one that it inherits. Without that either, a dry run shows what the configuration's rule removes.
+    /// gets the one that it inherits.
     pub async fn clean_up(
         &self,
         name: &str,
@@ -25,15 +25,9 @@ impl Registry {
         if keep_rules.all_mut().any(|rule| rule.goes_by_use()) {
             self.flush_downloads().await?;
         }
-        let is_left_to_file = name.parse().is_ok_and(|name| self.is_left_to_file(&name, &keep_rules));
-        let mut policy = if is_left_to_file && is_dry_run {
-            CollectionPolicy::clone(&self.inner.collection)
-        } else {
-            self.inner.collection.keeping_tags()
-        };
-        policy.rules.iter_mut().for_each(|rule| rule.untagged_days = None);
-        let run = Run { is_preview: is_dry_run, ..Run::new(self, Arc::new(policy), keep_rules) };
-        let mut cleaned = Cleaned { is_left_to_file, ..Cleaned::default() };
+        let policy = Arc::clone(&self.inner.collection);
+        let run = Run { is_preview: is_dry_run, ..Run::new(self, policy, keep_rules) };
+        let mut cleaned = Cleaned::default();
         // A name and all below it lie between these two, since `0` follows `/`.
         let mut after = name.to_owned();
         after.pop();
@@ -58,13 +52,6 @@ impl Registry {
             }
         }
         Ok(cleaned)
-    }
-
-    /// Whether a repository of images has no rule among these, so that one of the configuration removes its tags.
-    pub fn is_left_to_file(&self, repository: &RepositoryName, rules: &KeepRules) -> bool {
-        repository.plugin().is_none()
-            && rules.of(repository).is_none()
-            && self.inner.collection.removes_tags(repository)
     }
 
     async fn after_setting_wide_rule(&self, part: &RepositoryName) -> Result<(), Error> {
@@ -93,7 +80,7 @@ impl Registry {
 
 impl Run<'_> {
     pub(super) async fn rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
-        let is_of_images = repository.plugin().is_none() && !records::is_notes(repository);
+        let is_of_images = repository.plugin().is_none() && !is_notes(repository);
         let is_cache = self.keep_rules.cache_of(repository.as_str()).is_some();
         // A cache evicts images without a tag by their last pull.
         let removes_untagged = !is_cache && !self.keep_rules.forbids_deletes;
@@ -108,7 +95,7 @@ impl Run<'_> {
                 .map(|period| period.seconds()),
         });
         let immutable = self.keep_rules.immutable_in(repository);
-        let mut rules = Rules { policy: self.policy_for(repository), own, immutable };
+        let mut rules = Rules { policy: Arc::clone(&self.policy), own, immutable };
         if let Some(own) = rules.own.clone()
             && let Some(source) = self.registry.inner.rule_source.get()
         {
@@ -163,7 +150,7 @@ impl Run<'_> {
     /// A collection can take long. Where the rule has changed since it began, it removes no tags.
     pub(super) async fn latest_rules_for(&self, repository: &RepositoryName) -> Result<Rules, Error> {
         let mut rules = self.rules_for(repository).await?;
-        if rules.apply_to(repository) {
+        if rules.own.is_some() {
             let latest = self.registry.keep_rules().await?;
             rules.immutable = latest.immutable_in(repository);
             if latest.of(repository) != self.keep_rules.of(repository) {

@@ -1,12 +1,9 @@
 //! Tests of the rules in the catalog, and of what plugins' clean-ups get from the registry.
 
-use futures::future::BoxFuture;
-use gossamer_oci::{RepositoryName, Tag};
-
 use super::*;
 use crate::activity::Served;
 use crate::catalog::sql::params;
-use crate::clean_up::{self, KeepRule, KeepRules, RuleSource};
+use crate::clean_up;
 use crate::files::tests::{delete, put, tag};
 use crate::testing::digest_of;
 

@@ -4,10 +4,10 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{at_once, has, has_blob, pass, rule};
+use super::{at_once, has, has_blob, keeping, pass};
 use crate::quota::tests::check_usage;
 use crate::testing::{Fixture, IMAGE, INDEX, author, descriptor, digest_of, image, name, put};
-use crate::{Collection, CollectionOptions, Config, Item, PutManifest};
+use crate::{Collection, CollectionOptions, PutManifest};
 
 /// Collects, and checks that the dry run before it has said the same.
 async fn collect(fixture: &Fixture, force: bool) -> Collection {
@@ -19,13 +19,6 @@ async fn collect(fixture: &Fixture, force: bool) -> Collection {
     planned.report.dry_run = done.needs_force.is_some();
     assert_eq!(planned, done);
     done
-}
-
-fn keep_newest(count: usize) -> impl FnOnce(&mut Config) {
-    move |config| {
-        at_once(config);
-        config.collection.rules = vec![rule(json!({ "repositories": "a", "keep_newest": count }))];
-    }
 }
 
 /// Leaves an old blob in the store that the catalog does not know, as after a restore.
@@ -83,7 +76,7 @@ async fn a_store_that_is_mostly_orphans_needs_force_each_time() {
 }
 
 #[tokio::test]
-async fn rules_that_remove_most_tags_need_force_once_and_again_when_they_change() {
+async fn rules_that_remove_most_tags_need_force_once() {
     let fill = async |fixture: &Fixture| {
         fixture.image("a", "t", b"layer").await;
         let tags = (0..105).map(|number| format!("t{number}").parse().unwrap()).collect();
@@ -92,16 +85,15 @@ async fn rules_that_remove_most_tags_need_force_once_and_again_when_they_change(
             .put_manifest(PutManifest { tags, ..put("a", "t", IMAGE, &image(b"layer")) })
             .await
             .unwrap();
+        pass().await;
+        fixture.image("a", "new", b"new").await;
     };
-    let fixture = Fixture::with(keep_newest(2)).await;
+    let fixture = keeping(json!({ "versions": 1 })).await;
     fill(&fixture).await;
-    assert!(collect(&fixture, false).await.needs_force.unwrap().contains("104 of the 106 tags"));
-    assert_eq!(collect(&fixture, true).await.report.tags, 104);
+    assert!(collect(&fixture, false).await.needs_force.unwrap().contains("106 of the 107 tags"));
+    assert_eq!(collect(&fixture, true).await.report.tags, 106);
     fill(&fixture).await;
     assert_eq!(collect(&fixture, false).await.needs_force, None);
-    let fixture = fixture.reopen_with(keep_newest(1)).await;
-    fill(&fixture).await;
-    assert!(collect(&fixture, false).await.needs_force.is_some());
 }
 
 #[tokio::test]
@@ -118,7 +110,7 @@ async fn the_dry_run_has_the_bytes_of_a_deleted_repository() {
 
 #[tokio::test]
 async fn a_collection_can_be_undone_until_its_blobs_are_removed() {
-    let fixture = Fixture::with(keep_newest(1)).await;
+    let fixture = keeping(json!({ "versions": 1 })).await;
     let child = image(b"child");
     let by_digest = digest_of(&child).to_string();
     fixture.image("a", &by_digest, b"child").await;
@@ -147,20 +139,11 @@ async fn a_collection_can_be_undone_until_its_blobs_are_removed() {
 
 #[tokio::test]
 async fn no_rule_applies_to_a_snapshot_from_when_it_is_begun_until_it_is_deleted() {
-    let fixture = Fixture::with(|config| {
-        at_once(config);
-        config.collection.rules =
-            vec![rule(json!({ "repositories": "artifacts/.*", "keep_newest": 1, "untagged_days": 0 }))];
-    })
-    .await;
-    let [snapshot, marks] =
-        ["files", "gossamer.snapshot"].map(|part| format!("artifacts/static/then/{part}"));
-    let (below, beside) = ("artifacts/static/then/below/files", "artifacts/static/now/files");
-    for repository in [&snapshot, below, beside] {
-        for tag in ["old", "new"] {
-            fixture.image(repository, tag, tag.as_bytes()).await;
-            pass().await;
-        }
+    let fixture = keeping(json!({ "versions": 1 })).await;
+    let marks = "a/gossamer.snapshot".to_owned();
+    for tag in ["old", "new"] {
+        fixture.image("a", tag, tag.as_bytes()).await;
+        pass().await;
     }
     fixture.image(&marks, "begun", b"mark").await;
     let changed = |collection: Collection| {
@@ -169,28 +152,8 @@ async fn no_rule_applies_to_a_snapshot_from_when_it_is_begun_until_it_is_deleted
         names.dedup();
         names
     };
-    assert_eq!(changed(collect(&fixture, false).await), [beside, below]);
+    assert_eq!(changed(collect(&fixture, false).await), [""; 0]);
 
     fixture.registry.delete_tag(&name(&marks), &"begun".parse().unwrap(), author()).await.unwrap();
-    assert_eq!(changed(collect(&fixture, false).await), [snapshot]);
-}
-
-#[tokio::test]
-async fn no_rule_removes_the_files_of_a_format_or_what_a_plugin_has_declared() {
-    let fixture = Fixture::with(|config| {
-        at_once(config);
-        config.collection.rules = vec![rule(json!({ "repositories": "artifacts/.*", "keep_newest": 0 }))];
-    })
-    .await;
-    fixture.registry.keep_tags_where(|repository| repository.as_str().ends_with("/declared"));
-    fixture.image("artifacts/notes/team/declared", "kept", b"declared").await;
-    fixture.image("artifacts/notes/team/files", "plain", b"file").await;
-    let mut package = image(b"file");
-    package["artifactType"] = json!("application/vnd.gossamer.notes.file.v1");
-    fixture.put("artifacts/notes/team/files", "package", IMAGE, &package).await.unwrap();
-
-    let removals = collect(&fixture, false).await.report.removals;
-    let tags: Vec<_> =
-        removals.into_iter().map(|it| it.item).filter(|it| matches!(it, Item::Tag(_))).collect();
-    assert_eq!(tags, [Item::Tag("plain".parse().unwrap())]);
+    assert_eq!(changed(collect(&fixture, false).await), ["a"]);
 }

@@ -8,9 +8,9 @@ use crate::testing::{digest_of, stamp};
 
 #[tokio::test]
 async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what_is_pushed_in_between() {
-    let rules = vec![rule(json!({ "repositories": "a", "keep_newest": 0 }))];
-    let policy = Arc::new(CollectionPolicy { grace_seconds: 0, undo_seconds: 0, rules });
-    let fixture = Fixture::with(|config| config.collection = (*policy).clone()).await;
+    let rule = json!({ "older_than": "1d" });
+    let fixture = keeping(rule.clone()).await;
+    let make_old = || fixture.database().execute("UPDATE tags SET moved = 0").unwrap();
     let files: Vec<_> = (0..190).map(|number| number.to_string()).collect();
     fixture.store_files("a", &files, "x").await;
     // The tag of the index sorts first, and those of its child and of the signature last.
@@ -21,10 +21,13 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
     let mut referrer = image(b"signature");
     referrer["subject"] = described;
     fixture.put("a", &digest_of(&referrer).to_string(), IMAGE, &referrer).await.unwrap();
+    make_old();
     pass().await;
 
     let (catalog, stamp) = (&fixture.registry.inner.catalog, stamp());
-    let rules = crate::retention::Rules { policy, own: None, immutable: Default::default() };
+    let own = crate::retention::OwnRule { keep: serde_json::from_value(rule).unwrap(), ..Default::default() };
+    let policy = Arc::clone(&fixture.registry.inner.collection);
+    let rules = crate::retention::Rules { policy, own: Some(own), immutable: Default::default() };
     let remove_slice = async |expiry| {
         let expire = Expire { repository: name("a"), expiry, rules: rules.clone(), stamp: stamp.clone() };
         let applied =
@@ -55,6 +58,7 @@ async fn a_rule_removes_in_slices_that_leave_nothing_half_removed_and_spare_what
     assert_eq!((undone.restored, undone.not_restored), (2 * 189 + 7, 0));
     check_usage(&fixture, "a").await;
     fixture.registry.forget_restored(&name("a")).await.unwrap();
+    make_old();
     pass().await;
     let forced = crate::CollectionOptions { force: true, ..Default::default() };
     let report = fixture.registry.collect_with(forced).await.unwrap().report;

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::access::UserKind;
-use crate::access::settings::Settings;
 
 const RULES: &str = r#"rules = [
   { principals = ["group/ci"], repositories = ["artifacts/p/a/**", "artifacts/p/b/**"], actions = ["create"] },
@@ -13,7 +12,8 @@ const RULES: &str = r#"rules = [
 ]"#;
 
 async fn access() -> Access {
-    crate::testing::access(&toml::from_str::<Settings>(RULES).unwrap()).await
+    let mut file: toml::Table = RULES.parse().unwrap();
+    crate::testing::access_by(file.remove("rules").unwrap().try_into().unwrap()).await
 }
 
 fn user(name: &str, groups: &[String]) -> Arc<User> {

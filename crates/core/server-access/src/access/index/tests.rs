@@ -54,9 +54,11 @@ async fn the_index_changes_no_decision() {
             repositories: some_of(PATTERNS, random),
             actions: vec![*GIVEN.choose(random).unwrap()],
         };
-        let config = Settings { rules: (0..4 + 3 * seed).map(rule).collect(), ..Settings::default() };
-        let indexed = crate::testing::access(&config).await;
-        let whole = crate::testing::access(&Settings { policy: Some(own.clone()), ..config }).await;
+        let rules: Vec<_> = (0..4 + 3 * seed).map(rule).collect();
+        let indexed = crate::testing::access_by(rules).await;
+        let whole =
+            crate::testing::access(&Settings { policy: Some(own.clone()), ..Settings::default() }).await;
+        whole.adopt(indexed.managed()).unwrap();
         for _ in 0..250 {
             let principal = principals.choose(random).unwrap();
             let action = *ASKED.choose(random).unwrap();

@@ -2,13 +2,12 @@
 
 use super::*;
 
-const SOURCES: &str = r#"accounts = "accounts"
-issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"], groups_claim = "teams" }]"#;
+const SOURCES: &str = r#"issuers = [{ name = "github", issuer = "https://issuer.test", audience = ["a"], groups_claim = "teams" }]"#;
 
 fn reported(sources: &str, (principal, repositories, actions): (&str, &[&str], &[&str])) -> String {
     let rule =
-        format!("{{ principals = [{principal:?}], repositories = {repositories:?}, actions = {actions:?} }}");
-    mistakes(&toml::from_str(&format!("{sources}\nrules = [{rule}]")).unwrap(), !sources.is_empty())
+        serde_json::json!({ "principals": [principal], "repositories": repositories, "actions": actions });
+    of_rule(&toml::from_str(sources).unwrap(), !sources.is_empty(), &serde_json::from_value(rule).unwrap())
         .join("\n")
 }
 
@@ -36,20 +35,6 @@ fn principals_that_can_never_match_are_reported() {
 }
 
 #[test]
-fn a_short_name_is_reported_with_the_spelling_that_works() {
-    let of = |patterns: &[&str]| {
-        let rule =
-            serde_json::json!({ "principals": ["user/ann"], "repositories": patterns, "actions": ["pull"] });
-        let settings = serde_json::from_value(serde_json::json!({ "rules": [rule] })).unwrap();
-        super::meant_for_formats(&settings, &["npm".to_owned()].into()).concat()
-    };
-    for (short, long) in [("npm/shop", "npm/shop"), ("npm/shop/**", "npm/shop"), ("npm/*", "npm")] {
-        assert!(of(&[short]).ends_with(&format!("\"artifacts/{long}/**\"")), "{short}");
-    }
-    assert_eq!(of(&["npm", "npms/shop", "npm/shop", "artifacts/npm/shop/**"]), "");
-}
-
-#[test]
 fn repositories_that_can_never_match_are_reported() {
     let of = |pattern| reported(SOURCES, ("user/ann", &[pattern], &["pull"]));
     for pattern in ["a", "**", "team-**", "team/*/ci", "a/**/b/**", "*.*", "v?", "{a,b}/*", "a__b"] {
@@ -70,12 +55,7 @@ fn rights_that_do_not_apply_as_written_are_reported() {
         ("authenticated", &["users/${user}/**"], &["*"], "share its `${user}`"),
         ("user/ann", &[], &["administer", "list"], ""),
         ("user/ann", &["**"], &["administer", "*"], ""),
-        (
-            "user/ann",
-            &["team/**"],
-            &["administer"],
-            "rule 1 of access.rules: `administer` with `repositories`",
-        ),
+        ("user/ann", &["team/**"], &["administer"], "`administer` with `repositories`"),
         ("user/ann", &[], &["pull"], "without repositories"),
         ("user/ann", &["a"], &[], "grants nothing"),
         ("anonymous", &["**"], &["pull", "list"], "never gets"),
@@ -84,22 +64,15 @@ fn rights_that_do_not_apply_as_written_are_reported() {
         let said = reported(SOURCES, (principal, repositories, actions));
         assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{actions:?}: {said}");
     }
-    assert_eq!(reported("policy = \"own.rego\"", ("anything", &["Anywhere"], &["pull"])), "");
 }
 
 #[test]
 fn rules_for_a_plugin_that_do_not_reach_its_storage_are_reported() {
-    let own = "policy = \"own.rego\"";
-    let rows: [(&str, &[&str], &str, &str); 9] = [
+    let rows: [(&str, &[&str], &str, &str); 4] = [
         (SOURCES, &["artifacts/static/docs"], "push", ""),
         (SOURCES, &["artifacts/notes"], "pull", ""),
         (SOURCES, &["artifacts/notes"], "push", "write \"artifacts/notes/**\""),
         (SOURCES, &["artifacts/notes", "artifacts/notes/a/**"], "push", ""),
-        (own, &["artifacts/static/docs"], "push", "add \"artifacts/static/docs/**\""),
-        (own, &["artifacts/static/*"], "*", "add \"artifacts/static/*/**\""),
-        (own, &["artifacts/static/docs"], "pull", ""),
-        (own, &["artifacts/static/docs/**", "team/app"], "push", ""),
-        (own, &["artifacts/static/docs", "artifacts/static/docs/files"], "push", ""),
     ];
     for (sources, repositories, action, expected) in rows {
         let said = reported(sources, ("user/ann", repositories, &[action]));

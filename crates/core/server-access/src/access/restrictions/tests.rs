@@ -26,7 +26,7 @@ async fn a_token_allows_what_both_its_owner_and_a_rule_with_its_scope_may_do() {
     let robot = |number: usize| format!("robot/{number}").parse::<Principal>().unwrap();
     let rule = |(number, (repositories, rights)): (usize, &(_, _))| json!({ "principals": [robot(number).name()], "repositories": repositories, "actions": rights });
     let rules = serde_json::from_value(scopes.iter().enumerate().map(rule).collect()).unwrap();
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let names = NAMES.map(|name| name.parse().unwrap());
     let tag = "1".parse().unwrap();
     let places = names.iter().flat_map(|name| [(Some(name), None), (Some(name), Some(&tag))]);
@@ -108,7 +108,7 @@ async fn every_kind_of_token_pulls_what_visitors_may_and_gains_nothing_else() {
         { "principals": ["anonymous"], "repositories": ["artifacts/p/open/**"], "actions": ["pull", "push"] },
     ]);
     let rules = serde_json::from_value(rules).unwrap();
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let robot: Principal = "robot/ci".parse().unwrap();
     let access_token = with_token(&robot, &["team/**".into()], &["pull".into(), "push".into()]);
     let scopes = gossamer_access::scope::parse(["repository:team/app:pull"].into_iter()).unwrap();

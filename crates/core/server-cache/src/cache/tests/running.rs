@@ -12,40 +12,35 @@ fn resource(name: &str, url: &str, settings: Value) -> api::RepositoryResource {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_file_wins_and_only_a_changed_cache_is_replaced() {
+async fn only_a_changed_cache_is_replaced() {
     let hub = Hub::start("").await;
     let tasks = TaskTracker::new();
-    let of_file = open(std::slice::from_ref(&hub.caches.0[0].config)).unwrap();
-    let mut running = RunningCaches::start(
-        of_file,
-        &hub.registry,
-        hub.directory.path(),
-        (&tasks, CancellationToken::new()),
-    );
+    let mut running =
+        RunningCaches::new(&hub.registry, hub.directory.path(), (&tasks, CancellationToken::new()));
     let cache = |name, seconds: u32| resource(name, &hub.upstream.url(""), json!({ "tag_seconds": seconds }));
 
-    let first =
-        running.adopt(vec![cache("a", 1), cache("b", 1), cache("hub", 1), cache("hub/x", 1)]).unwrap();
-    assert_eq!(Vec::from_iter(first.0.iter().map(|cache| cache.config.tag_seconds)), [60, 1, 1]);
-    assert!(first.try_upstream(&"hub/x".parse().unwrap()).await.unwrap_err().contains("another cache"));
+    let unusable = resource("c", "https://registry.example/library", json!({}));
+    let first = running.adopt(vec![cache("a", 1), cache("b", 1), unusable]).unwrap();
+    assert_eq!(Vec::from_iter(first.0.iter().map(|cache| cache.config.tag_seconds)), [1, 1]);
+    assert!(first.try_upstream(&"c".parse().unwrap()).await.unwrap_err().contains("without a path"));
     assert_eq!(first.findings().await[0].cause(), "upstream-failing");
 
     let second = running.adopt(vec![cache("a", 1), cache("b", 2)]).unwrap();
-    assert!(Arc::ptr_eq(&first.0[1], &second.0[1]));
-    assert_eq!(second.0[2].config.tag_seconds, 2);
-    assert!(!first.0[2].closing.is_cancelled(), "its downloads go on");
-    until(async || tasks.len() == 3).await;
+    assert!(Arc::ptr_eq(&first.0[0], &second.0[0]));
+    assert_eq!(second.0[1].config.tag_seconds, 2);
+    assert!(!first.0[1].closing.is_cancelled(), "its downloads go on");
+    until(async || tasks.len() == 2).await;
 
-    assert_eq!(running.adopt(Vec::new()).unwrap().0.len(), 1);
-    assert!(first.0[2].closing.is_cancelled());
-    until(async || tasks.len() == 1).await;
+    assert!(running.adopt(Vec::new()).is_none());
+    assert!(first.0[1].closing.is_cancelled());
+    until(async || tasks.is_empty()).await;
 }
 
 #[test]
-fn a_resource_has_the_keys_of_the_file_and_no_others() {
+fn a_resource_has_the_keys_of_a_cache_and_no_others() {
     let url = "https://registry.example";
     let good = resource("hub", url, json!({ "mirror_of": ["a.example"], "default_namespace": "library" }));
-    assert_eq!(Config::of_resource(&good).unwrap().to_resource().settings, good.settings);
+    assert_eq!(Config::of_resource(&good).unwrap().mirror_of, ["a.example"]);
     for (url, settings, mistake) in [
         (url, json!({ "credentials_file": "login" }), "no setting credentials_file"),
         (url, json!({ "prefix": "other" }), "no setting prefix"),

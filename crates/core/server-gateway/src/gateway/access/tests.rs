@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossamer_oci::Digest;
 use gossamer_policy::suite::Fixtures;
 use gossamer_policy::{Answer, Body, How, Input, Lookup, PolicySource};
-use gossamer_server_access::access::settings::{Right, Rule, Settings};
+use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_access::access::{User, UserKind};
 use http::Request;
 
@@ -58,7 +58,7 @@ async fn rights_on_one_repository_are_enough_for_that_one_only() {
         repositories: vec!["artifacts/static/docs/**".to_owned(), "team/**".to_owned()],
         actions: vec![Right::Pull, Right::Push],
     }];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let writer = User { kind: UserKind::Password, name: "writer".to_owned(), groups: Vec::new() };
     let writer = Principal::User(Arc::new(writer));
     let missing = || Decision::NotFound { reason: String::new() };
@@ -152,7 +152,7 @@ fn of_the_reads_below_api_only_those_of_beskar_that_change_something_need_more_t
 async fn a_client_must_be_able_to_pull_every_blob_that_the_router_asks_for() {
     let (principals, repositories) = (vec!["user/ann".to_owned()], vec!["artifacts/static/a".to_owned()]);
     let rules = vec![Rule { principals, repositories, actions: vec![Right::Pull] }];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let ann = User { kind: UserKind::Password, name: "ann".to_owned(), groups: Vec::new() };
     let (head, ()) =
         Request::get("/").extension(Principal::User(Arc::new(ann))).body(()).unwrap().into_parts();

@@ -86,9 +86,7 @@ fn warnings(name: &str, rules: &KeepRules, cleaned: &Cleaned) -> Vec<String> {
         );
     }
     let is_empty = cleaned.repositories == 0 && cleaned.of_formats.is_empty() && !keep.keeps_all();
-    if cleaned.is_left_to_file {
-        warnings.push(format!("A retention rule of the core's configuration deletes images of {name}."));
-    } else if keep.keeps_all() && is_in_cache {
+    if keep.keeps_all() && is_in_cache {
         warnings.push("The cache still evicts images by its own settings.".to_owned());
     } else if is_empty && is_wide(name) {
         warnings.push("No repository gets this rule yet. Caches of images never do.".to_owned());

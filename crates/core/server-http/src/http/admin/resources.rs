@@ -40,7 +40,8 @@ type WithAccess = State<(Arc<Resources>, Arc<Access>)>;
 #[serde(default)]
 struct PutQuery {
     create: bool,
-    /// The answer has warnings only on request, because programs of 0.3.0 refuse a key that they do not know.
+    force: bool,
+    /// Without warnings, the answer can be written back as it is.
     warnings: bool,
 }
 
@@ -116,8 +117,10 @@ async fn put(
     let wanted = Document::parse(kind, &name, body(wanted)?).map_err(|error| problem(&by, error))?;
     let client = formats.client(by.clone());
     let asked = query(asked)?;
+    let options =
+        gossamer_server_resources::resources::PutOptions { create: asked.create, force: asked.force };
     let (document, warnings) =
-        resources.put(&client, wanted, asked.create).await.map_err(|error| problem(&by, error))?;
+        resources.put(&client, wanted, options).await.map_err(|error| problem(&by, error))?;
     let mut answer = document.json();
     if asked.warnings
         && let Some(fields) = answer.as_object_mut()

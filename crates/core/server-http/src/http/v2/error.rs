@@ -364,6 +364,7 @@ fn of_registry(error: &Error) -> ErrorResponse {
         | Error::Io(_)
         | Error::Catalog(_)
         | Error::CatalogVersion { .. }
+        | Error::OlderCore
         | Error::Arriving
         | Error::Locked => our_fault(StatusCode::INTERNAL_SERVER_ERROR),
     }

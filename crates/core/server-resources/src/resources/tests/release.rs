@@ -4,14 +4,14 @@ use super::*;
 
 const SAM: &str = "oidc/company/sam";
 
-/// With single sign-on at `company`, and with these rules in the configuration.
-fn with_sign_on(rules: &Value) -> World {
+/// With single sign-on at `company`.
+fn with_sign_on() -> World {
     let issuer = |name: &str| {
         let url = format!("https://{name}.example.org");
         json!({ "name": name, "issuer": url, "audience": ["a"], "subject_claim": "login" })
     };
     let settings = json!({
-        "accounts": "accounts", "rules": rules, "issuers": [issuer("company"), issuer("ci")],
+        "issuers": [issuer("company"), issuer("ci")],
         "sso": [{ "issuer": "company", "client_id": "a" }],
     });
     let mut world = World::new();
@@ -47,12 +47,10 @@ fn left_after(world: &mut World, name: &str) -> Vec<String> {
 
 #[test]
 fn a_deleted_person_leaves_all_teams_rules_and_readers() {
-    for (name, principal) in [("bob", "user/bob"), ("ada", "user/ada"), (SAM, SAM)] {
-        let mut world = with_sign_on(&json!([]));
+    for (name, principal) in [("bob", "user/bob"), (SAM, SAM)] {
+        let mut world = with_sign_on();
         world.put(Kind::User, "bob", json!({})).unwrap();
-        world.write_file(&[("ada", 'a', "")]);
         world.apply(grants(principal), false).unwrap();
-        world.write_file(&[]);
         let deleted = format!("delete user {name}");
         let changes = [
             deleted.as_str(),
@@ -70,7 +68,7 @@ fn a_deleted_person_leaves_all_teams_rules_and_readers() {
 
 #[test]
 fn patterns_workloads_and_names_in_another_case_are_not_released() {
-    let mut world = with_sign_on(&json!([]));
+    let mut world = with_sign_on();
     let principals = ["user/*", "oidc/company/*", "oidc/ci/sam", "robot/ci", SAM];
     world.put(Kind::Rule, "a", json!({ "principals": principals, "actions": ["observe"] })).unwrap();
     for name in ["*", "oidc/company/*", "oidc/ci/sam", "robot/ci", "oidc/company/Sam"] {
@@ -81,7 +79,7 @@ fn patterns_workloads_and_names_in_another_case_are_not_released() {
 
 #[test]
 fn a_release_ends_what_was_issued_and_lets_no_disabled_user_in() {
-    let mut world = with_sign_on(&json!([]));
+    let mut world = with_sign_on();
     world.apply(grants(SAM), false).unwrap();
     world.delete(Kind::User, SAM).unwrap();
     assert_eq!(world.state().managed().ended[SAM], world.clock);
@@ -96,7 +94,7 @@ fn a_release_ends_what_was_issued_and_lets_no_disabled_user_in() {
 
 #[test]
 fn a_file_that_prunes_does_not_free_a_disabled_name_whose_roles_it_keeps() {
-    let mut world = with_sign_on(&json!([]));
+    let mut world = with_sign_on();
     world.apply(grants(SAM), false).unwrap();
     world.put(Kind::User, SAM, json!({ "disabled": true })).unwrap();
     assert_refused(world.apply(grants(SAM), true), "would let the user in again");
@@ -104,7 +102,7 @@ fn a_file_that_prunes_does_not_free_a_disabled_name_whose_roles_it_keeps() {
 
 #[test]
 fn a_robot_is_no_longer_bound_to_a_released_name() {
-    let mut world = with_sign_on(&json!([]));
+    let mut world = with_sign_on();
     let binding = |issuer, login| json!({ "robot": "ci", "issuer": issuer, "claims": { "login": login } });
     let bindings = [binding("company", "sam"), binding("company", "ann"), binding("ci", "sam")];
     let team = json!({ "members": { "robot/pay/ci": "developer" }, "bindings": bindings });
@@ -114,21 +112,16 @@ fn a_robot_is_no_longer_bound_to_a_released_name() {
 }
 
 #[test]
-fn what_files_and_patterns_still_grant_is_listed() {
+fn what_patterns_still_grant_is_listed() {
     let rule = |principal, repository| json!({ "principals": [principal], "repositories": [repository], "actions": ["pull"] });
-    let mut world = with_sign_on(&json!([
-        rule("authenticated", "all/**"),
-        rule(SAM, "pay/**"),
-        rule("oidc/company/*", "users/${user}/**"),
-        rule("user/*", "accounts/${user}/**"),
-    ]));
+    let mut world = with_sign_on();
+    world.put(Kind::Rule, "all", rule("authenticated", "all/**")).unwrap();
+    world.put(Kind::Rule, "personal", rule("oidc/company/*", "users/${user}/**")).unwrap();
+    world.put(Kind::Rule, "accounts", rule("user/*", "accounts/${user}/**")).unwrap();
     world.apply(grants(SAM), false).unwrap();
     world.put(Kind::Rule, "some", rule("oidc/company/s*", "s/**")).unwrap();
     let left = left_after(&mut world, SAM);
-    let starts = [
-        "rule 2 of access.rules still names oidc/company/sam",
-        "the rule some still matches oidc/company/sam, by oidc/company/s*",
-    ];
+    let starts = ["the rule some still matches oidc/company/sam, by oidc/company/s*"];
     assert_eq!(left.len(), starts.len(), "{left:?}");
     assert!(left.iter().zip(starts).all(|(note, start)| note.starts_with(start)), "{left:?}");
 }
@@ -136,9 +129,10 @@ fn what_files_and_patterns_still_grant_is_listed() {
 #[test]
 fn a_new_user_does_not_get_the_roles_of_a_line_that_was_removed() {
     let mut world = World::new();
-    world.write_file(&[("ada", 'a', "")]);
+    world.import("ada", 'a', "");
     world.put(Kind::Team, "pay", json!({ "members": { "user/ada": "owner" } })).unwrap();
-    world.write_file(&[]);
+    // Up to 0.4.0, a member could be a line of a file.
+    world.rows.retain(|row| row.kind != "user");
     assert_eq!(world.put(Kind::User, "ada", json!({})).unwrap(), ["create user ada", "change team pay"]);
     assert!(!is_named(&world, "user/ada"));
 }

@@ -31,8 +31,7 @@ fn a_secret_is_never_shown_and_stays_only_with_its_origin_and_user() {
         let mut first = login("https://a.example.org/npm/", "ci");
         first["upstream"]["secret"] = json!("hunter2");
         world.put(Kind::Repository, SHOP, first).unwrap();
-        let read =
-            View { state: &world.state(), files: &world.files }.document(Kind::Repository, SHOP).unwrap();
+        let read = View { state: &world.state() }.document(Kind::Repository, SHOP).unwrap();
         assert!(!format!("{:?}{}", world.rows, read.json()).contains("hunter2"));
         assert_eq!(world.put(Kind::Repository, SHOP, read.json()), Ok(Vec::new()));
 
@@ -82,16 +81,6 @@ fn configure_alone_neither_publishes_a_repository_nor_makes_a_cache() {
     world.put_as(Some("shop"), Kind::Repository, "shop/web", public).unwrap();
     assert_eq!(world.state().managed().rules[0].repositories, ["shop/web"]);
     assert_eq!(world.put(Kind::Repository, "shop/web", json!({})).unwrap(), ["delete repository shop/web"]);
-}
-
-#[test]
-fn a_cache_of_the_configuration_cannot_be_changed() {
-    let mut world = World::new();
-    let cache = json!({ "name": "hub", "upstream": { "url": "https://a.example.org" }, "source": "file" });
-    let caches = vec![serde_json::from_value(cache.clone()).unwrap()];
-    world.defined = Arc::new(Defined { caches, ..Defined::default() });
-    assert_eq!(world.put(Kind::Repository, "hub", cache), Ok(Vec::new()));
-    assert!(world.put(Kind::Repository, "hub", json!({})).unwrap_err().contains("configuration defines"));
 }
 
 #[test]

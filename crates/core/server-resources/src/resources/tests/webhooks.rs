@@ -109,18 +109,10 @@ fn a_changed_webhook_keeps_its_cursors_and_a_namesake_has_others() {
 }
 
 #[test]
-fn a_webhook_of_the_configuration_takes_the_place_of_the_catalogs() {
+fn no_webhook_has_the_name_of_another_sink() {
     let mut world = World::new();
-    world.put(Kind::Webhook, "ci", json!({ "url": URL, "unsigned": true })).unwrap();
-    let defined = json!({ "name": "ci", "url": URL, "source": "file", "revision": "file" });
-    let webhooks = vec![serde_json::from_value(defined.clone()).unwrap()];
-    world.defined = Arc::new(Defined { webhooks, other_sinks: vec!["bus".to_owned()], ..Defined::default() });
-    assert!(in_force(&world).webhook("ci").unwrap().obstacle.is_some());
-    assert_eq!(world.put(Kind::Webhook, "ci", defined), Ok(vec![]));
-    assert_refused(world.put(Kind::Webhook, "ci", json!({ "url": URL })), "change it there");
+    world.defined = Arc::new(Defined { other_sinks: vec!["bus".to_owned()], ..Defined::default() });
     assert_refused(world.put(Kind::Webhook, "bus", json!({ "url": URL })), "choose another");
-    world.delete(Kind::Webhook, "ci").unwrap();
-    assert!(in_force(&world).webhooks().is_empty());
 }
 
 #[test]

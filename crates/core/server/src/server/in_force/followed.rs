@@ -3,13 +3,11 @@
 use std::error::Error;
 use std::path::Path;
 
-use gossamer_access::Logins;
 use gossamer_access::ldap::Directory;
 use gossamer_access::oidc::Issuers;
 use gossamer_node::Chain;
 
 use crate::access::Administrators;
-use crate::cache;
 use crate::settings::Settings;
 use crate::sinks::Sinks;
 
@@ -19,7 +17,6 @@ type Check = fn(&Settings, &Path) -> Result<(), String>;
 /// None if the file of `key` is read only when its section is adopted. Each check opens the file as the core does.
 pub(super) fn check_of(key: &str) -> Option<Check> {
     Some(match key {
-        "access.accounts" => |_, path| outcome(Logins::open(path.to_owned())),
         "access.admin_token_file" => |_, path| outcome(Administrators::supplied(path)),
         "access.issuers.jwks" | "access.issuers.token_file" => issuers,
         "access.ldap.bind_password_file"
@@ -27,7 +24,6 @@ pub(super) fn check_of(key: &str) -> Option<Check> {
         | "access.ldap.certificate"
         | "access.ldap.key" => directories,
         "access.sso.client_secret_file" => secret,
-        "caches.credentials_file" => |settings, _| outcome(cache::open(&settings.caches)),
         "join.issuers.jwks" | "join.issuers.token_file" => {
             |settings, _| outcome(settings.join.workloads().open())
         }
@@ -36,7 +32,6 @@ pub(super) fn check_of(key: &str) -> Option<Check> {
         "tls.certificate" | "tls.client_authorities" | "tls.key" => {
             |settings, _| outcome(settings.tls.open())
         }
-        "webhooks.secret_file" => sinks,
         _ => return None,
     })
 }

@@ -4,10 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-const HASH: &str = "$2y$05$OuaFdqjtTRyGb2o8sTLa1.xLZ8vTsFNG8s0cx7bQ9iGhlNxuQWWOu";
-
 const CONFIG: &str = "
-    access.accounts = 'DIRECTORY/accounts'
     access.admin_token_file = 'DIRECTORY/token'
     admission = { policy = 'DIRECTORY/policy', data = 'DIRECTORY/data.json' }
     ca = { certificate = 'DIRECTORY/ca.crt', key = 'DIRECTORY/ca.key' }
@@ -32,7 +29,6 @@ impl Core {
         let path = directory.path();
         std::fs::create_dir(path.join("policy")).unwrap();
         write(path, "policy/main.rego", "package admission\n");
-        write(path, "accounts", &format!("ada:{HASH}\n"));
         for name in ["token", "data.json", "ca.crt", "ca.key"] {
             write(path, name, &"1".repeat(64));
         }
@@ -67,11 +63,8 @@ impl Core {
 #[test]
 fn a_followed_file_is_reported_only_while_it_cannot_be_used() {
     let core = Core::start("");
-    core.write("accounts", &format!("new colleague:{HASH}\n"));
     std::fs::remove_file(core.directory.path().join("token")).unwrap();
-    assert_eq!(core.findings(), ["file-unusable: access.accounts access.admin_token_file"]);
-    assert!(core.in_force.findings()[0].evidence()[0].contains("line 1"));
-    core.write("accounts", &format!("bob:{HASH}\n"));
+    assert_eq!(core.findings(), ["file-unusable: access.admin_token_file"]);
     core.write("token", &"2".repeat(64));
     assert_eq!(core.findings(), [""; 0]);
 }
@@ -81,11 +74,11 @@ fn a_change_is_reported_until_the_core_has_adopted_it() {
     let core = Core::start("");
     core.configure(&format!("# A comment, and a default.\naccess.mode = 'private'\n{CONFIG}"));
     assert_eq!(core.findings(), [""; 0]);
-    core.configure(&format!("{CONFIG}access.anonymous_pull = true\ngrace_ms = 1"));
+    core.configure(&format!("{CONFIG}access.token_days_max = 7\ngrace_ms = 1"));
     core.write("policy/more.rego", "package admission\n");
     core.write("ca.crt", "renewed");
     let restart = "restart-needed: grace_ms ca.certificate";
-    assert_eq!(core.findings(), ["reload-needed: access.anonymous_pull admission.policy", restart]);
+    assert_eq!(core.findings(), ["reload-needed: access.token_days_max admission.policy", restart]);
     assert_eq!(core.reload(), ["ca", "grace_ms"]);
     assert_eq!(core.findings(), [restart]);
 }
@@ -115,19 +108,18 @@ fn a_failed_reload_is_reported_until_the_files_say_what_is_in_force() {
 
 #[test]
 fn cores_differ_by_the_rules_in_force_and_not_by_paths_or_order() {
-    let ada = "{ principals = ['user/ada'], actions = ['list'] }";
-    let bob = "{ actions = ['list'], principals = ['user/bob'] }";
-    let one = Core::start(&format!("access.rules = [{ada}, {bob}]"));
-    let other = Core::start(&format!("access.rules = [{bob}, {ada}]\naccess.anonymous_pull = false"));
+    let first = "{ name = 'a', issuer = 'https://a.test', audience = ['a'] }";
+    let second = "{ audience = ['a'], name = 'b', issuer = 'https://b.test' }";
+    let one = Core::start(&format!("access.issuers = [{first}, {second}]"));
+    let other = Core::start(&format!("access.issuers = [{second}, {first}]\naccess.mode = 'private'"));
     let differing = || {
         let theirs = other.in_force.shared();
         let ours = one.in_force.shared().into_iter();
         ours.filter(|(key, digest)| theirs[key] != *digest).map(|(key, _)| key).collect::<Vec<_>>()
     };
-    other.configure(&format!("{CONFIG}access.rules = [{ada}]"));
+    other.configure(&format!("{CONFIG}access.issuers = [{first}]"));
     other.write("data.json", "{}");
     assert_eq!(differing(), [""; 0]);
     other.reload();
-    other.write("accounts", &format!("ada:{HASH}:admins\n"));
-    assert_eq!(differing(), ["access.accounts", "access.rules", "admission"]);
+    assert_eq!(differing(), ["access.issuers", "admission"]);
 }

@@ -175,7 +175,7 @@ impl Repository {
         match &self.role {
             Role::Hosted => ensure!(
                 !self.has_several_indexes,
-                "it has an index in each directory: copy each with `gossamer yum mirror`"
+                "it has an index in each directory: copy each with `gossamer repo set yum/NAME --upstream URL`"
             ),
             Role::Proxy { upstream } => {
                 ensure!(!upstream.is_empty(), UNREAD);

@@ -43,11 +43,11 @@ pub(super) fn apply(
             .iter()
             .map(|(location, row)| put_orphan(connection, location, *row))
             .sum::<sql::Result<usize>>()?,
-        CollectionChange::Confirm { rules, amounts } => {
+        CollectionChange::Confirm { amounts } => {
             connection.execute("DELETE FROM confirmations")?;
             let [tags, manifests, blobs] = [amounts.tags, amounts.manifests, amounts.blobs].map(signed);
-            let sql = "INSERT INTO confirmations (rules, tags, manifests, blobs) VALUES (?1, ?2, ?3, ?4)";
-            connection.prepare_cached(sql)?.execute(params![rules.to_string(), tags, manifests, blobs])?
+            let sql = "INSERT INTO confirmations (rules, tags, manifests, blobs) VALUES ('', ?1, ?2, ?3)";
+            connection.prepare_cached(sql)?.execute(params![tags, manifests, blobs])?
         }
         CollectionChange::Recovered { digest, location, at } => {
             let sql = "UPDATE blobs SET location = ?2, damaged = NULL, scrubbed = ?3
@@ -92,7 +92,7 @@ fn expire(connection: &Connection, effects: &mut Effects, change: &Expire) -> Re
 fn replaced(connection: &Connection, effects: &mut Effects, slice: &Slice) -> Result<Applied, Fault> {
     let Slice { repository, digests, policy, stamp } = slice;
     let Some(deletion) = Deletion::of(connection, repository, stamp)? else { return Ok(Applied::default()) };
-    let before = policy.replaced_before(repository, stamp.at);
+    let before = policy.before(stamp.at);
     let mut roots = Vec::new();
     for digest in digests {
         if read::is_replaced(connection, deletion.recorder.id, digest, before)? {

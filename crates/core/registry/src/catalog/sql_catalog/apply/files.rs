@@ -117,8 +117,7 @@ fn remove_untagged(
         let changes = moves.iter().filter(|moved| new.collects_replaced && moved.is_change());
         changes.filter(|moved| moved.after.is_none() == is_deleted).filter_map(|moved| moved.before).collect()
     };
-    let replaced = if new.keeps_replaced { Vec::new() } else { before(false) };
-    let first = replacement.remove(effects, &replaced)?;
+    let first = replacement.remove(effects, &before(false))?;
     let deletion = Deletion::new(connection, (&new.repository, id), &new.stamp);
     let last = deletion.remove(effects, &before(true), Occasion::Untagged)?;
     Ok(last.sequence.or(first))

@@ -52,7 +52,7 @@ pub(super) fn put(
     edit.identify(identities);
     replaced.iter().for_each(|digest| edit.mark_replaced(*digest));
     let mut applied = edit.finish(connection)?;
-    if !replaced.is_empty() && !new.keeps_replaced {
+    if !replaced.is_empty() {
         applied.sequence = replacement.remove(effects, &replaced)?.or(applied.sequence);
     }
     Ok(applied)

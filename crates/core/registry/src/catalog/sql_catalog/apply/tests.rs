@@ -84,7 +84,6 @@ fn cost(fixture: &Fixture, repository: &str, writes: Vec<Write>) -> (usize, usiz
         writes,
         revisions: Vec::new(),
         collects_replaced: true,
-        keeps_replaced: false,
         is_repeated: false,
         identities: Default::default(),
         stamp: stamp(),

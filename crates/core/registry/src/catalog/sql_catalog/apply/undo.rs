@@ -134,7 +134,6 @@ impl<'a> Target<'a> {
             sparse: *sparse,
             past: crate::Past::default(),
             replaced: Replaced::Goes,
-            keeps_replaced: false,
             stamp: stamp.clone(),
         };
         let is_required = self.required().iter().any(|(required, _)| *required == digest);

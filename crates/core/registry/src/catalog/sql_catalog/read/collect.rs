@@ -1,6 +1,6 @@
 //! Queries for garbage collection.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use gossamer_events::snapshot_marks_of_any;
 use gossamer_oci::{Digest, RepositoryName};
@@ -10,7 +10,7 @@ use super::stored_blob;
 use crate::catalog::column::{limit, parsed, time};
 use crate::catalog::sql::{self, Connection, Optional, Row, params};
 use crate::catalog::{Expiry, Fingerprint, Horizon, StoredBlob};
-use crate::retention::{Inventory, Rules, records, slices};
+use crate::retention::{Inventory, Rules, slices};
 
 /// The tags and manifests that a rule removes in one transaction, for which other writes wait.
 const EXPIRY_SLICE: usize = 128;
@@ -123,7 +123,6 @@ fn empty_inventory(
         manifests: BTreeMap::new(),
         downloaded: BTreeMap::new(),
         untagged: BTreeMap::new(),
-        of_own_types: BTreeSet::new(),
         references: BTreeMap::new(),
         subjects: BTreeMap::new(),
         blobs: Vec::new(),
@@ -164,17 +163,14 @@ fn fill(connection: &Connection, id: i64, inventory: &mut Inventory) -> sql::Res
         .prepare_cached("SELECT name, digest, moved FROM tags WHERE repository = ?1")?
         .query_map([id], |row| Ok((parsed(row, "name")?, parsed(row, "digest")?, time(row, "moved")?)))?
         .collect::<sql::Result<_>>()?;
-    connection
-        .prepare_cached("SELECT digest, pushed, artifact_type FROM manifests WHERE repository = ?1")?
-        .each([id], |row| {
-        let digest = parsed(row, "digest")?;
-        let artifact_type: Option<String> = row.get("artifact_type")?;
-        inventory.manifests.insert(digest, time(row, "pushed")?);
-        if artifact_type.is_some_and(|text| text.starts_with(records::TYPES)) {
-            inventory.of_own_types.insert(digest);
-        }
-        Ok(true)
-    })?;
+    connection.prepare_cached("SELECT digest, pushed FROM manifests WHERE repository = ?1")?.each(
+        [id],
+        |row| {
+            let digest = parsed(row, "digest")?;
+            inventory.manifests.insert(digest, time(row, "pushed")?);
+            Ok(true)
+        },
+    )?;
     connection
         .prepare_cached("SELECT manifest, target FROM manifest_references WHERE repository = ?1")?
         .each([id], |row| {

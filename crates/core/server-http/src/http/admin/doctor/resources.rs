@@ -1,6 +1,5 @@
 //! Finds what keeps the catalog's resources from having the effect that they seem to have.
 
-use gossamer_server_access::access::managed::meant_for_formats;
 use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_api::api;
 use gossamer_server_resources::resources::Resources;
@@ -71,13 +70,6 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
     let access = &admin.gateway.access;
     let here = [admin.cluster.node()];
     let mut warnings = Vec::new();
-    let short = resources.map(|it| meant_for_formats(&access.settings(), &it.formats())).unwrap_or_default();
-    if !short.is_empty() {
-        let advice = "If the rule is meant for the format, correct it, and send the core SIGHUP.";
-        // Warning `short-name`: An access rule names `npm/shop`, which there means an image and not the repository of
-        // that format.
-        warnings.push(finding_of(&here, "short-name", &short, advice));
-    }
     let missing = resources.map(|it| it.in_force().missing_secrets()).unwrap_or_default();
     if !missing.is_empty() {
         let advice = if resources.is_some_and(Resources::lacks_keys) {
@@ -89,28 +81,10 @@ pub(super) fn warnings(admin: &Admin, resources: Option<&Resources>) -> Vec<api:
         // it.
         warnings.push(finding_of(&here, "secret-missing", &missing, advice));
     }
-    let overridden = resources.map(Resources::overridden_users).unwrap_or_default();
-    if !overridden.is_empty() {
-        let evidence = format!(
-            "the accounts file replaces the catalog's password or groups of {}",
-            overridden.join(", ")
-        );
-        let advice =
-            "If that is meant, run `gossamer user import` at this core. Otherwise undo the edit of the file.";
-        // Warning `account-overridden`: The accounts file gives a user of the catalog another password or other
-        // groups. Those count, but only at cores with that file.
-        warnings.push(finding_of(&here, "account-overridden", &[evidence], advice));
-    }
-    if access.settings().update_includes_configure {
-        let evidence =
-            "access.update_includes_configure lets whoever may publish change a repository's settings";
-        let advice = "Give the right `configure` to those who need it, and remove the key.";
-        // Warning `unsafe-setting`: A key of the core's configuration turns a protection off.
-        warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], advice));
-    }
     warnings.extend(plugins_that_read_all(&access.managed().rules));
     if admin.gateway.registry.has_short_undo() {
         let evidence = "registry.collection.undo_seconds gives deletions up in less than seven days";
+        // Warning `unsafe-setting`: A key of the core's configuration turns a protection off.
         warnings.push(finding_of(&here, "unsafe-setting", &[evidence.to_owned()], "Remove the key."));
     }
     if resources.is_some_and(Resources::keeps_all_events) {

@@ -4,7 +4,7 @@ use gossamer_events::owner_key;
 use gossamer_oci::RepositoryName;
 use gossamer_oci::files::Naming;
 use gossamer_policy::parts::{Part, Parts};
-use gossamer_server_access::access::settings::{Right, Rule, Settings};
+use gossamer_server_access::access::settings::{Right, Rule};
 use gossamer_server_access::access::{User, UserKind};
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
@@ -32,7 +32,7 @@ async fn notes() -> Client {
         rule("nested", "artifacts/notes/team/files/**", &[Pull, Push, Delete]),
         rule("nested", "artifacts/other/team/files/**", &[Pull]),
     ];
-    let access = crate::testing::access(&Settings { rules, ..Settings::default() }).await;
+    let access = crate::testing::access_by(rules).await;
     let written =
         serde_json::from_str(include_str!("../../../../../../../policies/format.parts.json")).unwrap();
     let declared = Arc::new(Parts::read(&written).unwrap());

@@ -1,0 +1,145 @@
+//! Finds what each repository has got from outside the catalog: logins, and the protection of a retention rule.
+
+use std::collections::BTreeMap;
+
+use gossamer_egress::{OwnUpstream, ProcessLogins};
+use gossamer_events::owner_key;
+use gossamer_oci::RepositoryName;
+use gossamer_registry::{Page, Registry};
+use gossamer_server_resources::resources::{Carried, CarriedLogin, InForce};
+use regex::Regex;
+use serde_json::Value;
+use url::Url;
+
+use super::{CORE, Environments, UpgradeError};
+use crate::api;
+use crate::settings::removed::Removed;
+
+/// The parts in which formats keep the settings of a repository.
+const SETTINGS_PARTS: [&str; 3] = ["settings", "repodata", "upstream"];
+
+/// Such a part has a few tags.
+const TAGS_MAX: usize = 50;
+
+pub(super) fn read_logins(
+    environments: &Environments,
+) -> Result<BTreeMap<&str, ProcessLogins>, UpgradeError> {
+    let mut logins = BTreeMap::new();
+    for (process, environment) in environments {
+        logins.insert(
+            process.as_str(),
+            ProcessLogins::read(environment.netrc.as_deref(), environment.certificates.as_deref())?,
+        );
+    }
+    Ok(logins)
+}
+
+/// Returns what the operator has to know.
+pub(super) async fn add_to(
+    carried: &mut Carried,
+    registry: &Registry,
+    removed: &Removed,
+    environments: &Environments,
+) -> Result<Vec<String>, UpgradeError> {
+    let names = all_names(registry).await?;
+    for rule in removed.retention_rules() {
+        let is_meant = may_mean(&rule.repositories);
+        carried
+            .protected
+            .extend(names.iter().filter(|name| name.plugin().is_none() && is_meant(name.as_str())).cloned());
+    }
+    let stored = InForce::read(registry).await?;
+    let mut upstreams = upstreams_of_formats(registry, &names).await?;
+    for cache in stored.caches().iter().chain(&carried.caches) {
+        let url = cache.upstream.iter().filter_map(|upstream| upstream.url.parse().ok());
+        upstreams.insert(cache.name.clone(), url.collect());
+    }
+    let logins = read_logins(environments)?;
+    let mut notes = Vec::new();
+    for (repository, urls) in upstreams {
+        let short = repository.strip_prefix("artifacts/");
+        let process = short.and_then(|short| short.split('/').next()).unwrap_or(CORE);
+        if let Some(logins) = logins.get(process) {
+            for server in logins.take_for(&repository, stored.is_of_team(&repository), &urls) {
+                let is_upstream = urls.first().is_some_and(|first| first.as_str() == server.url);
+                carried.logins.push(CarriedLogin {
+                    repository: repository.clone(),
+                    server: settings_of(server),
+                    is_upstream,
+                });
+            }
+        }
+        if let Some(short) = short
+            && environments.get(process).is_some_and(|environment| environment.allows_hiding)
+        {
+            notes.push(format!(
+                "{short} now refuses an upload that would hide its upstream's versions. To allow that as before, run \
+                 `gossamer repo set {short} --hiding-uploads warn` once the registry has started"
+            ));
+        }
+    }
+    notes.extend(ProcessLogins::unused(logins.values()).into_iter().map(|login| {
+        format!("no repository has got {login}. If one needs it, give it with `gossamer repo set`, for a redirect with --login-for")
+    }));
+    Ok(notes)
+}
+
+/// A pattern that is no regular expression, or may have been meant as a glob, could mean any repository.
+fn may_mean(pattern: &str) -> impl Fn(&str) -> bool + use<> {
+    let is_doubtful = pattern.replace(".*", "").contains(['*', '?']);
+    let regex = Regex::new(&format!("^(?:{pattern})$")).ok();
+    move |name| is_doubtful || regex.as_ref().is_none_or(|regex| regex.is_match(name))
+}
+
+async fn all_names(registry: &Registry) -> Result<Vec<RepositoryName>, UpgradeError> {
+    let mut names: Vec<RepositoryName> = Vec::new();
+    loop {
+        let after = names.last().map(ToString::to_string).unwrap_or_default();
+        let rows = registry.repository_rows(String::new(), after).await?;
+        if rows.is_empty() {
+            return Ok(names);
+        }
+        names.extend(rows.into_iter().map(|row| row.name));
+    }
+}
+
+/// The URLs that each repository fetches from, its upstream first.
+async fn upstreams_of_formats(
+    registry: &Registry,
+    names: &[RepositoryName],
+) -> Result<BTreeMap<String, Vec<Url>>, UpgradeError> {
+    let mut upstreams = BTreeMap::new();
+    let has_settings = |name: &&RepositoryName| {
+        name.plugin().is_some()
+            && name.as_str().rsplit('/').next().is_some_and(|part| SETTINGS_PARTS.contains(&part))
+    };
+    for part in names.iter().filter(has_settings) {
+        for (tag, _) in registry.tag_digests(part, &Page { after: None, limit: Some(TAGS_MAX) }).await? {
+            let stored = registry.manifest(part, &tag.into()).await?;
+            let settings = gossamer_server_gateway::settings::shown(registry, part, &stored.manifest).await;
+            let urls = urls_in(&settings.unwrap_or_default());
+            if !urls.is_empty() {
+                upstreams.insert(owner_key(part).to_owned(), urls);
+            }
+        }
+    }
+    Ok(upstreams)
+}
+
+/// The options have lists, with commas or in JSON.
+fn urls_in(settings: &Value) -> Vec<Url> {
+    let texts = ["/upstream", "/options/http_url", "/options/more_upstreams"];
+    let texts = texts.into_iter().filter_map(|key| settings.pointer(key)?.as_str());
+    let words = texts.flat_map(|text| text.split([',', '"']));
+    words.filter_map(|word| word.trim_start_matches("sparse+").parse().ok()).filter(Url::has_host).collect()
+}
+
+fn settings_of(server: OwnUpstream) -> api::UpstreamSettings {
+    let mut settings = api::UpstreamSettings::default();
+    settings.url = server.url;
+    settings.username = server.username;
+    settings.secret = server.secret.map(api::Secret);
+    settings.client_certificate = server.client_certificate;
+    settings.client_key = server.client_key.map(api::Secret);
+    settings
+}
