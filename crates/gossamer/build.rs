@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// The folders below `crates` of the SDK, of the libraries for drivers and formats, and of what they need.
-const LIBRARIES: [&str; 19] = [
+const LIBRARIES: [&str; 20] = [
     "gossamer-cluster",
     "gossamer-disk",
     "gossamer-drivers",
@@ -25,6 +25,7 @@ const LIBRARIES: [&str; 19] = [
     "support/egress",
     "support/guards",
     "support/keep",
+    "support/memo",
     "support/openpgp",
     "support/settings",
     "support/wildcard",
