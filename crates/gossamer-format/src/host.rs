@@ -65,7 +65,7 @@ struct Shared {
     context: Context,
     /// With the plugin's own rights, for what it derives or fetches.
     as_plugin: RegistryClient,
-    cache: cache::Cache,
+    cache: cache::Cache<CACHE_BYTES_MAX>,
     scratch: Arc<scratch::Scratch>,
     permits: permits::Permits,
     proxy: proxy::Proxy,
@@ -131,7 +131,7 @@ impl Shared {
             hosting,
             context: context.clone(),
             as_plugin: context.registry.as_plugin(),
-            cache: cache::Cache::new(CACHE_BYTES_MAX),
+            cache: cache::Cache::default(),
             scratch: Arc::new(scratch::Scratch::open(&context.directory)),
             permits: permits::Permits::default(),
             findings: group::Findings::default(),

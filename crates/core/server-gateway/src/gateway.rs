@@ -19,7 +19,6 @@ mod modified;
 mod mounted;
 mod offer;
 mod query;
-mod recent;
 mod record_builder;
 mod replicas;
 mod rewrite;

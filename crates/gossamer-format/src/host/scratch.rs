@@ -22,8 +22,8 @@ pub(super) const SMALL_BYTES_MAX: usize = 128 << 10;
 
 pub(super) struct Scratch {
     directory: PathBuf,
-    in_memory: Cache,
-    on_disk: Cache,
+    in_memory: Cache<MEMORY_BYTES_MAX>,
+    on_disk: Cache<DISK_BYTES_MAX>,
 }
 
 /// A value that [`Scratch`] can keep.
@@ -49,7 +49,7 @@ impl Scratch {
         let directory = plugin_directory.join("scratch");
         // What a killed process has left only takes room.
         fs::remove_dir_all(&directory).ok();
-        Self { directory, in_memory: Cache::new(MEMORY_BYTES_MAX), on_disk: Cache::new(DISK_BYTES_MAX) }
+        Self { directory, in_memory: Cache::default(), on_disk: Cache::default() }
     }
 
     pub(super) fn get<T: Weighed>(&self, key: &str) -> Option<Arc<T>> {
@@ -60,8 +60,10 @@ impl Scratch {
 
     pub(super) fn put<T: Weighed>(&self, key: &str, value: T) -> Arc<T> {
         self.remove::<T>(key);
-        let cache = if value.path().is_some() { &self.on_disk } else { &self.in_memory };
-        cache.put(key, value.bytes(), value)
+        match value.path() {
+            Some(_) => self.on_disk.put(key, value.bytes(), value),
+            None => self.in_memory.put(key, value.bytes(), value),
+        }
     }
 
     pub(super) fn remove<T: Weighed>(&self, key: &str) {

@@ -1,4 +1,4 @@
-//! Tests of the memo's size limit, and of the order in which entries are evicted.
+//! Tests of the memo's limits.
 
 use super::*;
 
@@ -10,51 +10,16 @@ fn remembered(number: usize) -> Remembered {
     Remembered { decision: Decision::NotFound { reason: number.to_string() }, lookups: Arc::from([]) }
 }
 
-fn shard(capacity: usize) -> Shard {
-    Shard { capacity, ..Shard::default() }
-}
-
-fn holds(shard: &Shard) -> Vec<usize> {
-    let mut numbers: Vec<usize> = shard.places.keys().map(|key| key.input.parse().unwrap()).collect();
-    numbers.sort_unstable();
-    numbers
-}
-
 #[test]
-fn a_shard_never_holds_more_than_its_capacity() {
-    let mut shard = shard(3);
-    for number in 0..10 {
-        assert_eq!(shard.keep(key(number), remembered(number)), number >= 3);
-        assert!(shard.slots.len() <= 3 && shard.places.len() == shard.slots.len());
+fn a_full_memo_keeps_what_is_used_and_the_newest_decision_for_a_key() {
+    let memo = Memo::new(8);
+    let decisions = memo.decisions.as_ref().unwrap();
+    for number in 0..100 {
+        memo.remember(key(number), remembered(number));
+        assert!(decisions.get(&key(0)).is_some() && decisions.len() <= 8);
     }
-    assert_eq!(holds(&shard), [7, 8, 9]);
-}
-
-#[test]
-fn what_was_used_stays_a_round_longer() {
-    let mut shard = shard(3);
-    for number in 0..3 {
-        shard.keep(key(number), remembered(number));
-    }
-    assert!(shard.find(&key(0)).is_some());
-    shard.keep(key(3), remembered(3));
-    assert_eq!(holds(&shard), [0, 2, 3]);
-}
-
-#[test]
-fn a_newer_decision_takes_the_place_of_the_old_one() {
-    let mut shard = shard(2);
-    shard.keep(key(1), remembered(1));
-    shard.keep(key(1), remembered(2));
-    assert_eq!(shard.find(&key(1)).unwrap().decision, remembered(2).decision);
-    assert_eq!(shard.slots.len(), 1);
-}
-
-#[test]
-fn without_capacity_nothing_is_kept() {
-    let mut shard = shard(0);
-    assert!(!shard.keep(key(1), remembered(1)));
-    assert!(shard.find(&key(1)).is_none());
+    memo.remember(key(0), remembered(1));
+    assert_eq!(decisions.get(&key(0)).unwrap().decision, remembered(1).decision);
 }
 
 #[test]

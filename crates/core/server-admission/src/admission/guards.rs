@@ -9,7 +9,6 @@ mod fixes;
 mod groups;
 mod images;
 mod inventory;
-mod memo;
 mod names;
 mod origins;
 mod overdue;

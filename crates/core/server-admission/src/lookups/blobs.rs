@@ -1,13 +1,13 @@
-//! Reads small blobs for policies, and keeps the latest in memory.
+//! Reads small blobs for policies, and keeps some in memory.
 //!
 //! Content is kept by its digest, and only if it has that digest, so all cores of a process can share it. Whether the
 //! repository has the blob is asked each time.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
+use gossamer_memo::Memo;
 use gossamer_oci::{Digest, Hasher};
 use gossamer_policy::{BlobReference, BlobText, EvalError};
 use gossamer_registry::{Blob, Error, Registry};
@@ -20,12 +20,7 @@ const READ_MAX: Duration = Duration::from_secs(5);
 /// Bounds the memory of reads, which a router makes before its client is authorised.
 static READS: Semaphore = Semaphore::const_new(16);
 
-/// Few enough to be searched one by one.
-const KEPT_MAX: usize = 512;
-const KEPT_BYTES_MAX: usize = 16 << 20;
-
-/// The most recently used one first.
-struct Kept(VecDeque<(Digest, Arc<str>)>);
+static KEPT: LazyLock<Memo<Digest, Arc<str>, { 16 << 20 }>> = LazyLock::new(Memo::default);
 
 pub(super) async fn read(registry: Registry, reference: BlobReference) -> BlobText {
     // The blocking questions of `Access` can be asked on any thread.
@@ -49,12 +44,15 @@ async fn text(registry: &Registry, reference: &BlobReference) -> BlobText {
         Err(error) => return Err(failed(error)),
     };
     reference.check_size(blob.size())?;
-    if let Some(text) = kept().find(reference.digest) {
+    if let Some(text) = KEPT.get(&reference.digest) {
         return Ok(Some(text));
     }
     let _turn = READS.acquire().await;
     let text = reference.text(&content(&blob).await.map_err(failed)?)?;
-    Ok(Some(kept().keep(reference.digest, text)))
+    // Requests that have read a blob at the same time share one copy.
+    let text = KEPT.get(&reference.digest).unwrap_or(text);
+    KEPT.insert(reference.digest, Arc::clone(&text), text.len());
+    Ok(Some(text))
 }
 
 async fn content(blob: &Blob) -> Result<Vec<u8>, Error> {
@@ -63,34 +61,6 @@ async fn content(blob: &Blob) -> Result<Vec<u8>, Error> {
     hasher.update(&content);
     // A client checks what it downloads. A policy would decide by damaged content.
     if hasher.finish() == *blob.digest() { Ok(content) } else { Err(Error::Damaged(*blob.digest())) }
-}
-
-fn kept() -> MutexGuard<'static, Kept> {
-    static KEPT: Mutex<Kept> = Mutex::new(Kept(VecDeque::new()));
-    KEPT.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl Kept {
-    fn find(&mut self, digest: Digest) -> Option<Arc<str>> {
-        let (_, text) = self.0.remove(self.0.iter().position(|(kept, _)| *kept == digest)?)?;
-        self.0.push_front((digest, Arc::clone(&text)));
-        Some(text)
-    }
-
-    /// Returns the copy that is kept, so that requests that read a blob at the same time share one.
-    fn keep(&mut self, digest: Digest, text: Arc<str>) -> Arc<str> {
-        if let Some(earlier) = self.find(digest) {
-            return earlier;
-        }
-        self.0.push_front((digest, Arc::clone(&text)));
-        self.0.truncate(KEPT_MAX);
-        let mut bytes = 0;
-        self.0.retain(|(_, text)| {
-            bytes += text.len();
-            bytes <= KEPT_BYTES_MAX
-        });
-        text
-    }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Body;
+use gossamer_memo::Memo;
 use gossamer_oci::files::reusable::{self, Reusable};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::{Digest, PluginName, RepositoryName};
@@ -21,7 +22,6 @@ use http::{HeaderValue, Method, Response, StatusCode, header};
 
 use super::forward::{Judging, MEMBERS, urls};
 use super::grouped::part_of;
-use super::recent::Recent;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::groups::Members;
@@ -35,7 +35,7 @@ const PART_BYTES: usize = 256;
 
 #[derive(Default)]
 pub(super) struct Indexes {
-    kept: Recent<Key, Kept, BYTES_MAX>,
+    kept: Memo<Key, Arc<Kept>, BYTES_MAX>,
     budget: Budget,
     /// How many management calls have changed something. A purge has a plugin ask its upstreams again, even if it
     /// deletes nothing.
@@ -224,8 +224,8 @@ impl Gateway {
             current = Some(Current { answer, revisions, lifetime, compared: Mutex::default() });
         }
         let content = current.as_ref().map_or(0, |current| current.answer.bytes());
-        let bytes = content + key.bytes() + PART_BYTES * survey.repositories.len();
-        kept.insert(key, Kept { survey, settings: reusable.settings, current }, bytes);
+        let bytes = size_of::<(Key, Kept)>() + content + key.bytes() + PART_BYTES * survey.repositories.len();
+        kept.insert(key, Arc::new(Kept { survey, settings: reusable.settings, current }), bytes);
         Ok(answer::unless_known(response, if_none_match.as_ref()))
     }
 

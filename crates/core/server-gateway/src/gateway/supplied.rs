@@ -2,9 +2,10 @@
 //!
 //! The rules of groups stay in the format. This refuses nothing: in any doubt, the plugin is asked again.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::body::Body;
+use gossamer_memo::Memo;
 use gossamer_oci::files::supplied::{self, Supplied, Tagged};
 use gossamer_oci::files::survey::Survey;
 use gossamer_oci::{MediaType, RepositoryName};
@@ -17,7 +18,6 @@ use http::{HeaderValue, Method, Response, header};
 use time::OffsetDateTime;
 
 use super::fetched::{StoredFile, trail_to};
-use super::recent::Recent;
 use super::record_builder::RecordBuilder;
 use super::{Gateway, access};
 use crate::admission::Admission;
@@ -26,7 +26,7 @@ use crate::responses::content;
 /// About 25 000 files.
 const BYTES_MAX: usize = 32 << 20;
 
-pub(super) type Choices = Recent<Download, Choice, BYTES_MAX>;
+pub(super) type Choices = Memo<Download, Arc<Choice>, BYTES_MAX>;
 
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct Download {
@@ -105,7 +105,7 @@ impl Gateway {
             compared: Mutex::default(),
         };
         let bytes = told.len() + 2 * download.path.len();
-        self.memory.choices.insert(download, choice, bytes);
+        self.memory.choices.insert(download, Arc::new(choice), bytes + size_of::<(Download, Choice)>());
         Some(())
     }
 

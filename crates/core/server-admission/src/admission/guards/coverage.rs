@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{ActiveGuard, Evidence, GuardSet, IMAGE, Objection, ecosystems, objections};
+use gossamer_memo::Memo;
 use gossamer_oci::{Digest, Reference, RepositoryName};
 use gossamer_registry::identity::released;
 use http::StatusCode;
@@ -13,7 +14,6 @@ use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use super::Guards;
-use super::memo::Memo;
 use crate::admission::artifact::find;
 use crate::admission::verifier::Verifier;
 use crate::problem::Problem;

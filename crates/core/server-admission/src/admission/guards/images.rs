@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gossamer_guards::{Evidence, IMAGE, Scan};
+use gossamer_memo::Memo;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName, Tag, media_type};
 use gossamer_registry::StoredManifest;
 
 use super::coverage::Coverage;
-use super::memo::Memo;
 use super::{Guards, unread};
 use crate::admission::keys::Keys;
 use crate::admission::verifier::{LAYER_BYTES_MAX, Verifier};

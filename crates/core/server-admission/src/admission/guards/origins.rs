@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use gossamer_guards::calls::{ORIGIN_PATH, OriginQuery};
+use gossamer_memo::Memo;
 use gossamer_oci::Digest;
 use gossamer_server_base::debug;
 use serde_json::json;
@@ -14,7 +15,6 @@ use tokio::time::Instant;
 
 use super::Guards;
 use super::coverage::Coverage;
-use super::memo::Memo;
 use crate::admission::package::Package;
 
 /// How long a file counts as an own one before the format is asked again. A cache may learn of it at any time.

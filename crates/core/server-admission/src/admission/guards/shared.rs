@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use gossamer_events::owner_key;
 use gossamer_guards::{Evidence, Objection, Status, ecosystems};
+use gossamer_memo::Memo;
 use gossamer_oci::files::FACTS;
 use gossamer_oci::{Descriptor, Digest, Manifest, RepositoryName};
 use gossamer_policy::routes::TITLE;
@@ -20,7 +21,6 @@ use tokio::time::Instant;
 
 use super::coverage::Coverage;
 use super::images::is_runnable;
-use super::memo::Memo;
 use super::{Guards, enforce, unread};
 use crate::admission::artifact::find;
 use crate::admission::blobs::{MANIFESTS_MAX, is_known_to_all};

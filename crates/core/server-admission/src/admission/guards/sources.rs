@@ -9,6 +9,7 @@ use gossamer_guards::source::{
     self, LAYER_BYTES_MAX, NAMES, REPOSITORY, SHARDS, Source, name_hash, shard_name,
 };
 use gossamer_guards::{Advisory, ecosystems, vulnerabilities};
+use gossamer_memo::Memo;
 use gossamer_oci::{Descriptor, Digest, RepositoryName, Tag};
 use gossamer_registry::{Page, Registry};
 use http::StatusCode;
@@ -16,7 +17,6 @@ use time::OffsetDateTime;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::task::spawn_blocking;
 
-use super::memo::Memo;
 use super::verdicts::fingerprint;
 use crate::problem::Problem;
 

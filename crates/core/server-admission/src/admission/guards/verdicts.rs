@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gossamer_guards::calls::{self, VerdictQuery};
 use gossamer_guards::{Verdict, Versions};
+use gossamer_memo::Memo;
 use gossamer_oci::{Digest, PluginName};
 use gossamer_registry::Registry;
 use gossamer_server_base::debug;
@@ -16,7 +17,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Formats;
-use super::memo::Memo;
 
 const VERDICT_BYTES: usize = 160;
 /// Beyond it, a version's record begins anew, without the verdicts on sets that nobody asks for any more.

@@ -34,19 +34,6 @@ async fn only_small_text_is_read_and_only_where_the_repository_has_it() {
     }
 }
 
-#[test]
-fn what_was_used_longest_ago_makes_room() {
-    let digest = |number: usize| Digest::sha256(&number.to_be_bytes());
-    for (size, room) in [(1, KEPT_MAX), (1 << 20, 16)] {
-        let (mut kept, text) = (Kept(VecDeque::new()), Arc::<str>::from("a".repeat(size)));
-        for number in 0..=room {
-            kept.keep(digest(number), Arc::clone(&text));
-            assert!(kept.find(digest(0)).is_some());
-        }
-        assert_eq!((kept.0.len(), kept.find(digest(1))), (room, None));
-    }
-}
-
 #[tokio::test]
 async fn the_blobs_of_a_decision_count_towards_the_memory_of_records() {
     let directory = tempfile::tempdir().unwrap();
