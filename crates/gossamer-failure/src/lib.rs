@@ -1,8 +1,8 @@
 #![doc = include_str!("../README.md")]
 
 use std::error::Error;
-use std::fmt;
 use std::time::Duration;
+use std::{fmt, io, iter};
 
 /// An error with its causes on one line, without those that the text before them ends in.
 #[derive(Debug)]
@@ -10,7 +10,7 @@ pub struct Chain<'a>(pub &'a dyn Error);
 
 impl fmt::Display for Chain<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let causes = std::iter::successors(self.0.source(), |&cause| cause.source()).map(ToString::to_string);
+        let causes = iter::successors(self.0.source(), |&cause| cause.source()).map(ToString::to_string);
         // A short cause, such as a number, may occur in the text by chance.
         let is_quoted =
             |text: &str, cause: &str| text.ends_with(cause) || (cause.contains(' ') && text.contains(cause));
@@ -23,6 +23,16 @@ impl fmt::Display for Chain<'_> {
 /// [`Chain`] as text.
 pub fn chain(error: &dyn Error) -> String {
     Chain(error).to_string()
+}
+
+/// The first error of a type among `error` and its causes.
+pub fn find<'e, T: Error + 'static>(error: &'e (dyn Error + 'static)) -> Option<&'e T> {
+    // `io::Error::source` skips the error that it wraps.
+    let mut causes = iter::successors(Some(error), |&error| match error.downcast_ref::<io::Error>() {
+        Some(error) => error.get_ref().map(|inner| inner as _),
+        None => error.source(),
+    });
+    causes.find_map(|error| error.downcast_ref())
 }
 
 /// `first`, doubled so many times, and at most `longest`.
@@ -54,6 +64,13 @@ mod tests {
         let texts = ["2", "no such file", "reading: no such file (twice)", "step 2 failed"];
         let error = texts.into_iter().fold(None, |cause, text| Some(Box::new(Failed(text, cause)))).unwrap();
         assert_eq!(chain(&error), "step 2 failed: reading: no such file (twice): 2");
+    }
+
+    #[test]
+    fn a_cause_is_found_inside_errors_of_io() {
+        let error = io::Error::other(io::Error::other(Failed("inner", None)));
+        assert_eq!(find::<Failed>(&error).unwrap().0, "inner");
+        assert!(find::<fmt::Error>(&error).is_none());
     }
 
     #[test]

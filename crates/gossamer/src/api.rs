@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use gossamer_egress::Trust;
-use gossamer_node::Chain;
+use gossamer_failure::find;
 use gossamer_oci::push::Step;
 use gossamer_oci::refusal::Code;
 use gossamer_oci::{Digest, media_type};
@@ -153,7 +153,7 @@ impl Api {
             failure = Box::pin(self.until_silent()) => return Err(failure.into()),
         };
         let response = response.map_err(|error| {
-            let advice = if Chain(&error).to_string().contains("certificate") {
+            let advice = if let Some(rustls::Error::InvalidCertificate(_)) = find(&error) {
                 "To trust the core's certificate, give it to `gossamer login --ca FILE`, or set SSL_CERT_FILE."
             } else {
                 "Is the registry running there? Start it, or name another with `gossamer login` or --address. To try one, run `gossamer dev`."

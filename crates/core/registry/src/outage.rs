@@ -2,7 +2,7 @@
 
 use std::error::Error as StdError;
 use std::sync::Arc;
-use std::{fmt, io, iter};
+use std::{fmt, io};
 
 use crate::{Cause, Error};
 
@@ -145,14 +145,4 @@ impl From<Outage> for Error {
     }
 }
 
-/// The first error of a type among `error` and its causes.
-pub(crate) fn find<'e, T: StdError + 'static>(error: &'e (dyn StdError + 'static)) -> Option<&'e T> {
-    // `io::Error::source` skips the error that it wraps.
-    let mut causes = iter::successors(Some(error), |&error| match error.downcast_ref::<io::Error>() {
-        Some(error) => error.get_ref().map(|inner| inner as _),
-        None => error.source(),
-    });
-    causes.find_map(|error| error.downcast_ref())
-}
-
-pub(crate) use gossamer_failure::chain as describe;
+pub(crate) use gossamer_failure::{chain as describe, find};

@@ -176,7 +176,7 @@ fn failure(kind: Kind) -> impl Fn(Error) -> Failure {
         let class = [
             (matches!(error, Error::NotFound(_)), Class::NotFound),
             (matches!(error, Error::Denied(_)), Class::Refused),
-            (matches!(error, Error::Unavailable(_)), Class::Unavailable),
+            (error.may_pass(), Class::Unavailable),
         ];
         let class = class.into_iter().find_map(|(applies, class)| applies.then_some(class));
         Failure::new(class.unwrap_or(Class::Failed), format!("{kind}: {error}"))

@@ -174,7 +174,7 @@ impl Steps<'_> {
             }
             match self.provider.start_once(manifest, &self.step_key()).await {
                 Ok(run) => return self.record_name(run).await,
-                Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                Err(error) if error.may_pass() => self.pause(&error, mask).await,
                 Err(error) => return Err(format!("{}: {error}", self.kind)),
             }
             if let Some(run) = self.submitted(mask).await? {
@@ -226,7 +226,7 @@ impl Steps<'_> {
     async fn find(&self, manifest: &Manifest, key: &str, mask: &Mask) -> Result<Option<String>, String> {
         loop {
             match self.provider.find(manifest, key).await {
-                Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                Err(error) if error.may_pass() => self.pause(&error, mask).await,
                 found => return found.map_err(|error| format!("{}: {error}", self.kind)),
             }
         }
@@ -243,7 +243,7 @@ impl Steps<'_> {
             loop {
                 match self.provider.cancel(run).await {
                     Ok(()) | Err(Error::NotFound(_)) => break,
-                    Err(error @ Error::Unavailable(_)) => self.pause(&error, mask).await,
+                    Err(error) if error.may_pass() => self.pause(&error, mask).await,
                     Err(error) => {
                         return format!("it may go on, as {} did not cancel {run}: {error}", self.kind);
                     }

@@ -100,7 +100,7 @@ impl Batch {
         let Ok(queue) = self.queue() else { return Ok(Platform::Ec2) };
         match queue.platform().await {
             Ok(Some(platform)) => Ok(*self.platform_of_queue.get_or_init(|| platform)),
-            Err(error @ Error::Unavailable(_)) => Err(error),
+            Err(error) if error.may_pass() => Err(error),
             Ok(None) | Err(_) => Ok(Platform::Ec2),
         }
     }

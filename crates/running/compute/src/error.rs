@@ -19,11 +19,19 @@ pub enum Error {
     /// What was asked for may have happened. Asking again may help.
     #[error("{0}")]
     Unavailable(String),
+    /// Like `Unavailable`, but the provider has asked for patience.
+    #[error("{0}")]
+    Busy(String),
     #[error("{0}")]
     Rejected(String),
 }
 
 impl Error {
+    /// Whether asking again may help.
+    pub fn may_pass(&self) -> bool {
+        matches!(self, Self::Unavailable(_) | Self::Busy(_))
+    }
+
     pub(crate) fn refused(path: impl Into<String>, reason: impl Into<String>) -> Self {
         Self::Refused(vec![Problem { path: path.into(), reason: reason.into() }])
     }
@@ -32,7 +40,8 @@ impl Error {
         match status {
             401 | 403 => Self::Denied(message),
             404 => Self::NotFound(message),
-            429 | 500.. => Self::Unavailable(message),
+            429 => Self::Busy(message),
+            500.. => Self::Unavailable(message),
             _ => Self::Rejected(message),
         }
     }

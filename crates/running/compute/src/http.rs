@@ -11,9 +11,6 @@ pub(crate) const ANSWER_BYTES_MAX: usize = 32 << 20;
 
 const MESSAGE_CHARACTERS_MAX: usize = 1000;
 
-/// How the providers ask for patience. Their status codes do not tell: AWS may send 400, and Nomad sends 500.
-const BUSY: [&str; 4] = ["too many requests", "toomanyrequests", "throttl", "no cluster leader"];
-
 pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
@@ -35,14 +32,14 @@ where
 {
     let mut retries = Fetch::PATIENT.retries();
     loop {
-        let reason = match call().await {
-            Err(Error::Unavailable(reason)) => reason,
+        let error = match call().await {
+            Err(error) if error.may_pass() => error,
             answer => return answer,
         };
-        let is_busy = BUSY.iter().any(|words| reason.to_lowercase().contains(words));
+        let is_busy = matches!(error, Error::Busy(_));
         let goes_on = if is_busy { retries.wait_while_busy().await } else { retries.wait().await };
         if !goes_on {
-            return Err(Error::Unavailable(reason));
+            return Err(error);
         }
     }
 }

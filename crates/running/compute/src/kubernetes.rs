@@ -128,7 +128,7 @@ impl Kubernetes {
             {
                 optional(self.job(&job.name_any()).await)?.map(drop).ok_or(Error::Unavailable(reason))
             }
-            Err(Error::Unavailable(reason)) => Err(Error::Unavailable(format!(
+            Err(Error::Unavailable(reason) | Error::Busy(reason)) => Err(Error::Unavailable(format!(
                 "{reason}; the run {} may have been started all the same",
                 job.name_any()
             ))),

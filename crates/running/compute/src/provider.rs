@@ -150,7 +150,7 @@ impl dyn Provider {
         let began = Instant::now();
         loop {
             match self.status(run).await {
-                Err(Error::Unavailable(_)) if began.elapsed() < OUTAGE_MAX => sleep(POLL).await,
+                Err(error) if error.may_pass() && began.elapsed() < OUTAGE_MAX => sleep(POLL).await,
                 answer => return answer,
             }
         }
@@ -159,7 +159,7 @@ impl dyn Provider {
     async fn rest_of_log(&self, run: &str, cursor: &mut Cursor, sink: &mut Sink<'_>) {
         let began = Instant::now();
         while let Err(error) = self.logs(run, cursor, sink).await {
-            if !matches!(error, Error::Unavailable(_)) || began.elapsed() >= LOG_OUTAGE_MAX {
+            if !error.may_pass() || began.elapsed() >= LOG_OUTAGE_MAX {
                 return note(sink, &format!("the rest of the log is missing: {error}"));
             }
             sleep(POLL).await;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use gossamer_failure::find;
 use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION};
 use reqwest::redirect::{Attempt, Policy};
 use reqwest::{ClientBuilder, Method, Request, RequestBuilder, Response, StatusCode};
@@ -28,8 +29,8 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 /// The slowest upload, in bytes per second.
 const UPLOAD_RATE_MIN: u64 = 16 << 10;
 
-/// In the reason for a lost connection, these show that a setting or a name is wrong. rustls and the system's resolver
-/// tell that only in words once their errors have passed through hyper.
+/// In the reason for a lost connection, these show that a setting or a name is wrong. The system's resolver and
+/// hyper's tunnel tell that only in words, and so does an alert of TLS that has passed through HTTP/2.
 const LASTING: [&str; 7] = [
     "certificate",
     "Certificate",
@@ -261,7 +262,7 @@ impl Client {
             checked => checked?,
         }
         let certificate = routes.settings.withheld_certificate(&url);
-        let lost = |error| match (forbidden_in(&error).filter(|_| is_of_team), &certificate) {
+        let lost = |error| match (find::<Forbidden>(&error).copied().filter(|_| is_of_team), &certificate) {
             (Some(forbidden), _) => forbidden_to_team(&url, forbidden),
             // A server that wants a client certificate ends the connection rather than answer.
             (None, Some(withheld)) => {
@@ -391,12 +392,6 @@ impl SendError {
     }
 }
 
-fn forbidden_in(error: &reqwest::Error) -> Option<Forbidden> {
-    let mut causes =
-        std::iter::successors(Some(error as &(dyn std::error::Error + 'static)), |cause| cause.source());
-    causes.find_map(|cause| cause.downcast_ref().copied())
-}
-
 /// The usual advice names a variable that may be set, and does not count here.
 fn forbidden_to_team(url: &Url, Forbidden { address, kind }: Forbidden) -> SendError {
     let advice = "GOSSAMER_EGRESS_ALLOW does not hold for teams, so an administrator must give this repository the \
@@ -406,7 +401,7 @@ fn forbidden_to_team(url: &Url, Forbidden { address, kind }: Forbidden) -> SendE
 
 fn why_lost(error: &reqwest::Error) -> String {
     let mut reason = innermost(error);
-    if reason.contains("invalid peer certificate") {
+    if let Some(rustls::Error::InvalidCertificate(_)) = find(error) {
         reason += "; to trust its authority, use GOSSAMER_EGRESS_CERTS or SSL_CERT_FILE, or for an upstream --upstream-authority";
     } else if let Some(name) = Settings::unusable_proxy() {
         reason += &format!("; {name} is not the URL of an http or https proxy");

@@ -134,7 +134,7 @@ impl Service {
         let said = read(answer, ANSWER_BYTES_MAX).await.unwrap_or_default();
         let failed = failure::of(operation, status.as_u16(), header("x-amzn-errortype"), &said);
         let seconds = header("retry-after").and_then(|seconds| seconds.parse().ok());
-        if let (Error::Unavailable(_), Some(seconds)) = (&failed.error, seconds) {
+        if let (Error::Unavailable(_) | Error::Busy(_), Some(seconds)) = (&failed.error, seconds) {
             tokio::time::sleep(Duration::from_secs(seconds).min(RETRY_AFTER_MAX)).await;
         }
         Err(failed)

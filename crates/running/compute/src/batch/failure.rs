@@ -44,7 +44,7 @@ pub(super) fn of(operation: &str, status: u16, header: Option<&str>, body: &[u8]
         field(["message", "Message"]).unwrap_or(&text).chars().take(MESSAGE_CHARACTERS_MAX).collect();
     let message = format!("{operation} answered {}: {}", format!("{status} {code}").trim_end(), said.trim());
     if status == 429 || code.contains("Throttl") || THROTTLING_CODES.contains(&code) {
-        return Failed { error: Error::Unavailable(format!("throttled: {message}")), is_ambiguous: false };
+        return Failed { error: Error::Busy(format!("throttled: {message}")), is_ambiguous: false };
     }
     Failed::from(match code {
         "RequestTimeout" | "RequestTimeoutException" | "ServiceUnavailableException" => {
@@ -66,9 +66,9 @@ mod tests {
     #[test]
     fn the_code_of_an_error_decides_and_its_message_does_not() {
         for (status, header, body, kind, may_have_happened) in [
-            (429, None, "", "Unavailable", false),
-            (400, Some("TooManyRequestsException:http://a/"), "{}", "Unavailable", false),
-            (400, None, r#"{"__type": "a.b#ThrottlingException"}"#, "Unavailable", false),
+            (429, None, "", "Busy", false),
+            (400, Some("TooManyRequestsException:http://a/"), "{}", "Busy", false),
+            (400, None, r#"{"__type": "a.b#ThrottlingException"}"#, "Busy", false),
             (400, None, r#"{"code": "RequestTimeout"}"#, "Unavailable", true),
             (502, None, "<html>", "Unavailable", true),
             (400, None, r#"{"__type": "AccessDeniedException"}"#, "Denied", false),

@@ -93,6 +93,8 @@ impl Api {
             Err(Error::Unavailable(said)) if has_any(&said, &["ACL token", "Permission denied"]) => {
                 Err(Error::Denied(said))
             }
+            // An election has the status 500 too.
+            Err(Error::Unavailable(said)) if has_any(&said, &["No cluster leader"]) => Err(Error::Busy(said)),
             answer => answer,
         }
     }

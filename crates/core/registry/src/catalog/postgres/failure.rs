@@ -20,7 +20,7 @@ pub(super) fn of_statement(error: Error) -> sql::Error {
 
 pub(super) fn of_login(error: Error) -> Outage {
     let text = describe(&error);
-    // The driver does not reveal the kinds of its errors.
+    // The driver does not reveal the kinds of its errors, and for a server without TLS it has no cause with a type.
     if text.contains("TLS handshake") {
         return Outage::database(Reason::Tls, format!("{text} ({TLS_REMEDY})"));
     }
