@@ -1,9 +1,8 @@
 //! The flags that take a number of bytes, and how such a number is shown.
 
-use crate::exit::{Class, Failure};
+use bytesize::ByteSize;
 
-const BINARY: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-const DECIMAL: [&str; 6] = ["B", "kB", "MB", "GB", "TB", "PB"];
+use crate::exit::{Class, Failure};
 
 /// A unit is required, since 50 bytes is never what was meant.
 pub(crate) fn bytes(text: &str) -> Result<u64, Failure> {
@@ -14,23 +13,15 @@ pub(crate) fn bytes(text: &str) -> Result<u64, Failure> {
 }
 
 fn parse(text: &str) -> Option<u64> {
-    let (number, unit) = text.split_at(text.find(|letter: char| letter.is_ascii_alphabetic())?);
-    let factor = |units: [&str; 6], base: u128| {
-        (0..).zip(units).find(|(_, known)| known.eq_ignore_ascii_case(unit)).map(|(power, _)| base.pow(power))
-    };
-    let factor = factor(BINARY, 1024).or_else(|| factor(DECIMAL, 1000))?;
-    let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
-    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
-    let scale = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
-    // TOML has no larger numbers.
-    i64::try_from(u128::from(digits) * factor / scale).ok().map(i64::unsigned_abs)
+    let ByteSize(bytes) = text.parse().ok()?;
+    // Some programs mean GiB by `50G`, and others GB.
+    let has_whole_unit = text.ends_with(['B', 'b']);
+    let fits_in_toml = i64::try_from(bytes).is_ok();
+    (has_whole_unit && fits_in_toml).then_some(bytes)
 }
 
 pub(crate) fn text(bytes: u64) -> String {
-    let power = bytes.checked_ilog(1024).unwrap_or(0).min(5);
-    let unit = BINARY.get(power as usize).unwrap_or(&"B");
-    let number = format!("{:.1}", bytes as f64 / 1024_u64.pow(power) as f64);
-    format!("{} {unit}", number.trim_end_matches(".0"))
+    ByteSize(bytes).display().iec().to_string().replace(".0 ", " ")
 }
 
 #[cfg(test)]
