@@ -1,8 +1,11 @@
 //! The one reader of files that people type: whatever their editor or shell has added, the text is the same.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
+
+use encoding_rs::UTF_8;
 
 /// Far above any configuration, policy or bundle of certificates; a wrong path to an image is refused at once.
 const BYTES_MAX: u64 = 64 << 20;
@@ -31,13 +34,22 @@ pub fn read_value(path: impl AsRef<Path>) -> io::Result<String> {
 
 /// The text without a byte order mark, and with LF for CRLF. UTF-16, which PowerShell writes, is known by its mark.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-    };
-    let invalid = || io::Error::new(ErrorKind::InvalidData, "it is not text; save it as UTF-8");
-    Ok(text.ok_or_else(invalid)?.replace("\r\n", "\n"))
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    if is_malformed {
+        return Err(io::Error::new(ErrorKind::InvalidData, "it is not text; save it as UTF-8"));
+    }
+    Ok(text.replace("\r\n", "\n"))
+}
+
+/// Like [`decode`], for what others have written and the user cannot save again: U+FFFD stands for what is malformed,
+/// and the ends of lines stay.
+pub fn lossy(bytes: &[u8]) -> Cow<'_, str> {
+    UTF_8.decode(bytes).0
+}
+
+/// Like [`lossy`], for a file that is passed on as it is to clients that cannot read UTF-16.
+pub fn lossy_utf8(bytes: &[u8]) -> Cow<'_, str> {
+    UTF_8.decode_with_bom_removal(bytes).0
 }
 
 /// `text` up to the end of its last line that is not blank. Spaces in that line stay: a password may end with one.
@@ -46,11 +58,6 @@ pub fn value(text: &str) -> &str {
     let end =
         text.get(filled..).and_then(|rest| rest.find(['\r', '\n'])).map_or(text.len(), |at| filled + at);
     text.get(..end).unwrap_or(text)
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = bytes.as_chunks::<2>() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
 }
 
 #[cfg(test)]
@@ -73,6 +80,15 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn foreign_text_loses_only_its_mark_and_what_is_malformed() {
+        for read in [lossy, lossy_utf8] {
+            assert_eq!(read(b"\xef\xbb\xbfcaf\xe9\r\n"), "caf\u{fffd}\r\n");
+        }
+        assert_eq!(lossy(b"\xff\xfea\0"), "a");
+        assert_ne!(lossy_utf8(b"\xff\xfea\0"), "a");
     }
 
     #[test]

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 pub use contract::*;
-pub use gossamer_sdk::{Options, escape};
+pub use gossamer_sdk::{Options, escape, text};
 #[doc(hidden)]
 pub use host::{CallOrigin, Host, embedded};
 

@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use encoding_rs::{Encoding, UTF_8};
 use quick_xml::escape::{escape, unescape};
 use quick_xml::events::{BytesStart, Event};
 
@@ -104,18 +105,19 @@ pub fn element(name: &str, fields: &[(&str, &str)], more: &str) -> String {
     if lines.is_empty() { lines } else { format!("<{name}>\n  {lines}\n</{name}>\n") }
 }
 
-/// Decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1.
+/// Decodes by the byte order mark, or else by the declaration, or else as UTF-8.
 pub fn decode(content: impl Read) -> Result<String> {
     let mut bytes = Vec::new();
     if content.take(TEXT_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > TEXT_BYTES_MAX {
         return Err(Error::invalid("a file of metadata has at most 16 MiB"));
     }
-    let units = bytes.as_chunks().0.iter().skip(1).copied();
-    Ok(match bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes) {
-        [0xff, 0xfe, ..] => String::from_utf16_lossy(&Vec::from_iter(units.map(u16::from_le_bytes))),
-        [0xfe, 0xff, ..] => String::from_utf16_lossy(&Vec::from_iter(units.map(u16::from_be_bytes))),
-        rest => {
-            str::from_utf8(rest).map_or_else(|_| rest.iter().copied().map(char::from).collect(), String::from)
-        }
-    })
+    Ok(declared_encoding(&bytes).unwrap_or(UTF_8).decode(&bytes).0.into_owned())
+}
+
+fn declared_encoding(bytes: &[u8]) -> Option<&'static Encoding> {
+    let Ok(Event::Decl(declaration)) = quick_xml::Reader::from_reader(bytes).read_event() else {
+        return None;
+    };
+    // .NET declares UTF-16 in files that it saves as UTF-8. In real UTF-16, the declaration would not have been found.
+    Encoding::for_label(&declaration.encoding()?.ok()?).map(Encoding::output_encoding)
 }

@@ -1,6 +1,5 @@
 //! Turns YAML into JSON without building a tree, so that a large index takes little more memory than its text. Pure.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Display;
 use std::ops::Range;
@@ -9,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle};
 
-use crate::{Error, Result};
+use crate::{Error, Result, text};
 
 /// Aliases may make the result this much larger than [`GROWTH_MAX`] times the text.
 const ALIASED_BYTES_MAX: usize = 1 << 20;
@@ -36,7 +35,7 @@ struct Collection {
 /// The JSON of one YAML document. Numbers become strings as they were typed, so that `1.10` does not turn into `1.1`.
 /// Tags such as `!ruby/object` are left out.
 pub fn to_json(yaml: &[u8]) -> Result<Vec<u8>> {
-    let text = decode(yaml);
+    let text = text::lossy(yaml);
     let mut writer = Writer::default();
     for event in Parser::new_from_str(&text) {
         writer.write(event.map_err(invalid)?.0)?;
@@ -45,13 +44,6 @@ pub fn to_json(yaml: &[u8]) -> Result<Vec<u8>> {
         }
     }
     Ok(if writer.json.is_empty() { b"null".to_vec() } else { writer.json })
-}
-
-fn decode(yaml: &[u8]) -> Cow<'_, str> {
-    match str::from_utf8(yaml) {
-        Ok(text) => text.trim_start_matches('\u{feff}').into(),
-        Err(_) => gossamer_sdk::text::decode(yaml).map_or_else(|_| String::from_utf8_lossy(yaml), Cow::from),
-    }
 }
 
 impl Writer {

@@ -81,8 +81,7 @@ impl Readme {
     pub fn read(content: impl Read, is_markdown: bool) -> Result<Self> {
         let mut bytes = Vec::new();
         let is_cut = content.take(README_BYTES_MAX).read_to_end(&mut bytes)? as u64 == README_BYTES_MAX;
-        let text = gossamer_sdk::text::decode(&bytes)
-            .unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into_owned());
+        let text = crate::text::lossy(&bytes).replace("\r\n", "\n");
         Ok(Self { text, is_markdown, is_cut })
     }
 }

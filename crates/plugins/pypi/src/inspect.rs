@@ -11,6 +11,7 @@ use std::io::{self, Seek as _, SeekFrom};
 
 use bytes::Bytes;
 use gossamer_sdk::budget::{self, UPLOADS};
+use gossamer_sdk::text;
 
 use crate::error::ApiError;
 use crate::filename::{FileName, Kind};
@@ -76,9 +77,9 @@ pub(crate) async fn inspect(
 /// What a stored distribution, or its file of metadata, says of itself.
 pub(crate) fn about(name: &str, file: &mut File) -> gossamer_format::Result<gossamer_format::About> {
     if name.ends_with(".metadata") {
-        return facts::about(gossamer_format::xml::decode(file)?.as_bytes());
+        return facts::about(&gossamer_format::xml::decode(file)?);
     }
-    facts::about(&metadata_of(name, file)?)
+    facts::about(&text::lossy_utf8(&metadata_of(name, file)?))
 }
 
 /// The metadata in a stored distribution.
@@ -98,13 +99,14 @@ fn metadata_in(file: &File, size: u64, name: &FileName) -> Result<Vec<u8>, Flaw>
 
 fn look(file: &mut File, size: u64, name: &FileName) -> Result<Inspected, Flaw> {
     file.seek(SeekFrom::Start(0))?;
-    let text = metadata_in(file, size, name)?;
+    let bytes = metadata_in(file, size, name)?;
+    let text = text::lossy_utf8(&bytes); // old ones name their authors in Latin-1
     let Metadata { project, version, requires_python } = Metadata::parse(&text)?;
     if project != name.project || version != name.version {
         return Err(Flaw::Metadata(format!("is that of {project} {version}")));
     }
     let facts = facts::of(&text, requires_python.as_deref());
-    let metadata = (name.kind == Kind::Wheel).then(|| text.into());
+    let metadata = (name.kind == Kind::Wheel).then(|| bytes.into());
     Ok(Inspected { requires_python, metadata, facts })
 }
 

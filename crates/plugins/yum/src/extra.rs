@@ -136,8 +136,8 @@ fn recognise(content: impl Read) -> Result<(Known, &'static str), Unreadable> {
     let (content, ending) = compressed::open(content)?;
     let (mut content, mut beginning) = (content.take(BYTES_MAX), Vec::new());
     content.by_ref().take(BEGINNING_BYTES).read_to_end(&mut beginning)?;
-    let text = String::from_utf8_lossy(&beginning);
-    if !text.trim_start_matches('\u{feff}').trim_start().starts_with('<') {
+    let text = gossamer_sdk::text::lossy_utf8(&beginning);
+    if !text.trim_start().starts_with('<') {
         let is_modules = text
             .lines()
             .any(|line| line.strip_prefix("document:").is_some_and(|rest| rest.contains("modulemd")));

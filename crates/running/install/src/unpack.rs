@@ -117,8 +117,8 @@ pub(crate) fn unpack(
 
 /// What a file that is no archive is, if its name promises something else. Servers answer 200 with a page to sign in.
 fn unexpected(name: &str, head: &[u8]) -> Option<&'static str> {
-    let (name, text) = (name.to_ascii_lowercase(), String::from_utf8_lossy(head).to_ascii_lowercase());
-    let text = text.trim_start_matches('\u{feff}').trim_start();
+    let (name, text) = (name.to_ascii_lowercase(), gossamer_disk::text::lossy(head).to_ascii_lowercase());
+    let text = text.trim_start();
     if ["<!doctype html", "<html", "<head", "<body"].iter().any(|tag| text.starts_with(tag))
         && !name.ends_with(".html")
     {

@@ -31,8 +31,7 @@ impl Keys {
     /// Parses a JWK set. Keys for other purposes, of unknown kinds and symmetric ones are left out. Returns `None` if
     /// it is not a set.
     pub fn parse(json: &[u8]) -> Option<Self> {
-        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
-        let set: Value = serde_json::from_slice(json).ok()?;
+        let set: Value = serde_json::from_str(&gossamer_disk::text::lossy(json)).ok()?;
         let keys = set.get("keys")?.as_array()?;
         Some(Self { keys: keys.iter().take(KEYS_MAX).filter_map(Key::parse).collect() })
     }

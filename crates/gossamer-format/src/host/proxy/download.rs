@@ -231,10 +231,8 @@ fn decoded(file: &File, mut body: fs::File, directory: &Path) -> Result<fs::File
 
 /// Such as that of a proxy which wants a login.
 fn is_web_page(body: &fs::File) -> Result<bool> {
-    let text = String::from_utf8_lossy(&beginning(body, 256)?).to_lowercase();
-    Ok(["<!doctype html", "<html"]
-        .iter()
-        .any(|start| text.trim_start_matches('\u{feff}').trim_start().starts_with(start)))
+    let text = crate::text::lossy(&beginning(body, 256)?).to_lowercase();
+    Ok(["<!doctype html", "<html"].iter().any(|start| text.trim_start().starts_with(start)))
 }
 
 fn beginning(mut body: &fs::File, bytes_max: u64) -> Result<Vec<u8>> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_format::{Error, Facts, Fetch, Fetched, File, Result, Upstream};
+use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, text};
 use serde::Deserialize;
 use serde_json::Value;
 use time::OffsetDateTime;
@@ -28,14 +28,14 @@ struct Line {
 /// The files of a crate, whose name is in lower case.
 pub(super) fn files(name: Name<'_>, upstream: &Upstream) -> Result<Vec<File>> {
     let configuration = Configuration::of(upstream)?;
-    let text = content(upstream.get(format!("{}/{name}", name.prefix()))?);
+    let index = text::lossy(&upstream.get(format!("{}/{name}", name.prefix()))?.content);
     let failure = |reason: &str| Error::new(502, format!("the upstream's index of {name} {reason}"));
     // Of two lines for a version, cargo takes the last.
     let mut files = BTreeMap::new();
-    for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty()) {
+    for line in index.split_inclusive('\n').filter(|line| !line.trim_ascii().is_empty()) {
         match configuration.file(line).filter(|file| file.package == name.package()) {
             Some(file) => drop(files.insert(file.version.clone(), file)),
-            None if !line.ends_with(b"\n") && serde_json::from_slice::<Value>(line).is_err() => {
+            None if !line.ends_with('\n') && serde_json::from_str::<Value>(line).is_err() => {
                 return Err(failure("is cut off, or no index"));
             }
             None => {} // cargo skips such a line, too
@@ -57,7 +57,8 @@ pub(super) fn created(file: &File, upstream: &Upstream) -> Result<Option<OffsetD
     // The list saves a request for each version, but may be only a first page.
     for mut fetch in [shared(&format!("{base}/versions")), format!("{base}/{}", file.version).into()] {
         fetch.optional = true;
-        let answer = upstream.find(fetch)?.and_then(|answer| serde_json::from_slice(content(answer)).ok());
+        let answer =
+            upstream.find(fetch)?.and_then(|answer| serde_json::from_str(&text::lossy(&answer.content)).ok());
         let answer: Value = answer.unwrap_or_default();
         let list = answer.get("versions").and_then(Value::as_array).into_iter().flatten();
         let is_wanted = |entry: &&Value| entry.get("num").is_some_and(|number| *number == file.version);
@@ -73,15 +74,16 @@ impl Configuration {
     /// Without one the URL is wrong, which must not look as if crates did not exist.
     fn of(upstream: &Upstream) -> Result<Self> {
         let answer = upstream.find(shared("config.json"))?;
-        let configuration = answer.and_then(|answer| serde_json::from_slice::<Self>(content(answer)).ok());
+        let configuration =
+            answer.and_then(|answer| serde_json::from_str::<Self>(&text::lossy(&answer.content)).ok());
         let is_http = |Self { dl, .. }: &Self| dl.starts_with("https://") || dl.starts_with("http://");
         configuration.filter(is_http).ok_or_else(|| {
             Error::new(502, "the upstream is no sparse index: it has no config.json with a URL as dl")
         })
     }
 
-    fn file(&self, line: &[u8]) -> Option<File> {
-        let facts: Facts = serde_json::from_slice(line).ok()?;
+    fn file(&self, line: &str) -> Option<File> {
+        let facts: Facts = serde_json::from_str(line).ok()?;
         let line: Line = facts.parse().ok()?;
         let name = Name::parse(&line.name).ok().filter(|_| fits_file_name(&line.vers))?;
         hex::decode_to_slice(&line.cksum, &mut [0; 32]).ok()?;
@@ -105,8 +107,4 @@ fn shared(url: &str) -> Fetch {
     let mut fetch = Fetch::from(url);
     fetch.shared = true;
     fetch
-}
-
-fn content(answer: &Fetched) -> &[u8] {
-    answer.content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&answer.content)
 }

@@ -2,7 +2,7 @@
 
 use std::{fs, io::Read as _};
 
-use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream};
+use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, text};
 use time::OffsetDateTime;
 
 use super::content::{self, Info, SMALL_BYTES_MAX, require};
@@ -16,7 +16,7 @@ pub(super) fn index(path: &str, upstream: &Upstream) -> Result<Vec<File>> {
     if let Resource::File(..) = resource {
         return Ok(vec![resolved(path, &module, answer)?]);
     }
-    let (text, mut files) = (String::from_utf8_lossy(answer).replace('\u{feff}', ""), Vec::new());
+    let (text, mut files) = (text::lossy(answer), Vec::new());
     let versions = text.lines().filter_map(|line| line.split_whitespace().next());
     // Some proxies also list tags that go cannot use, such as v1.2.
     let is_tag = |word: &str| matches!(word.as_bytes(), [b'v', b'0'..=b'9', ..] | [b'0'..=b'9', b'.', ..]);

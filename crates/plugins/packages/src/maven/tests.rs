@@ -112,8 +112,12 @@ fn xml_reads_alike_in_every_encoding_and_only_when_whole() {
     let text = "<?xml version='1.0'?>\r\n<p><!-- c --><n>\r\n ö&amp;&#65;<![CDATA[<]]>&oslash; </n><e/></p>";
     let marked = format!("\u{feff}{text}");
     let utf16 = |order: fn(u16) -> [u8; 2]| Vec::from_iter(marked.encode_utf16().flat_map(order));
-    let latin1 = Vec::from_iter(text.chars().map(|letter| letter as u8));
-    for bytes in [marked.clone().into(), latin1, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+    let declared = |name: &str| text.replace("?>", &format!(" encoding='{name}'?>"));
+    let latin1 = Vec::from_iter(declared("ISO-8859-1").chars().map(|letter| letter as u8));
+    let mislabelled = declared("utf-16").into_bytes();
+    for bytes in
+        [marked.clone().into(), latin1, mislabelled, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
+    {
         let parse = |length| xml::parse(&xml::decode(&bytes[..length]).unwrap(), "p");
         assert_eq!(parse(bytes.len()).unwrap().text("n"), "ö&A<&oslash;");
         assert!((0..bytes.len()).all(|length| parse(length).is_err()));

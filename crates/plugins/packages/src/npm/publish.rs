@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use gossamer_format::{Content, Error, Facts, File, Kind, Result, archive, json};
+use gossamer_format::{Content, Error, Facts, File, Kind, Result, archive, json, text};
 use serde::Deserialize;
 use serde_json::json;
 use serde_json::value::RawValue;
@@ -106,8 +106,7 @@ fn unpack(content: &[u8], manifest: &mut Object) -> Result<Object> {
         }
     })?;
     let found = found.ok_or(Error::invalid("the tarball has no package/package.json"))?;
-    let text = String::from_utf8_lossy(&found);
-    json::parse("the tarball's package.json", text.trim_start_matches('\u{feff}').as_bytes())
+    json::parse("the tarball's package.json", text::lossy_utf8(&found).as_bytes())
 }
 
 fn compare(File { package, version, .. }: &File, packed: &Object, manifest: &mut Object) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, io::BufReader, io::Read as _};
 
-use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, archive};
+use gossamer_format::{Error, Facts, Fetch, File, Result, Upstream, archive, text};
 use serde_json::value::RawValue;
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
@@ -13,9 +13,9 @@ type Members<'a> = BTreeMap<String, &'a RawValue>;
 pub(super) fn index(package: &str, upstream: &Upstream) -> Result<Vec<File>> {
     let mut fetch = Fetch::from(package.replace('/', "%2F"));
     fetch.accept = Some("application/json".into()); // the abbreviated packument has no times
-    let text = String::from_utf8_lossy(&upstream.get(fetch)?.content);
+    let text = text::lossy(&upstream.get(fetch)?.content);
     // The versions are nearly all of it, and are not copied.
-    let mut members: Members<'_> = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    let mut members: Members<'_> = serde_json::from_str(&text)?;
     let versions =
         members.remove("versions").and_then(|raw| serde_json::from_str::<Members<'_>>(raw.get()).ok());
     let packument = Object(members.into_iter().map(|(key, raw)| (key, raw.to_owned())).collect());

@@ -203,5 +203,5 @@ fn remove_links(value: &mut Value) {
 }
 
 fn parse<T: DeserializeOwned>(Fetched { content, .. }: &Fetched) -> Result<T> {
-    Ok(serde_json::from_slice(content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content))?)
+    Ok(serde_json::from_str(&gossamer_format::text::lossy(content))?)
 }

@@ -8,10 +8,9 @@ use serde_json::json;
 const LIST_BYTES_MAX: usize = 40 * 1024;
 
 /// The facts in a distribution's metadata, as JSON.
-pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
-    let metadata = String::from_utf8_lossy(metadata);
-    let all = |name| values(metadata.trim_start_matches('\u{feff}'), name);
-    let license = license(&metadata);
+pub(super) fn of(metadata: &str, requires_python: Option<&str>) -> String {
+    let all = |name| values(metadata, name);
+    let license = license(metadata);
     json!({
         "description": all("Summary").next().as_deref().map(text),
         "license": license.as_deref().map(text),
@@ -22,8 +21,8 @@ pub(super) fn of(metadata: &[u8], requires_python: Option<&str>) -> String {
 }
 
 /// All that the page of its version shows.
-pub(super) fn about(metadata: &[u8]) -> gossamer_format::Result<About> {
-    let metadata = String::from_utf8_lossy(metadata).trim_start_matches('\u{feff}').replace("\r\n", "\n");
+pub(super) fn about(metadata: &str) -> gossamer_format::Result<About> {
+    let metadata = metadata.replace("\r\n", "\n");
     let all = |name| values(&metadata, name);
     let first = |name| all(name).next().unwrap_or_default();
     let keywords = first("Keywords");
@@ -53,7 +52,7 @@ pub(super) fn about(metadata: &[u8]) -> gossamer_format::Result<About> {
 }
 
 fn license(metadata: &str) -> Option<String> {
-    let all = |name| values(metadata.trim_start_matches('\u{feff}'), name);
+    let all = |name| values(metadata, name);
     let classified = || {
         let name = |one: String| Some(one.strip_prefix("License ::")?.rsplit("::").next()?.trim().to_owned());
         all("Classifier").filter_map(name).reduce(|names, name| names + ", " + name.as_str())

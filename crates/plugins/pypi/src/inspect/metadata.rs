@@ -16,9 +16,8 @@ pub(super) struct Metadata {
 // === impl Metadata ===
 
 impl Metadata {
-    pub(super) fn parse(text: &[u8]) -> Result<Self, Flaw> {
-        let text = String::from_utf8_lossy(text); // old ones name their authors in Latin-1
-        let header = |name: &str| header(text.trim_start_matches('\u{feff}'), name);
+    pub(super) fn parse(text: &str) -> Result<Self, Flaw> {
+        let header = |name: &str| header(text, name);
         let required = |name: &str| header(name).ok_or_else(|| Flaw::Metadata(format!("has no {name}")));
         let invalid = |name: &str, value: &str| Flaw::Metadata(format!("has {value:?} as {name}"));
 

@@ -70,11 +70,11 @@ fn facts_have_the_most_exact_licence_and_say_what_they_leave_out() {
         "Summary: a\r\n License: other\r\nlicense: MIT\r\n",
         "License: UNKNOWN\nClassifier: License :: OSI Approved :: MIT\n\nLicense: other",
     ] {
-        assert!(facts::of(headers.as_bytes(), None).contains(r#""license":"MIT""#), "{headers}");
+        assert!(facts::of(headers, None).contains(r#""license":"MIT""#), "{headers}");
     }
     let long = "\u{1}".repeat(3000);
     let huge = format!("Summary: {long}\nLicense: {long}\n{}", "Requires-Dist: a\n".repeat(20_000));
-    let facts = facts::of(huge.as_bytes(), Some(&long));
+    let facts = facts::of(&huge, Some(&long));
     assert!(facts.contains("… and 2000 more characters") && facts.contains("… and 9760 more"));
     facts.parse::<gossamer_sdk::files::calls::Facts>().unwrap();
 }

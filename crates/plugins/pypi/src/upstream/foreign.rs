@@ -36,11 +36,11 @@ struct File {
 
 /// The page in the form that is stored: with absolute URLs, and with the one hash that is verified.
 pub(crate) fn parse(content: &[u8], base: &Url, project: &Project) -> Result<ProjectPage, serde_json::Error> {
-    let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
-    let (files, base) = if content.trim_ascii_start().starts_with(b"{") {
-        (serde_json::from_slice::<Page>(content)?.files, base.clone())
+    let content = gossamer_sdk::text::lossy(content);
+    let (files, base) = if content.trim_ascii_start().starts_with('{') {
+        (serde_json::from_str::<Page>(&content)?.files, base.clone())
     } else {
-        links(content, base)
+        links(content.as_bytes(), base)
     };
     let mut seen = BTreeSet::new();
     let entries = files

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gossamer_sdk::Checksum;
+use gossamer_sdk::{Checksum, text};
 use url::Url;
 
 use super::walk::{Unreadable, Visit, attribute, walk};
@@ -43,9 +43,9 @@ pub(super) fn base(mut url: Url) -> Url {
 
 /// Parses a list of either kind.
 pub(super) fn parse(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, Unreadable> {
-    let list = list.strip_prefix(b"\xef\xbb\xbf").unwrap_or(list);
-    let is_xml = list.trim_ascii_start().starts_with(b"<");
-    let mut sources = if is_xml { metalink(list)? } else { lines(list, variables)? };
+    let list = text::lossy(list);
+    let is_xml = list.trim_ascii_start().starts_with('<');
+    let mut sources = if is_xml { metalink(&list)? } else { lines(&list, variables)? };
     sources.bases.truncate(SERVERS_MAX);
     if sources.bases.is_empty() {
         return Err(Unreadable::Content("it names no mirror that can be reached over http".to_owned()));
@@ -53,10 +53,9 @@ pub(super) fn parse(list: &[u8], variables: &BTreeMap<String, String>) -> Result
     Ok(sources)
 }
 
-fn lines(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, Unreadable> {
-    let text = String::from_utf8_lossy(list);
+fn lines(list: &str, variables: &BTreeMap<String, String>) -> Result<Sources, Unreadable> {
     let lines =
-        text.lines().filter_map(|line| line.split_whitespace().next()).filter(|line| !line.starts_with('#'));
+        list.lines().filter_map(|line| line.split_whitespace().next()).filter(|line| !line.starts_with('#'));
     let lines: Vec<_> =
         lines.map(|line| expand(line, variables)).collect::<Result<_, _>>().map_err(Unreadable::Variable)?;
     Ok(Sources {
@@ -67,10 +66,10 @@ fn lines(list: &[u8], variables: &BTreeMap<String, String>) -> Result<Sources, U
 
 /// A metalink as written by mirror managers: with the checksums of the current `repomd.xml` and of those that slower
 /// mirrors may still have.
-fn metalink(list: &[u8]) -> Result<Sources, Unreadable> {
+fn metalink(list: &str) -> Result<Sources, Unreadable> {
     let (mut ranked, mut repomd, mut preference, mut algorithm) =
         (Vec::new(), Vec::<Checksum>::new(), 0_u32, String::new());
-    walk(list, |visit| {
+    walk(list.as_bytes(), |visit| {
         match visit {
             Visit::Open(element) => match element.local_name().as_ref() {
                 b"url" => {

@@ -32,12 +32,7 @@ impl Tree {
 
     pub(super) fn add_treeinfo(&mut self, name: &str, text: &str) {
         let mut section = "";
-        for line in text
-            .trim_start_matches('\u{feff}')
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.starts_with(['#', ';']))
-        {
+        for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
             if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
                 section = name;
             } else if let Some((key, value)) =

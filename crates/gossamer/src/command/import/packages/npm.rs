@@ -300,6 +300,6 @@ fn unpack(mut download: Download) -> anyhow::Result<(Vec<u8>, Object)> {
         Ok(())
     })?;
     let found = found.context("it has no package.json")?;
-    let manifest = serde_json::from_str(String::from_utf8_lossy(&found).trim_start_matches('\u{feff}'));
+    let manifest = serde_json::from_str(&gossamer_disk::text::lossy_utf8(&found));
     Ok((content, manifest.context("its package.json is invalid")?))
 }

@@ -207,8 +207,7 @@ impl Document {
     }
 
     pub(super) fn parse<T: DeserializeOwned>(&self) -> anyhow::Result<T> {
-        let content = self.content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.content);
-        serde_json::from_slice(content)
+        serde_json::from_str(&gossamer_disk::text::lossy(&self.content))
             .with_context(|| format!("the source's {} is not the expected JSON", self.url.path()))
     }
 }

@@ -62,7 +62,7 @@ impl SyncRun<'_> {
 
     async fn tree(&self) -> Result<Tree, PluginError> {
         let text = |content: Option<bytes::Bytes>| {
-            String::from_utf8_lossy(&content.unwrap_or_default()).into_owned()
+            gossamer_sdk::text::lossy(&content.unwrap_or_default()).into_owned()
         };
         let mut tree = Tree::default();
         for name in TREEINFO {
