@@ -41,11 +41,6 @@ pub(crate) fn literal(pattern: &str, stored: &[RepositoryName]) -> String {
     if is_of_known_format(pattern, stored) { format!("/{pattern}") } else { pattern.to_owned() }
 }
 
-/// Like [`literal`], whichever formats the registry has.
-pub(crate) fn literal_anywhere(pattern: &str) -> String {
-    if format_of(pattern).is_some() { format!("/{pattern}") } else { pattern.to_owned() }
-}
-
 /// A pattern in the syntax of access rules. With a slash before it, it is not expanded.
 pub(super) fn of_pattern(given: &str, stored: &[RepositoryName]) -> Meaning {
     if let Some(literal) = given.strip_prefix('/').filter(|rest| format_of(rest).is_some()) {

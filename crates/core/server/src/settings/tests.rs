@@ -26,7 +26,7 @@ fn the_commented_keys_of_the_example_can_be_parsed() {
     let lines = EXAMPLE.lines().map(|line| line.strip_prefix("# ").filter(is_toml).unwrap_or(line));
     let lines: Vec<_> = lines.collect();
     let settings: Settings = parse(&lines.join("\n")).unwrap();
-    assert_eq!([settings.caches.len(), settings.access.issuers.len(), settings.nats.len()], [1; 3]);
+    assert_eq!([settings.access.issuers.len(), settings.nats.len()], [1; 2]);
     let left: Vec<_> = lines.iter().filter(|line| line.starts_with('#') && line.contains(" = ")).collect();
     assert!(left.is_empty(), "these are not TOML: {left:?}");
 }
@@ -110,22 +110,13 @@ fn a_wrong_limit_of_subscriptions_is_refused() {
 
 #[test]
 fn a_sink_gets_derived_content_unless_it_says_otherwise() {
-    let webhook = "[[webhooks]]\nurl = 'https://a.test'\nsecret_file = 'secret'";
     let nats = "[[nats]]\nurl = 'nats://a.test'";
-    let keys = [
-        format!("{webhook}\nname = 'all'"),
-        format!("{webhook}\nname = 'chat'\nderived = false"),
-        format!("{nats}\nname = 'audit'\nderived = true"),
-        format!("{nats}\nname = 'bus'\nderived = false"),
-    ];
-    let settings = with(&keys.join("\n")).unwrap();
-    let without: Vec<_> = settings.sinks_without_derived().iter().map(ToString::to_string).collect();
-    assert_eq!(without, ["sink:bus", "sink:chat"]);
-    let sinks = settings.sink_config();
-    assert_eq!([sinks.webhooks.len(), sinks.nats.len()], [2, 2]);
+    let keys = [format!("{nats}\nname = 'audit'"), format!("{nats}\nname = 'bus'\nderived = false")];
+    let sinks = with(&keys.join("\n")).unwrap().sink_config();
+    assert_eq!(Vec::from_iter(sinks.nats.iter().map(|nats| nats.derived)), [true, false]);
 
     for (key, says) in [("derived = 'no'", "expected a boolean"), ("derive = false", "`derived`")] {
-        let error = with(&format!("{webhook}\nname = 'chat'\n{key}")).unwrap_err();
-        assert!(error.contains("line 7") && error.contains(says), "{error}");
+        let error = with(&format!("{nats}\nname = 'chat'\n{key}")).unwrap_err();
+        assert!(error.contains("line 6") && error.contains(says), "{error}");
     }
 }
