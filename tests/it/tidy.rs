@@ -372,8 +372,8 @@ const PURE: &[&str] = &[
     "crates/core/policy/src/rollout.rs",
     "crates/core/policy/src/table.rs",
     "crates/core/registry/src/identity.rs",
-    "crates/core/registry/src/identity/released",
-    "crates/core/registry/src/identity/released.rs",
+    "crates/core/registry/src/identity/layouts",
+    "crates/core/registry/src/identity/layouts.rs",
     "crates/core/registry/src/store/ownership.rs",
     "crates/core/server-access/src/access/restrictions.rs",
     "crates/core/server-access/src/access/teams.rs",
@@ -431,7 +431,7 @@ fn only_one_crate_writes_files_atomically() {
 
 /// The files that may search an error for words, and whose errors those are.
 const MATCHERS: &[(&str, &str)] = &[
-    ("gossamer-oci/src/refusal/released.rs", "our releases"),
+    ("gossamer-oci/src/refusal/words.rs", "ours, where only text has room"),
     ("gossamer-drivers/src/conformance/extras.rs", "a driver under test"),
     ("gossamer-drivers/src/container.rs", "container runtimes"),
     ("gossamer-drivers/src/nomad", "Nomad's drivers"),

@@ -48,7 +48,7 @@ pub struct LaneStart {
     pub has_crashed: bool,
 }
 
-/// So many fit into a report that a core of 0.2.0 still accepts.
+/// So many fit into a report.
 pub const LANE_STARTS_MAX: usize = 48;
 
 /// The reason of an attempt that ended in a crash. An inbox recognises it.

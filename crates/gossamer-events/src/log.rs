@@ -241,10 +241,8 @@ pub trait EventLog: Send + Sync + 'static {
         async move { Ok((self.event(repository, sequence).await?, TimelineId::first_of(self.id()))) }
     }
 
-    /// All timelines, including those of trimmed events; `None` if the store keeps none.
-    fn history(&self) -> impl Future<Output = Result<Option<History>, Self::Error>> + Send {
-        async { Ok(None) }
-    }
+    /// All timelines, including those of trimmed events.
+    fn history(&self) -> impl Future<Output = Result<History, Self::Error>> + Send;
 
     /// The highest [receipt](crate::recovery) that was kept for an instance, or 0.
     fn receipt(
@@ -286,7 +284,7 @@ pub trait EventLog: Send + Sync + 'static {
     }
 
     /// Whether the next owners get all that the instance has left: since its last receipt, it has reported no backlog or
-    /// [`EventLog::clear_backlog`] was called for it. Older cores move repositories without that.
+    /// [`EventLog::clear_backlog`] was called for it.
     #[doc(hidden)]
     fn is_succeeded(
         &self,

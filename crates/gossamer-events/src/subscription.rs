@@ -19,7 +19,7 @@ use crate::{Head, RepositoryPattern};
 /// The key in a policy's data.
 pub const KEY: &str = "dev.gossamer.subscribe";
 
-/// A key of its own, since cores of 0.3.0 refuse a subscription with an unknown one.
+/// A key of its own, since it also applies to a plugin without a subscription.
 const FROM_KEY: &str = "dev.gossamer.events.from";
 
 /// In one list. Patterns are tried one after the other for every event.

@@ -40,7 +40,7 @@ pub const TITLE: &str = "org.opencontainers.image.title";
 #[doc(hidden)]
 pub const PUBLISHED: &str = "dev.gossamer.file.published";
 
-/// The header in which an upload states that. The answer repeats it, since an older plugin would ignore it.
+/// The header in which an upload states that. The answer repeats it, so that the client knows that it was heeded.
 #[doc(hidden)]
 pub const PUBLISHED_HEADER: &str = "gossamer-published";
 
@@ -52,8 +52,7 @@ pub const VERSION: &str = "dev.gossamer.file.version";
 #[doc(hidden)]
 pub const FACTS: &str = "dev.gossamer.file.facts";
 
-/// The fact in which a file states that it is `mirrored`. It is no annotation, since older cores refuse a commit with
-/// further fields, and older mirrors download a file again if it has further annotations.
+/// The fact in which a file states that it is `mirrored`.
 #[doc(hidden)]
 pub const ORIGIN_FACT: &str = "dev.gossamer.origin";
 /// The fact with the `name` and the `version` of the package from which a file was built.

@@ -1,8 +1,8 @@
 //! The code of a refusal. Programs branch on it, so that the words for people can change.
 
-pub mod released;
 #[cfg(test)]
 mod tests;
+pub mod words;
 
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use serde::{Serialize, Serializer};
@@ -83,20 +83,16 @@ impl Code {
         }
     }
 
-    /// The code of a peer's refusal. Its `reason` counts only if it has `sent` no code. A later release's code is read as
-    /// that of the status.
-    pub fn received(status: StatusCode, sent: Option<&str>, reason: &str) -> Self {
-        let known = match sent {
-            Some(word) => Self::ALL.iter().copied().find(|code| code.as_str() == word),
-            None => released::code(status, reason),
-        };
+    /// The code of a peer's refusal. It is that of the status if the peer has `sent` none, or a later release's.
+    pub fn received(status: StatusCode, sent: Option<&str>) -> Self {
+        let known = Self::ALL.iter().copied().find(|code| Some(code.as_str()) == sent);
         known.unwrap_or(Self::of_status(status))
     }
 
     /// The same, for a code in the header.
-    pub fn of_answer(status: StatusCode, headers: &HeaderMap, reason: &str) -> Self {
+    pub fn of_answer(status: StatusCode, headers: &HeaderMap) -> Self {
         let sent = headers.get(Self::HEADER).and_then(|value| value.to_str().ok());
-        Self::received(status, sent, reason)
+        Self::received(status, sent)
     }
 
     /// Gives a refusal this code.

@@ -166,7 +166,7 @@ impl ClientError {
     pub fn code(&self) -> Code {
         let Self::Refused { status, message } = self else { return Code::of_status(self.status()) };
         let body: serde_json::Value = serde_json::from_str(message).unwrap_or_default();
-        let code = Code::received(*status, body.get("code").and_then(|code| code.as_str()), &self.reason());
+        let code = Code::received(*status, body.get("code").and_then(|code| code.as_str()));
         if code == Code::of_status(*status) { Code::of_status(self.status()) } else { code }
     }
 
@@ -582,7 +582,7 @@ async fn refused(answer: Response<Body>) -> ClientError {
     }
 }
 
-/// Puts the code into the JSON of a refusal, since [`ClientError::Refused`] is released and cannot gain a field.
+/// Puts the code into the JSON of a refusal, since plugins build and match [`ClientError::Refused`] by its two fields.
 fn with_code(body: &str, code: Option<HeaderValue>) -> Option<String> {
     let mut body: serde_json::Value = serde_json::from_str(body).ok()?;
     body.as_object_mut()?.insert("code".to_owned(), code?.to_str().ok()?.into());

@@ -7,7 +7,7 @@ use gossamer_events::delivery::FailurePolicy;
 use gossamer_events::subscription::{EventsFrom, Subscription};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_wire::Policy;
-use gossamer_wire::{Announcement, EventProtocol, EventsWanted, Generation, NodeId};
+use gossamer_wire::{Announcement, EventsWanted, Generation, NodeId};
 use semver::Version;
 
 use crate::Plugin;
@@ -63,7 +63,6 @@ impl Declaration {
         let Self { name, version, media_types, kinds, repositories, backfill, failures, policy } =
             self.clone();
         let events = EventsWanted {
-            protocol: EventProtocol::Batches,
             repositories,
             backfill,
             failure: (failures != FailurePolicy::default()).then_some(failures),

@@ -78,7 +78,7 @@ impl Delegation {
     /// Remembers if the registry's answer is a refusal of the user.
     pub(crate) fn observe(&self, answer: &HeaderMap) {
         if let (Some(headers), Some(refusal)) = (&self.0, answer.get(REFUSAL)) {
-            let code = Code::of_answer(StatusCode::FORBIDDEN, answer, refusal.to_str().unwrap_or_default());
+            let code = Code::of_answer(StatusCode::FORBIDDEN, answer);
             headers.refusal.get_or_init(|| (code, refusal.clone()));
         }
     }

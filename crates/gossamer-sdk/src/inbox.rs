@@ -27,6 +27,7 @@ mod backlog;
 mod crashes;
 mod failed;
 mod lanes;
+mod migrations;
 mod owned;
 mod prefetched;
 mod recovery;
@@ -237,7 +238,7 @@ impl Inbox {
         let (stored, receipt, prefetched) = self.database.write(store).await?;
         self.prefetched.set(prefetched);
         if stored.iter().any(Option::is_some) {
-            // An older core ends its handshake without saying so.
+            // A core sends events only after its handshake.
             self.resumed.cancel();
         }
         let mut verdicts = Vec::with_capacity(stored.len());

@@ -60,7 +60,7 @@ impl Subscribe {
 
 /// The repository, package, version, file and user of the event that is being handled.
 ///
-/// Call it in [`Plugin::on_event`](crate::Plugin::on_event). In another task, and with a core before 0.3.0, it has only
+/// Call it in [`Plugin::on_event`](crate::Plugin::on_event). In another task, it has only
 /// what the event says by itself: no user behind a plugin, and no kind `fetched` or `derived`.
 pub fn summary_of(event: &Event) -> Summary {
     let sent = CURRENT.try_with(Clone::clone).ok().flatten();

@@ -20,7 +20,6 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60 * 60);
 /// How a plugin wants to receive its events.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventsWanted {
-    pub protocol: EventProtocol,
     /// Only events of repositories that match one of these; empty for all. The certificate decides what the plugin may
     /// claim: a pattern only narrows that. At most 64.
     pub repositories: Vec<RepositoryPattern>,
@@ -30,27 +29,13 @@ pub struct EventsWanted {
     pub failure: Option<FailurePolicy>,
 }
 
-/// Which event protocol a plugin understands. Cores speak all of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum EventProtocol {
-    /// One event per request, to the owner at that moment.
-    #[default]
-    Single,
-    /// Batches, START and STOP, fences.
-    Batches,
-}
-
 // === impl EventsWanted ===
 
 impl From<&EventsWanted> for proto::EventsWanted {
     fn from(wanted: &EventsWanted) -> Self {
-        let EventsWanted { protocol, repositories, backfill, failure } = wanted;
+        let EventsWanted { repositories, backfill, failure } = wanted;
         let milliseconds = |pause: Duration| u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
         Self {
-            protocol: match protocol {
-                EventProtocol::Single => 0,
-                EventProtocol::Batches => 1,
-            },
             repositories: repositories.iter().map(ToString::to_string).collect(),
             backfill: *backfill,
             backoff_min_ms: failure.map_or(0, |policy| milliseconds(policy.backoff_min)),
@@ -66,7 +51,6 @@ impl TryFrom<proto::EventsWanted> for EventsWanted {
 
     fn try_from(wire: proto::EventsWanted) -> Result<Self, InvalidMessage> {
         let proto::EventsWanted {
-            protocol,
             repositories,
             backfill,
             backoff_min_ms,
@@ -84,8 +68,6 @@ impl TryFrom<proto::EventsWanted> for EventsWanted {
             then: if hold { GivenUp::Hold } else { GivenUp::Park },
         });
         Ok(Self {
-            // A plugin that speaks a later protocol also speaks ours, or announces another field.
-            protocol: if protocol == 0 { EventProtocol::Single } else { EventProtocol::Batches },
             repositories: repositories
                 .iter()
                 .map(|text| parse("repositories", text))

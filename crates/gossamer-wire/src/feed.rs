@@ -8,12 +8,11 @@ use time::OffsetDateTime;
 
 /// `GET` with `?after=<cursor>` waits for pushes. Without a cursor it answers at once with the end of the log.
 ///
-/// `POST` answers a [`DeployerQuery`] with [`DeployerRights`]. Cores of 0.1.0 answer it with 405.
+/// `POST` answers a [`DeployerQuery`] with [`DeployerRights`].
 pub const FEED_PATH: &str = "/gossamer/v1/events/feed";
 
 /// `GET` with `?repository=<name>&after=<cursor>` answers with a [`Page`] of what a repository holds, as if it were pushed
 /// now. The cursor is empty at the beginning and at the end. `has_gap` says that the plugin may not pull there.
-/// Cores before 0.3.0 lack it.
 #[doc(hidden)]
 pub const STORED_PATH: &str = "/gossamer/v1/events/feed/stored";
 

@@ -71,8 +71,7 @@ fn what_nodes_announce_keeps_its_bytes() {
     }
     let policy = Policy { module: "package router".into(), data: "{}".into() };
     GOLDEN.bytes("Policy.digest", policy.digest().as_bytes());
-    for (protocol, then) in [(EventProtocol::Single, GivenUp::Park), (EventProtocol::Batches, GivenUp::Hold)]
-    {
+    for then in [GivenUp::Park, GivenUp::Hold] {
         let failure = Some(FailurePolicy {
             backoff_min: Duration::from_millis(3),
             backoff_max: Duration::from_secs(4),
@@ -88,9 +87,9 @@ fn what_nodes_announce_keeps_its_bytes() {
             kinds: vec!["task".into()],
             service: parse("192.0.2.1:5001"),
             policy: policy.clone(),
-            events: EventsWanted { protocol, repositories: vec![parse("a/**")], backfill: true, failure },
+            events: EventsWanted { repositories: vec![parse("a/**")], backfill: true, failure },
         };
-        check!(format!("Announcement.{protocol:?}"), Announcement, announcement);
+        check!(format!("Announcement.{then:?}"), Announcement, announcement);
     }
     check!(PullRequest { digest: digest(1) });
     check!(PullResponse { announcement: Some("announcement".into()) });

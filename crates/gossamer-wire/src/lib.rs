@@ -49,7 +49,7 @@ pub use cores::{AdminRequest, AdminResponse, CoreDescription};
 pub use delivery::{DeliveryRequest, DeliveryResponse};
 pub use enrol::{EnrolRequest, EnrolResponse};
 pub use error::{InvalidMessage, Malformed};
-pub use events_wanted::{EventProtocol, EventsWanted};
+pub use events_wanted::EventsWanted;
 pub use findings::{Finding, Findings};
 pub use generation::Generation;
 pub use inbox_report::{InboxReport, StuckEvent};

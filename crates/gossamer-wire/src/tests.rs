@@ -18,10 +18,10 @@ use time::OffsetDateTime;
 use crate::contents::{self, Tagged};
 use crate::{
     AdmissionStatus, AgentAnnouncement, Announcement, DeliveryRequest, DeliveryResponse, DriverReport,
-    EnrolRequest, EnrolResponse, EventProtocol, EventsWanted, Eviction, Generation, InvalidMessage,
-    JoinConfirm, JoinConfirmed, JoinRequest, JoinResponse, LastGood, MediaTypeClaim, NodeId, PluginRoute,
-    Policy, Process, Processes, PullRequest, PullResponse, ReattestRequest, Record, RenewRequest, Role,
-    Routes, Trust, VersionPlan, event,
+    EnrolRequest, EnrolResponse, EventsWanted, Eviction, Generation, InvalidMessage, JoinConfirm,
+    JoinConfirmed, JoinRequest, JoinResponse, LastGood, MediaTypeClaim, NodeId, PluginRoute, Policy, Process,
+    Processes, PullRequest, PullResponse, ReattestRequest, Record, RenewRequest, Role, Routes, Trust,
+    VersionPlan, event,
 };
 
 // === Words ===
@@ -105,7 +105,6 @@ prop_compose! {
 
 prop_compose! {
     fn events_wanted()(
-        protocol in proptest::sample::select(vec![EventProtocol::Single, EventProtocol::Batches]),
         repositories in vec("[a-z]{1,9}(/(\\*|\\*\\*|[a-z*]{1,3}x)){0,2}", 0..3),
         backfill in any::<bool>(),
         failure in option::of((0..3_600_000_u64, 1..3_600_000_u64, any::<u32>(), any::<bool>())),
@@ -117,7 +116,7 @@ prop_compose! {
             then: if hold { GivenUp::Hold } else { GivenUp::Park },
         });
         let patterns = repositories.iter().filter_map(|text| text.parse().ok());
-        EventsWanted { protocol, repositories: patterns.collect(), backfill, failure }
+        EventsWanted { repositories: patterns.collect(), backfill, failure }
     }
 }
 

@@ -252,9 +252,8 @@ async fn refusal(response: Response, is_logged_in: bool) -> Failure {
         }
         _ => Class::Failed,
     };
-    let headers = response.headers().clone();
+    let code = Code::of_answer(status, response.headers());
     let reason = reason(response).await.unwrap_or_else(|| "the core gave no reason".to_owned());
-    let code = Code::of_answer(status, &headers, &reason);
     let is_known_user = status == StatusCode::FORBIDDEN && is_logged_in;
     let advice = if class == Class::Refused { advice(code, is_known_user).map(str::to_owned) } else { None };
     Failure { class, message: format!("{status}: {reason}"), advice, status: Some(status), code: Some(code) }

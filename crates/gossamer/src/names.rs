@@ -21,7 +21,7 @@ use serde::Deserialize;
 
 use self::meaning::{Meaning, format_of};
 pub(crate) use self::meaning::{literal, short, shortened};
-pub(crate) use self::resolved::{Resolved, resolve};
+pub(crate) use self::resolved::{Resolved, ask, resolve};
 use crate::api::Api;
 use crate::exit::{Class, Failure};
 

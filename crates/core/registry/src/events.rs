@@ -227,8 +227,8 @@ impl EventLog for Registry {
         Ok(read)
     }
 
-    async fn history(&self) -> Result<Option<History>, Error> {
-        self.query(|catalog| catalog.history()).await.map(Some)
+    async fn history(&self) -> Result<History, Error> {
+        self.query(|catalog| catalog.history()).await
     }
 
     async fn receipt(&self, subscriber: &SubscriberName, instance: Owner) -> Result<u64, Error> {

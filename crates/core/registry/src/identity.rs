@@ -1,9 +1,9 @@
 //! What a file is: its package, its version and its origin. Pure, but for `recording`.
 //!
-//! A plugin states these in the file's manifest. [`released`] has all that the core knows of single formats.
+//! A plugin states these in the file's manifest. [`layouts`] has all that the core knows of single formats.
 
+pub mod layouts;
 mod recording;
-pub mod released;
 
 use gossamer_oci::RepositoryName;
 use gossamer_oci::files::{File, ORIGIN_FACT, SOURCE_FACT, Source};
@@ -57,7 +57,7 @@ pub enum IdentityError {
 impl Identity {
     /// What a file's row says. Nothing that it states makes a fetched file an own one.
     pub fn of_file(repository: &RepositoryName, file: &File) -> Self {
-        let origin = if released::is_fetched(repository, file) {
+        let origin = if layouts::is_fetched(repository, file) {
             Origin::Fetched
         } else if fact::<String>(file, ORIGIN_FACT).as_deref() == Some(Origin::Mirrored.as_str()) {
             Origin::Mirrored
@@ -66,7 +66,7 @@ impl Identity {
         };
         let stated = file.package.as_ref().zip(file.version.as_ref());
         let package = stated.map(|(name, version)| Release::new(name.as_str(), version.as_str()));
-        let source = fact(file, SOURCE_FACT).or_else(|| released::debian_source(repository, file));
+        let source = fact(file, SOURCE_FACT).or_else(|| layouts::debian_source(repository, file));
         Self { package, source, origin }
     }
 
@@ -77,7 +77,7 @@ impl Identity {
         if Self::needs_content(repository, stored) {
             identity.package = None;
             identity.source = None;
-        } else if let Some(package) = released::python_package(repository, &stored.manifest) {
+        } else if let Some(package) = layouts::python_package(repository, &stored.manifest) {
             identity.package = Some(package);
         }
         (identity, file)
@@ -85,7 +85,7 @@ impl Identity {
 
     /// Whether only [`Registry::identify`](crate::Registry::identify) can tell the package.
     pub fn needs_content(repository: &RepositoryName, stored: &StoredManifest) -> bool {
-        released::rpm_layer(repository, &stored.manifest).is_some()
+        layouts::rpm_layer(repository, &stored.manifest).is_some()
     }
 }
 
@@ -94,7 +94,7 @@ fn main_file(repository: &RepositoryName, stored: &StoredManifest) -> Option<Fil
     let manifest = &stored.manifest;
     let tag = &"untagged".parse().ok()?;
     let files = Source { tag, digest: stored.digest, manifest, time: OffsetDateTime::UNIX_EPOCH }.files();
-    let served = released::python_layer(repository, manifest);
+    let served = layouts::python_layer(repository, manifest);
     files.into_iter().find(|file| served.is_none_or(|layer| layer.media_type == file.media_type))
 }
 

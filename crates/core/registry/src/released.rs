@@ -10,7 +10,7 @@ use gossamer_oci::files::{File, Name, Naming, Package, Version};
 use gossamer_oci::{Digest, Manifest, RepositoryName, Tag};
 use serde::Deserialize;
 
-use crate::identity::released as layouts;
+use crate::identity::layouts;
 use crate::identity::{Identity, Origin};
 
 /// Follows the name of a deleted file in the name of the empty file that formats leave in its place.

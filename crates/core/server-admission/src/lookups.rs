@@ -4,7 +4,7 @@ mod blobs;
 
 use std::sync::Arc;
 
-use gossamer_oci::refusal::released::OUTAGE;
+use gossamer_oci::refusal::words::OUTAGE;
 use gossamer_oci::{RepositoryName, Tag};
 use gossamer_policy::routes::TITLE;
 use gossamer_policy::{

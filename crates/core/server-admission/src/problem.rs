@@ -4,7 +4,7 @@
 mod tests;
 
 use axum::response::{IntoResponse, Response};
-use gossamer_oci::refusal::{Code, released};
+use gossamer_oci::refusal::{Code, words};
 use gossamer_policy::routes::Refusals;
 use gossamer_registry::Error;
 use gossamer_server_access::access::{Missing, Principal};
@@ -141,7 +141,7 @@ impl Problem {
     pub fn into_response_as(self, refusals: Option<&Refusals>) -> Response {
         let Some(refusals) = refusals else { return self.into_response() };
         // Clients show no header. A refusal that a plugin has passed on names its own decision.
-        let is_explained = self.status == StatusCode::FORBIDDEN && !released::names_decision(&self.detail);
+        let is_explained = self.status == StatusCode::FORBIDDEN && !words::names_decision(&self.detail);
         let id = self.decision.as_ref().filter(|_| is_explained);
         let reason = id.map_or_else(|| self.detail.clone(), |id| format!("{} (decision {id})", self.detail));
         let (content_type, body) = match refusals.json(&reason) {

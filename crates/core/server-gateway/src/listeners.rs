@@ -79,10 +79,6 @@ pub struct Config {
 #[derive(Clone, Copy, Debug)]
 pub struct Secured;
 
-/// Marks a plugin's refusal. If an older plugin has sent no code, it gets none, so that clients still go by its words.
-#[derive(Clone, Copy)]
-pub(crate) struct FromPlugin;
-
 /// When the client's certificate expires, in seconds since 1970. In the extensions of its requests.
 #[derive(Clone, Copy, Debug)]
 pub struct CertificateEnd(pub u64);

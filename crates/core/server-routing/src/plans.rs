@@ -116,7 +116,7 @@ impl Plans {
             state.retired.remove(&plugin);
             state.stamps.insert(plugin, stamp);
         }
-        // The plan itself may have come earlier, through an older core.
+        // A retirement is an entry of its own, with the stamp of its plan.
         for VersionPlan { plugin, generation, by, plan } in told {
             if state.stamps.get(plugin) == Some(&Stamp { generation: *generation, by: *by })
                 && let Ok(retirement) = serde_json::from_slice(plan)

@@ -82,12 +82,7 @@ impl Error {
         if let Self::Coded { code, .. } = self {
             return *code;
         }
-        let Ok(status) = StatusCode::from_u16(self.status()) else { return Code::Failed };
-        // Released formats match the registry's refusals as `Refused`, which has no room for a code.
-        if let Self::Refused { status: 403 | 501 | 503, reason } = self {
-            return Code::received(status, None, reason);
-        }
-        Code::of_status(status)
+        StatusCode::from_u16(self.status()).map_or(Code::Failed, Code::of_status)
     }
 
     #[doc(hidden)]

@@ -314,7 +314,7 @@ fn plan(format: &dyn Format, upload: &Upload, rows: &Rows) -> Result<Plan> {
     Ok(plan)
 }
 
-/// The time in the header [`PUBLISHED`]. The answer repeats it, since an older plugin would ignore it.
+/// The time in the header [`PUBLISHED`]. The answer repeats it, so that the client knows that it was heeded.
 pub fn stated_time(header: &str) -> Result<Option<OffsetDateTime>> {
     if header.is_empty() {
         return Ok(None);

@@ -1,6 +1,6 @@
 //! A plugin tells a core on what an index depends, so that the core answers the same request alone until that changes.
 //!
-//! It names no member of a group, since older cores pass the header on to clients who may not know of them.
+//! It names no member of a group, of which clients may not know.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! A plugin tells a core which stored file answers a download and, for a group, what that choice depended on.
 //!
-//! It names nothing that the caller may not read, since older cores pass the headers on.
+//! It names nothing that the caller may not read.
 
 use std::collections::BTreeMap;
 

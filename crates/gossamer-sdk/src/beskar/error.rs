@@ -2,7 +2,7 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use serde_json::json;
 use tracing::error;
 
@@ -40,7 +40,7 @@ pub enum ApiError {
     Internal(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
-/// An error with a more specific code. [`ApiError`] is released and cannot gain a variant, so `Internal` holds it.
+/// An error with a more specific code. `Internal` holds it, since plugins may match every variant of [`ApiError`].
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
 struct Coded {
@@ -59,7 +59,7 @@ impl ApiError {
     /// For a request that only the owner of `name` can answer. A core sends it again, so that must be harmless.
     #[doc(hidden)]
     pub fn not_owner(name: impl std::fmt::Display) -> Self {
-        Self::Busy(format!("the owner of {name} {}", released::NOT_OWNER))
+        Self::Busy(format!("the owner of {name} {}", words::NOT_OWNER))
     }
 
     /// The same answer, with this code in place of that of its status.
@@ -76,8 +76,8 @@ impl ApiError {
         if let Self::ResourceExhausted(error) = self {
             return error.code();
         }
-        // Released plugins repeat a call after `Busy`, so this error must stay one.
-        if matches!(self, Self::Busy(reason) if released::is_not_owner(reason)) {
+        // Plugins repeat a call after `Busy`, so this error must stay one.
+        if matches!(self, Self::Busy(reason) if words::is_not_owner(reason)) {
             return Code::NotOwner;
         }
         self.coded().map_or(Code::of_status(status), |coded| coded.code)

@@ -85,7 +85,7 @@ async fn a_registry_that_deletes_nothing_forbids_it() {
 }
 
 #[test]
-fn a_change_of_owners_stays_the_error_that_released_plugins_repeat_a_call_for() {
+fn a_change_of_owners_stays_the_error_that_plugins_repeat_a_call_for() {
     let error = ApiError::not_owner("yum/base");
     assert!(matches!(error, ApiError::Busy(_)));
     assert_eq!(error.into_response().headers()["gossamer-code"], "not_owner");

@@ -67,12 +67,12 @@ impl RegistryClient {
         Ok(all)
     }
 
-    /// None from an older core.
+    /// None from the registry of a test.
     pub(crate) async fn clean_up_status(&self, part: &RepositoryName) -> Result<Option<Status>, ClientError> {
         self.of_clean_up(&format!("{STATUS_PATH}{part}")).await
     }
 
-    /// The rule of a pattern or a team. An older core has none.
+    /// The rule of a pattern or a team.
     pub(crate) async fn inherited_rule(&self, repository: &str) -> Result<Option<Inherited>, ClientError> {
         Ok(self.of_clean_up(&format!("{INHERITED_PATH}{repository}")).await?.flatten())
     }

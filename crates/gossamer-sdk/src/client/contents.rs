@@ -51,7 +51,7 @@ impl RegistryClient {
     }
 
     /// Some of the blobs after `after` that a repository has lost, each with the name of one of its files. Empty at the
-    /// end, and at a core before 0.3.0.
+    /// end.
     #[doc(hidden)]
     pub async fn lost(
         &self,

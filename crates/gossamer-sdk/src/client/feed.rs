@@ -43,29 +43,24 @@ impl RegistryClient {
         Err(last)
     }
 
-    /// What the user who deployed a project of jobs may do now. None if all cores are too old to tell.
+    /// What the user who deployed a project of jobs may do now.
     #[doc(hidden)]
-    pub async fn deployer_rights(
-        &self,
-        query: &DeployerQuery,
-    ) -> Result<Option<DeployerRights>, ClientError> {
+    pub async fn deployer_rights(&self, query: &DeployerQuery) -> Result<DeployerRights, ClientError> {
         let query = serde_json::to_vec(query).map_err(|_| ClientError::Nonsense("the query is not JSON"))?;
         let cores = self.transport.cores().await;
-        let mut failure = cores.is_empty().then_some(ClientError::Unreachable(None));
+        let mut failure = ClientError::Unreachable(None);
         for core in cores {
             let request = Request::post(FEED_PATH).header(CONTENT_TYPE, "application/json");
             match self.send_in_time(core, built(request.body(Body::from(query.clone())))?).await {
                 Ok(answer) if answer.status() == StatusCode::OK => {
                     let rights = read(answer, PAGE_BYTES_MAX).await?;
                     return serde_json::from_slice(&rights)
-                        .map(Some)
                         .map_err(|_| ClientError::Nonsense("not the rights of a deployer"));
                 }
-                Ok(answer) if answer.status() == StatusCode::METHOD_NOT_ALLOWED => {}
-                Ok(answer) => failure = Some(refused(answer).await),
-                Err(error) => failure = Some(ClientError::Unreachable(Some(error))),
+                Ok(answer) => failure = refused(answer).await,
+                Err(error) => failure = ClientError::Unreachable(Some(error)),
             }
         }
-        failure.map_or(Ok(None), Err)
+        Err(failure)
     }
 }

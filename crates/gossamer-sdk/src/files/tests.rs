@@ -12,6 +12,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use gossamer_oci::files::CALLS_HEADER;
+use gossamer_oci::refusal::Code;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
@@ -313,7 +314,7 @@ async fn a_refused_copy_says_why_has_no_index_and_is_continued() {
     const QUOTA: &str = "the quota of 250 tags is used up";
     let full: Core = |calls| {
         (is_commit(calls.last()?) && count(calls, COMMIT) - count(calls, CHECK) == 2)
-            .then(|| refusal(StatusCode::FORBIDDEN, "DENIED", QUOTA))
+            .then(|| Code::Quota.mark(refusal(StatusCode::FORBIDDEN, "DENIED", QUOTA)))
     };
     for (call, rest) in [("promote", 51), ("snapshot", 52)] {
         let world = World::with(full, numbers(300).chain(["index", "pointer"].map(String::from))).await;

@@ -14,7 +14,7 @@ use tracing::debug;
 use super::{Inbox, table};
 use crate::RegistryClient;
 
-/// Between two reports. The pause grows while no core takes them, as those of 0.1.0 do not.
+/// Between two reports. The pause grows while no core takes them.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 

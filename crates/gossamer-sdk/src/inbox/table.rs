@@ -7,8 +7,7 @@ use gossamer_oci::{Digest, RepositoryName};
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::failed::Failed;
-use super::{owned, recovery};
-use crate::{Migration, Schema};
+use super::{migrations, owned, recovery};
 
 /// A handled event keeps its row, without the bytes, until this many more events have been handled, so that a second
 /// delivery is recognised. Counted in the order of handling, because a repository may lag far behind the end of the
@@ -17,64 +16,6 @@ pub(super) const REMEMBERED_MAX: i64 = 65_536;
 
 /// A group of events ends with the one that makes it this large.
 const GROUP_BYTES: usize = 256 << 10;
-
-const SCHEMA: Schema = Schema::new("sdk.inbox", &[Migration::Code(first_version)]);
-
-/// A schema of its own, so that an earlier release still opens the table.
-const ATTEMPTS: Schema = Schema::new("sdk.attempts", &[Migration::Sql(ATTEMPT_COLUMNS)]);
-
-const ATTEMPT_COLUMNS: &str = "
-    ALTER TABLE inbox_events ADD COLUMN attempts INTEGER NOT NULL DEFAULT 0;
-    ALTER TABLE inbox_events ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0;
-    ALTER TABLE inbox_events ADD COLUMN reason TEXT NOT NULL DEFAULT '';
-";
-
-const TABLES: &str = "
-    CREATE TABLE IF NOT EXISTS inbox_events (
-        log         TEXT NOT NULL,
-        sequence    INTEGER NOT NULL,
-        repository  TEXT NOT NULL,
-        fingerprint TEXT NOT NULL,
-        event       BLOB,               -- NULL once it has been handled
-        key         TEXT NOT NULL DEFAULT '',       -- under which the repository is owned
-        handed_back INTEGER NOT NULL DEFAULT 0,     -- 1: left to the new owner
-        handled     INTEGER,            -- position in the order of handling; NULL while pending
-        given_up    INTEGER NOT NULL DEFAULT 0,     -- 1: given up by its handler, a dead letter on the core
-        PRIMARY KEY (log, sequence)
-    ) STRICT, WITHOUT ROWID;
-    CREATE INDEX IF NOT EXISTS inbox_pending ON inbox_events (repository, sequence) WHERE event IS NOT NULL;
-";
-
-/// Upgrades tables from before ownership was recorded. None of the existing events can be handed back.
-const OWNERLESS: &str = "
-    ALTER TABLE inbox_events ADD COLUMN key TEXT NOT NULL DEFAULT '';
-    ALTER TABLE inbox_events ADD COLUMN handed_back INTEGER NOT NULL DEFAULT 0;
-";
-/// Upgrades tables from when handled events were forgotten by sequence. Their order is unknown, so they are forgotten
-/// first.
-const PLACELESS: &str = "
-    ALTER TABLE inbox_events ADD COLUMN handled INTEGER;
-    ALTER TABLE inbox_events ADD COLUMN given_up INTEGER NOT NULL DEFAULT 0;
-    UPDATE inbox_events SET handled = 0 WHERE event IS NULL;
-";
-/// Created once the columns exist. Statements name `inbox_by_key`, or SQLite would read all events of the log.
-const INDEXES: &str = "
-    CREATE INDEX IF NOT EXISTS inbox_by_key ON inbox_events (log, key, sequence) WHERE event IS NOT NULL;
-    CREATE INDEX IF NOT EXISTS inbox_handled ON inbox_events (handled) WHERE handled IS NOT NULL;
-";
-
-/// Upgrades tables from when an event was identified by its sequence alone. Events handled before that are no longer
-/// recognised.
-const UPGRADE: &str = "
-    ALTER TABLE inbox_events RENAME TO inbox_events_without_log;
-    DROP INDEX IF EXISTS inbox_pending;
-";
-const UPGRADED: &str = "
-    INSERT INTO inbox_events (log, sequence, repository, fingerprint, event)
-        SELECT '00000000000000000000000000000000', sequence, repository, fingerprint, event
-        FROM inbox_events_without_log WHERE event IS NOT NULL;
-    DROP TABLE inbox_events_without_log;
-";
 
 /// An unhandled event, as received.
 #[derive(Clone, Debug)]
@@ -111,34 +52,11 @@ pub(super) enum Outcome {
 
 /// Runs inside a transaction.
 pub(super) fn create(connection: &Connection) -> rusqlite::Result<()> {
-    SCHEMA.migrate(connection)?;
+    migrations::SCHEMA.migrate(connection)?;
     recovery::SCHEMA.migrate(connection)?;
-    ATTEMPTS.migrate(connection)?;
     // The last run had no confirmation that the log keeps them.
     connection.execute_batch("UPDATE inbox_events SET handed_back = 0 WHERE handed_back = 1")?;
     owned::create(connection)
-}
-
-/// Creates the table, or completes one from before schemas had versions.
-fn first_version(connection: &Connection) -> rusqlite::Result<()> {
-    let columns =
-        "SELECT count(*), count(*) FILTER (WHERE name = 'log') FROM pragma_table_info('inbox_events')";
-    let read = |row: &rusqlite::Row<'_>| Ok((row.get::<_, i64>(0)?, row.get::<_, i64>(1)?));
-    let is_old = connection.query_row(columns, [], read).map(|(all, log)| all > 0 && log == 0)?;
-    if is_old {
-        connection.execute_batch(UPGRADE)?;
-    }
-    connection.execute_batch(TABLES)?;
-    if is_old {
-        connection.execute_batch(UPGRADED)?;
-    }
-    let has = "SELECT 1 FROM pragma_table_info('inbox_events') WHERE name = ?1";
-    for (column, upgrade) in [("key", OWNERLESS), ("handled", PLACELESS)] {
-        if !connection.prepare(has)?.exists([column])? {
-            connection.execute_batch(upgrade)?;
-        }
-    }
-    connection.execute_batch(INDEXES)
 }
 
 /// Stores an event, unless it is stored already.

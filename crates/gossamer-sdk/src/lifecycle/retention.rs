@@ -22,7 +22,7 @@ const SETTING: Document =
 
 const DELETES_AT_ONCE: usize = 16;
 
-/// An object with one key. Older instances read only a count, and delete nothing under what they cannot read.
+/// An object with one key.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Setting {

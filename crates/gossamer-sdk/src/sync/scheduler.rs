@@ -80,7 +80,6 @@ enum Cause {
 impl<S: Synchroniser> Scheduler<S> {
     pub async fn start(context: &Context, synchroniser: S) -> Result<Arc<Self>, PluginError> {
         context.database.migrate(table::SCHEMA).await?;
-        context.database.migrate(table::NOTES_SCHEMA).await?;
         let synchroniser = Arc::new(synchroniser);
         let inner = AnyScheduler::start(context, synchroniser.clone())?;
         Ok(Arc::new(Self { inner, synchroniser }))

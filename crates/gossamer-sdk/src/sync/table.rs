@@ -10,13 +10,11 @@ use crate::files::table::time;
 use crate::{Digest, Migration, Schema};
 
 pub(super) const SCHEMA: Schema =
-    Schema::new("sdk.sync", &[Migration::Sql(TABLES), Migration::Code(upgrade)]);
+    Schema::new("sdk.sync", &[Migration::Sql(TABLES), Migration::Code(upgrade), Migration::Sql(NOTES)]);
 
-/// A schema of its own, so that earlier releases still open the database.
-pub(super) const NOTES_SCHEMA: Schema = Schema::new(
-    "sdk.sync_notes",
-    &[Migration::Sql("CREATE TABLE sync_notes (repository TEXT PRIMARY KEY, notes TEXT NOT NULL) STRICT")],
-);
+/// Up to 0.4.0, a schema of its own has created it.
+const NOTES: &str =
+    "CREATE TABLE IF NOT EXISTS sync_notes (repository TEXT PRIMARY KEY, notes TEXT NOT NULL) STRICT";
 
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS mirrors (

@@ -119,7 +119,7 @@ async fn logs(client: &AgentClient, options: AgentLogs, output: Output) -> anyho
     print_log(answer).await
 }
 
-/// Empty if the header is missing, as in the answer of an older agent.
+/// Empty if the header is missing.
 fn header_text(answer: &Response, name: &str) -> String {
     answer.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }

@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use gossamer_server::api::{ApplyResources, ResourceChanges, Resources};
 use reqwest::Method;
 use serde_json::Value;
@@ -114,7 +114,7 @@ fn confirm(
         let action = resource::shown_action(&it.action, &it.kind);
         format!("{action} {} {}", it.kind, resource::shown_name(&it.kind, &it.name))
     });
-    let cleaned = notes.iter().filter(|note| released::is_note_of_deletions(note)).cloned();
+    let cleaned = notes.iter().filter(|note| words::is_note_of_deletions(note)).cloned();
     let losses: Vec<_> = deleted.chain(cleaned).collect();
     if losses.is_empty() && undone.is_empty() {
         return Ok(());

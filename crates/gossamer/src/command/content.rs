@@ -15,9 +15,6 @@ use crate::names::{self, Resolved};
 const ONLY_OWN: &str = "Write a package as NAME@VERSION, and a file or a ref by its whole name. Only own content counts: \
     for a group, name its member, and for what a cache has fetched, see `gossamer package purge`.";
 
-const OLDER: &str = "With a core or a plugin before 0.4.0, pypi and yum promote only by a file's name, and this \
-    program deletes no single RPM or plain file.";
-
 /// The content of one repository.
 pub(super) struct Content<'a> {
     pub(super) api: &'a Api,
@@ -52,15 +49,10 @@ pub(super) async fn exists(api: &Api, name: &str) -> anyhow::Result<bool> {
 }
 
 /// Explains a 404 of a promotion or a deletion, for a name that clients do get from the repository.
-pub(super) fn only_own(repository: &Resolved, mut error: anyhow::Error) -> anyhow::Error {
+pub(super) fn only_own(mut error: anyhow::Error) -> anyhow::Error {
     if let Some(failure) = error.downcast_mut::<Failure>().filter(|failure| failure.class == Class::NotFound)
     {
-        let advice = if repository.answer.verbs.is_none() {
-            format!("{ONLY_OWN} {OLDER}")
-        } else {
-            ONLY_OWN.to_owned()
-        };
-        failure.advice = Some(advice);
+        failure.advice = Some(ONLY_OWN.to_owned());
     }
     error
 }
@@ -72,14 +64,7 @@ fn partial() -> Failure {
 
 impl<'a> Content<'a> {
     pub(super) async fn of(api: &'a Api, given: &str) -> anyhow::Result<Self> {
-        let repository = names::resolve(api, given).await?;
-        if repository.is_guessed {
-            // Wrong credentials also keep a core from resolving a name.
-            api.get("/api/v1/version").await?;
-            anyhow::bail!(
-                "this command needs a core of 0.4.0 or later: use `gossamer repo list` or the console"
-            );
-        }
+        let repository = names::ask(api, given).await?;
         Ok(Self { api, repository })
     }
 

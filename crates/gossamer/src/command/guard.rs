@@ -193,7 +193,7 @@ pub(super) fn warn(warnings: &[String]) {
     warnings.iter().for_each(|warning| eprintln!("Warning: {}", print::visible(warning)));
 }
 
-/// Tells how clients get around the guards of what was just changed. That change stands, also if the core is too old to say.
+/// Tells how clients get around the guards of what was just changed. That change stands, also if the core cannot say.
 pub(super) async fn warn_of_detours(api: &Api, name: &str) {
     let request = api.request(Method::GET, "/api/v1/guard-warnings").query(&[("name", name)]);
     if let Ok(answer) = api.call::<GuardWarnings>(request).await {

@@ -109,7 +109,7 @@ async fn set(
 /// What the core gives a new team.
 async fn default_patterns(api: &Api, team: &str) -> anyhow::Result<Vec<String>> {
     let session = api.read::<gossamer_server::api::Session>("/api/v1/session").await?.typed;
-    // Cores before 0.4.0 do not say it.
+    // A core says it only to administrators.
     if session.team_patterns.is_empty() {
         return Ok(vec![format!("{team}/**"), format!("artifacts/*/{team}/**")]);
     }

@@ -1,7 +1,7 @@
 //! `gossamer token`: creates, lists and revokes the tokens that let nodes join.
 
 use anyhow::Context;
-use gossamer_identity::{Grant, GrantPattern, JoinToken, TokenId};
+use gossamer_identity::TokenId;
 use gossamer_server::api::{self, CreatedToken, NewToken, Revoked, Tokens, Uses};
 use reqwest::Method;
 
@@ -9,7 +9,7 @@ use super::answer::{cell, date};
 use crate::api::{Answer, Api};
 use crate::cli::{Output, Token, TokenCreate};
 use crate::duration::seconds;
-use crate::{bundled, print};
+use crate::print;
 
 pub(super) async fn run(command: Token, api: &Api, output: Output) -> anyhow::Result<()> {
     let TokenCreate { plugin, core, agent, media_types, ttl, uses } = match command {
@@ -92,29 +92,5 @@ pub(crate) async fn create(
 }
 
 pub(super) async fn ask(api: &Api, wanted: &NewToken) -> anyhow::Result<Answer<CreatedToken>> {
-    let created: Answer<CreatedToken> =
-        api.call(api.request(Method::POST, "/api/v1/tokens").json(wanted)).await?;
-    let unlisted = created.typed.token.parse().map(|token: JoinToken| unlisted(token.grant()));
-    let unlisted = unlisted.unwrap_or_default();
-    if !unlisted.is_empty() && needs_listed_types(api).await {
-        eprintln!(
-            "gossamer: warning: this core has left the media types of {} out of the token. Upgrade the cores before \
-             the agent starts those plugins.",
-            unlisted.join(", ")
-        );
-    }
-    Ok(created)
-}
-
-/// The bundled plugins that an agent's grant names without listing their media types.
-fn unlisted(grant: &Grant) -> Vec<&'static str> {
-    let is_listed = |wanted: &GrantPattern| grant.media_types.iter().any(|listed| listed.covers(wanted));
-    let unlisted = bundled::named_by(grant).filter(|plugin| !plugin.grant().iter().all(is_listed));
-    unlisted.map(|plugin| plugin.name).collect()
-}
-
-/// Whether the core is of a release in which a name implies no media types. Those leave out what does not fit.
-async fn needs_listed_types(api: &Api) -> bool {
-    let Ok(answer) = api.read::<api::Version>("/api/v1/version").await else { return false };
-    ["0.1.", "0.2.", "0.3."].iter().any(|release| answer.typed.version.starts_with(release))
+    api.call(api.request(Method::POST, "/api/v1/tokens").json(wanted)).await
 }

@@ -127,8 +127,7 @@ impl Answer {
     }
 
     pub(super) fn lacks_function(&self) -> bool {
-        Code::of_answer(self.status, &self.headers, &String::from_utf8_lossy(&self.body))
-            == Code::MissingFunction
+        Code::of_answer(self.status, &self.headers) == Code::MissingFunction
     }
 
     pub(super) fn contains(&self, text: &str) -> bool {

@@ -16,19 +16,22 @@ use crate::exit::{Class, Failure};
 /// A repository's name with its kind. The repository need not exist.
 pub(crate) struct Resolved {
     pub(crate) answer: ResolvedName,
-    /// Whether the core has refused to say, so that the kind is a guess and declares nothing.
-    pub(crate) is_guessed: bool,
 }
 
 /// A name that begins with a plugin's means that plugin's repository, also if an image has it too.
-pub(crate) async fn resolve(api: &Api, given: &str) -> anyhow::Result<Resolved> {
+pub(crate) async fn ask(api: &Api, given: &str) -> anyhow::Result<Resolved> {
     let given = given.trim_matches('/');
     given.parse::<RepositoryName>().with_context(|| {
         format!("{given:?} is no repository, such as npm/shop or shop/web; write it without a host and a tag")
     })?;
     let request = api.request(Method::GET, "/api/v1/content/name").query(&[("repository", given)]);
-    let error = match api.call(request).await {
-        Ok(answer) => return Ok(Resolved { answer: answer.typed, is_guessed: false }),
+    Ok(Resolved { answer: api.call(request).await?.typed })
+}
+
+/// As [`ask`]. If the core refuses to say, the kind is a guess and declares nothing.
+pub(crate) async fn resolve(api: &Api, given: &str) -> anyhow::Result<Resolved> {
+    let error = match ask(api, given).await {
+        Ok(resolved) => return Ok(resolved),
         Err(error) => error,
     };
     // With wrong credentials, the command's next request fails in the same way.
@@ -36,13 +39,14 @@ pub(crate) async fn resolve(api: &Api, given: &str) -> anyhow::Result<Resolved> 
     if !matches!(status, Some(StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND)) {
         return Err(error);
     }
+    let given = given.trim_matches('/');
     let mut answer = ResolvedName::default();
     answer.repository = given.to_owned();
     if let Some(plugin) = format_of(short(given)) {
         answer.plugin = Some(plugin.to_owned());
         answer.repository = format!("artifacts/{}", short(given));
     }
-    Ok(Resolved { answer, is_guessed: true })
+    Ok(Resolved { answer })
 }
 
 /// Whether no core has settings of images under this name.
@@ -70,7 +74,7 @@ impl Resolved {
         let mut answer = ResolvedName::default();
         answer.repository = super::existing(short(self.name()), |_| true);
         answer.view = "tags".to_owned();
-        Self { answer, ..self }
+        Self { answer }
     }
 
     /// A kind that declares nothing may have any verb, so its plugin is asked.

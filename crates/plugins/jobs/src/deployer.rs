@@ -38,8 +38,6 @@ pub(crate) struct Rights {
 /// Why it is not known what a deployment may do. Nothing is allowed or passed over then.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CheckError {
-    #[error("pushes wait for a core of 0.2.0 or later, which can check the rights of the deployer")]
-    OldCores,
     #[error(
         "pushes wait until the project is deployed again: no core knows who deployed it, or that user's groups"
     )]
@@ -71,7 +69,7 @@ impl Deployer {
 
     pub(crate) async fn is_administrator(&self) -> Result<bool, ClientError> {
         let rights = self.registry.deployer_rights(&self.query).await?;
-        Ok(rights.and_then(|rights| rights.deployer).is_some_and(|name| name == "admin"))
+        Ok(rights.deployer.is_some_and(|name| name == "admin"))
     }
 
     pub(crate) async fn rights_in(&self, repository: &RepositoryName) -> Result<Rights, CheckError> {
@@ -80,13 +78,11 @@ impl Deployer {
 }
 
 impl Rights {
-    /// There is no answer if all cores are of 0.1.0.
-    fn new(limit: Limit, answer: Option<DeployerRights>) -> Result<Self, CheckError> {
-        match answer {
-            Some(known) if known.deployer.is_some() => Ok(Self { known: Some(known) }),
-            _ if limit == Limit::Nothing => Ok(Self { known: None }),
-            Some(_) => Err(CheckError::Unknown),
-            None => Err(CheckError::OldCores),
+    fn new(limit: Limit, answer: DeployerRights) -> Result<Self, CheckError> {
+        match (&answer.deployer, limit) {
+            (Some(_), _) => Ok(Self { known: Some(answer) }),
+            (None, Limit::Nothing) => Ok(Self { known: None }),
+            (None, Limit::Pull) => Err(CheckError::Unknown),
         }
     }
 
@@ -132,18 +128,14 @@ mod tests {
     fn only_a_deployment_of_the_first_release_runs_without_a_known_deployer() {
         let app: RepositoryName = "team/app".parse().unwrap();
         let other_project: RepositoryName = "artifacts/jobs/other/project".parse().unwrap();
-        for (answer, error) in
-            [(None, CheckError::OldCores), (Some(DeployerRights::default()), CheckError::Unknown)]
-        {
-            let rights = Rights::new(Limit::Nothing, answer.clone()).unwrap();
-            assert!(rights.may_attach(&app) && !rights.may_attach(&other_project));
-            assert_eq!(Rights::new(Limit::Pull, answer).unwrap_err(), error);
-        }
+        let rights = Rights::new(Limit::Nothing, DeployerRights::default()).unwrap();
+        assert!(rights.may_attach(&app) && !rights.may_attach(&other_project));
+        assert_eq!(Rights::new(Limit::Pull, DeployerRights::default()).unwrap_err(), CheckError::Unknown);
         let mut reader = DeployerRights::default();
         reader.deployer = Some("user/ada".to_owned());
         reader.pull.insert(app.clone());
         for limit in [Limit::Nothing, Limit::Pull] {
-            let rights = Rights::new(limit, Some(reader.clone())).unwrap();
+            let rights = Rights::new(limit, reader.clone()).unwrap();
             assert!(rights.may_pull(&app) && !rights.may_pull(&other_project));
             assert!(rights.may_attach(&app) && !rights.may_attach(&other_project));
         }

@@ -48,7 +48,7 @@ type Plugin = State<Arc<Ostree>>;
 pub(crate) fn router(plugin: Arc<Ostree>) -> Router {
     let api = Router::new()
         .route("/repository", get(read).post(create).delete(delete))
-        .route("/repository/push", get(async || done(())).post(finish_push))
+        .route("/repository/push", post(finish_push))
         .route("/repository/refs", get(list_refs))
         .route("/repository/remote", post(add_remote).put(replace_remote).delete(delete_remote))
         .route("/repository/summary", post(summarise))

@@ -24,11 +24,6 @@ paths:
         - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}}}}
       responses: {"202": {description: Done}}
   "/repository/push":
-    get:
-      summary: Succeeds if the plugin knows this call
-      parameters:
-        - {name: body, in: body, schema: {type: object, required: [repository], properties: {repository: {type: string}}}}
-      responses: {"200": {description: Done}}
     post:
       summary: Publishes the files below incoming/{id}/ together; files is their number
       parameters:

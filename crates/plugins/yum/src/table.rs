@@ -22,7 +22,10 @@ use time::OffsetDateTime;
 use crate::event::Gone;
 use crate::repository::{Part, Repository};
 
-const SCHEMA: Schema = Schema::new("yum", &[Migration::Code(first_version)]);
+const SCHEMA: Schema = Schema::new("yum", &[Migration::Code(first_version), Migration::Sql(BY_MANIFEST)]);
+
+/// 0.4.0 has created it without a step.
+const BY_MANIFEST: &str = "CREATE INDEX IF NOT EXISTS packages_anywhere ON packages (manifest)";
 
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS repositories (
@@ -95,8 +98,6 @@ fn first_version(connection: &Connection) -> rusqlite::Result<()> {
 
 pub(crate) fn create(connection: &Connection) -> rusqlite::Result<()> {
     SCHEMA.migrate(connection)?;
-    // No migration, so that an earlier release still accepts the database.
-    connection.execute_batch("CREATE INDEX IF NOT EXISTS packages_anywhere ON packages (manifest)")?;
     logs::create(connection)
 }
 

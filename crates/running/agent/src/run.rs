@@ -9,7 +9,6 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use gossamer_drivers::{Driver, Ended, Error, Exit, Secret, Secrets, Signal, Survival, TaskId, UsageStream};
 use gossamer_goplugin::process::{Process, start_time};
-use gossamer_oci::refusal::released;
 use gossamer_sdk::Chain;
 use rustix::process::Pid;
 use tokio::sync::{mpsc, watch};
@@ -278,11 +277,9 @@ impl Run {
             return End { reason: status.unwrap_or_else(|| exit.to_string()), kind: EndKind::ForGood };
         }
         let end = End::from(exit);
-        let of_program = status.filter(|status| {
-            self.record.is_sidecar
-                && matches!(exit.ended, Ended::Code(_))
-                && released::is_program_status(status)
-        });
+        let is_down = self.facts.borrow().is_program_down;
+        let of_program =
+            status.filter(|_| self.record.is_sidecar && is_down && matches!(exit.ended, Ended::Code(_)));
         End { reason: of_program.unwrap_or(end.reason), ..end }
     }
 

@@ -38,7 +38,7 @@ use std::sync::atomic::AtomicU64;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use gossamer_drivers::{Driver, Manifest, Secrets};
-use gossamer_sdk::{Options, RunError, tell_status};
+use gossamer_sdk::{Options, RunError};
 use tracing::warn;
 
 use crate::program::{InvalidProgram, Program};
@@ -175,7 +175,7 @@ impl Sidecar {
             match outcome {
                 // The supervisor counts the program's own failures.
                 RunOutcome::Ended { end, .. } if is_supervised && end.kind != EndKind::NotYet => {
-                    tell_status(&format!("the program {}", end.reason));
+                    keeper.tell_down(&end);
                     Err(SidecarError::Ended(end))
                 }
                 RunOutcome::Ended { .. } | RunOutcome::Stopped => Ok(outcome),

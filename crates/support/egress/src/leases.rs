@@ -25,7 +25,7 @@ const RENEWAL_MAX: Duration = Duration::from_secs(5);
 /// Beyond this number, each new one takes the place of another.
 const REPOSITORIES_MAX: usize = 4096;
 
-/// Reads a path of a core. None if all cores are too old to have it.
+/// Reads a path of a core. None if the answer is not of that call, as from the registry of a test.
 type Read = Box<dyn Fn(String) -> BoxFuture<'static, Result<Option<Bytes>, String>> + Send + Sync>;
 
 /// Locked while a core is asked, so that one request asks for all.
@@ -107,7 +107,7 @@ impl Client {
             let patience = if fallback.is_some() { RENEWAL_MAX } else { Duration::MAX };
             let answer = timeout(patience, reading).await.unwrap_or_else(|late| Err(late.to_string()));
             let renewed = match (answer, slot.lease.clone()) {
-                // An older core must not undo what a newer one has said.
+                // An answer that is not of this call, such as a refusal before it, must not lift the limits.
                 (Ok(None), Some(last)) => Lease { since, ..last },
                 (Ok(answer), _) => Lease { since, ..leases.adopt(self, answer, slot.lease.take())? },
                 (Err(reason), _) => {

@@ -45,12 +45,6 @@ impl KeepRule {
         })
     }
 
-    pub(crate) fn has_ranges(&self) -> bool {
-        self.protect
-            .iter()
-            .any(|pattern| is_range(split_range(pattern).1) || is_range(split_image(pattern).1))
-    }
-
     /// The versions that its ranges name, which an order must know.
     pub fn bounds(&self) -> Vec<String> {
         let ranges = self.protect.iter().filter_map(|pattern| range(split_range(pattern).1));

@@ -3,8 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use serde::ser::SerializeMap;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::protection::check_pattern;
 
@@ -12,7 +11,7 @@ use crate::protection::check_pattern;
 const PATTERNS_MAX: usize = 100;
 
 /// What a repository keeps. A version is deleted only if no key keeps it. Without keys, everything stays.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct KeepRule {
@@ -77,30 +76,6 @@ pub struct Period {
 }
 
 // === impl KeepRule ===
-
-/// Leaves out what is not set. But 0.3.0 would take a range for a pattern, and delete what it protects. So a rule with a
-/// range always has the key `only`, for which that release refuses it.
-impl Serialize for KeepRule {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        fn entry<M: SerializeMap>(
-            map: &mut M,
-            key: &str,
-            value: Option<impl Serialize>,
-        ) -> Result<(), M::Error> {
-            value.map_or(Ok(()), |value| map.serialize_entry(key, &value))
-        }
-        let Self { versions, pre_releases, older_than, unused_for, protect, untagged_for, only } = self;
-        let mut map = serializer.serialize_map(None)?;
-        entry(&mut map, "versions", *versions)?;
-        entry(&mut map, "pre_releases", *pre_releases)?;
-        entry(&mut map, "older_than", older_than.as_ref())?;
-        entry(&mut map, "unused_for", unused_for.as_ref())?;
-        entry(&mut map, "protect", (!protect.is_empty()).then_some(protect))?;
-        entry(&mut map, "untagged_for", untagged_for.as_ref())?;
-        entry(&mut map, "only", (only.is_some() || self.has_ranges()).then_some(only))?;
-        map.end()
-    }
-}
 
 impl KeepRule {
     /// The rule of `repo keep NAME COUNT`, where 0 keeps all.

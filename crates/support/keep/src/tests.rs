@@ -122,7 +122,8 @@ fn a_range_protects_by_the_order_of_versions() {
         [false, true, true, false]
     );
     assert!(!is_protected("other", "1.9.0"));
-    assert_eq!(json!(rule).get("only"), Some(&Value::Null), "0.3.0 must refuse it");
+    let stored = json!({ "versions": 1, "protect": rule.protect, "only": null });
+    assert_eq!(parse(stored).unwrap(), rule, "as 0.4.0 has stored it");
     assert_eq!(parse(json!(rule)).unwrap(), rule);
     let tags = ["2.9", "v3.0.1", "main", "3f2a9c1"];
     assert_eq!(tags.map(|tag| rule.protects_image("shop/web", tag)), [false, true, false, false]);

@@ -43,7 +43,6 @@ pub const OUTDATED: &str = "the settings have changed since that revision";
 pub struct Shown<S = Map<String, Value>> {
     pub settings: S,
     pub revision: String,
-    /// Plugins before 0.3.0 never give them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub defaults: Option<S>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

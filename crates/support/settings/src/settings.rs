@@ -23,7 +23,7 @@ pub struct Settings {
     pub age_exceptions: Vec<String>,
     pub refresh_seconds: u32,
     pub options: BTreeMap<String, String>,
-    // 0.2.0 refuses keys that it does not know, so the following are written only if they are used.
+    // The following are written only if they are used, so that stored settings keep their digest.
     /// The upstream is not asked.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,

@@ -12,7 +12,7 @@ use super::file_rows::{self, text};
 use super::identities::Identities;
 use super::sql::{self, Batch, Connection, Optional, Row, params};
 use crate::identity::Origin;
-use crate::identity::released as layouts;
+use crate::identity::layouts;
 use crate::released::{self, Holder, NameTaken, Records};
 use crate::{Error, StoredManifest};
 

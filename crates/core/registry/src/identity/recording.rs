@@ -1,4 +1,4 @@
-//! Records what files are: at their commit, and later for those that lack a record, such as an older core's.
+//! Records what files are: at their commit, and later for those that lack a record, such as an earlier release's.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -10,8 +10,8 @@ use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use gossamer_oci::{Digest, RepositoryName};
 
-use super::released::rpm_header::{self, BEGINNING_BYTES, Header, MAIN_BYTES, SOURCE_BYTES};
-use super::{Identity, IdentityError, Origin, released};
+use super::layouts::rpm_header::{self, BEGINNING_BYTES, Header, MAIN_BYTES, SOURCE_BYTES};
+use super::{Identity, IdentityError, Origin, layouts};
 use crate::catalog::Change;
 use crate::catalog::identities::Identities;
 use crate::{Blob, Error, Registry, StoredManifest};
@@ -35,7 +35,7 @@ impl Registry {
         stored: &StoredManifest,
     ) -> Result<Identity, IdentityError> {
         let (identity, _) = Identity::of_manifest(repository, stored);
-        let Some(layer) = released::rpm_layer(repository, &stored.manifest) else { return Ok(identity) };
+        let Some(layer) = layouts::rpm_layer(repository, &stored.manifest) else { return Ok(identity) };
         // The record in another format has only what the manifest states.
         if holder.plugin() == repository.plugin() {
             let recorded = self.recorded(holder, vec![stored.digest]).await?.remove(&stored.digest);
@@ -166,11 +166,11 @@ impl Registry {
 
     /// Whether the files of this part are mirrored even if they do not say so.
     pub async fn is_mirror(&self, part: &RepositoryName) -> Result<bool, Error> {
-        let Some((place, tag)) = released::mirror_settings(part) else {
-            return Ok(released::is_always_mirror(part));
+        let Some((place, tag)) = layouts::mirror_settings(part) else {
+            return Ok(layouts::is_always_mirror(part));
         };
         match self.manifest(&place, &tag).await {
-            Ok(settings) => Ok(released::is_mirror(&settings.manifest)),
+            Ok(settings) => Ok(layouts::is_mirror(&settings.manifest)),
             Err(Error::ManifestUnknown(_)) => Ok(false),
             Err(error) => Err(error),
         }

@@ -70,7 +70,7 @@ pub struct Move {
 /// Why a call for files failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// After an upgrade, or while an older core writes. Nothing was changed.
+    /// After an upgrade. Nothing was changed.
     #[error("the files of {0} are still being listed; try again in a moment")]
     Incomplete(RepositoryName),
     #[error("a precondition does not hold")]

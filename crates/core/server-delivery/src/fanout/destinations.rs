@@ -8,7 +8,7 @@ use gossamer_events::{Event, Head, Holding, Owner, SubscriberName, Summary};
 use gossamer_oci::{MediaType, PluginName};
 use gossamer_server_routing::directory::{Instance, Snapshot};
 use gossamer_server_routing::trials::owner;
-use gossamer_wire::{EventProtocol, EventsWanted};
+use gossamer_wire::EventsWanted;
 
 /// Which plugins events are for, and which instances receive them. An immutable snapshot, so its answers are
 /// consistent.
@@ -32,9 +32,6 @@ pub trait Destinations: Send + Sync + 'static {
     fn media_types(&self, _plugin: &PluginName) -> BTreeSet<MediaType> {
         BTreeSet::new()
     }
-
-    /// Returns the event protocol that this instance understands.
-    fn protocol(&self, instance: &Instance) -> EventProtocol;
 
     /// Returns the one plugin that claims the event: the plugin of the path, if it claims the media type; outside
     /// the plugins' paths the plugin that claims the type. `None` if several do, or if the plugin does not want the
@@ -121,18 +118,6 @@ impl Destinations for Snapshot {
 
     fn media_types(&self, plugin: &PluginName) -> BTreeSet<MediaType> {
         self.table().plugin(plugin).map(|route| route.media_types.clone()).unwrap_or_default()
-    }
-
-    fn protocol(&self, instance: &Instance) -> EventProtocol {
-        let announced = Snapshot::plugins(self).get(&instance.plugin).map(|plugin| plugin.announced.iter());
-        let found = announced
-            .into_iter()
-            .flatten()
-            .find(|(hint, _)| hint.node == instance.node && hint.announcement == instance.announcement);
-        found
-            .and_then(|(_, announced)| announced.announcement.as_ref())
-            .map(|announcement| announcement.events.protocol)
-            .unwrap_or_default()
     }
 
     fn plugin_of_path(&self, head: &Head) -> Option<PluginName> {

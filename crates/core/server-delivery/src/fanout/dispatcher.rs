@@ -416,7 +416,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     }
 
     fn perform_ownership(&mut self, output: owners::Output) {
-        let Some((output, knows_timelines)) = self.after_handshake(output) else { return };
+        let Some(output) = self.after_handshake(output) else { return };
         let context = self.context.clone();
         let current = Arc::clone(&self.current);
         let failed = |holding: &Holding| {
@@ -464,10 +464,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                     result,
                     disowned_by: None,
                 });
-                self.send(
-                    broken_off,
-                    context.deliver(delivery, FencedOwner { seat, fence }, knows_timelines, current),
-                );
+                self.send(broken_off, context.deliver(delivery, FencedOwner { seat, fence }, current));
             }
             owners::Output::Return { lane, sequence } => {
                 if self.asked.remove(&lane).is_some() {

@@ -10,7 +10,6 @@ use gossamer_events::owners::{Input, Seat};
 use gossamer_events::{EventLog, Holding, Lane, Owner, Ownership, Sequence, SubscriberName};
 use gossamer_server_base::{debug, info};
 use gossamer_server_routing::directory::Instance;
-use gossamer_wire::EventProtocol;
 use gossamer_wire::batch::{HandedBack, OwnershipChange};
 use tokio::time::timeout;
 
@@ -123,11 +122,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         destinations: &impl Destinations,
     ) -> Result<(HandedBack, Vec<Attempted>), Failure> {
         let instance = instance(holding, seat, destinations).ok_or(Failure::Unreachable)?;
-        match destinations.protocol(&instance) {
-            // Plugins with this protocol are never told: how they handle events is between them and their registry.
-            EventProtocol::Single => Ok((HandedBack::default(), Vec::new())),
-            EventProtocol::Batches => self.transport.change_ownership_for_attempts(&instance, change).await,
-        }
+        self.transport.change_ownership_for_attempts(&instance, change).await
     }
 
     /// Reads the owners of a subscriber's holdings, to see whether another instance should own some of them.

@@ -10,7 +10,6 @@ use gossamer_events::delivery::Failure;
 use gossamer_events::{Backfill, EventLog, Head, Holding, Sequence, SubscriberName, owner_key};
 use gossamer_server_base::{info, warn};
 use gossamer_server_routing::directory::Instance;
-use gossamer_wire::EventProtocol;
 use gossamer_wire::batch::{HOLDINGS_MAX, OwnershipChange};
 use gossamer_wire::handshake::{Answer, OFFERED_MAX, Step};
 use metrics::counter;
@@ -23,8 +22,7 @@ use super::transport::Transport;
 /// How a handshake ended.
 #[derive(Debug)]
 pub(super) struct Outcome {
-    /// Whether the instance knows handshakes.
-    pub(super) result: Result<bool, Failure>,
+    pub(super) result: Result<(), Failure>,
     /// Whether events may have become due, even if it failed.
     pub(super) has_recovered: bool,
 }
@@ -64,17 +62,14 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
 // === impl Handshake ===
 
 impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
-    async fn run(&mut self) -> Result<bool, Failure> {
-        if self.destinations.protocol(self.instance) == EventProtocol::Single {
-            return Ok(false);
-        }
+    async fn run(&mut self) -> Result<(), Failure> {
         let log = &*self.context.log;
         let receipts = &self.context.receipts;
         let owner = seat(self.instance).owner;
         // Each side's evidence is read before what it is compared with, which can only have grown meanwhile.
         let receipt = receipts.highest(log, &self.subscriber, owner).await.map_err(failed)?;
-        let Some(Answer::Status(status)) = self.ask(Step::Status).await? else { return Ok(false) };
-        let Some(history) = log.history().await.map_err(failed)? else { return Ok(false) };
+        let Some(Answer::Status(status)) = self.ask(Step::Status).await? else { return Err(unexpected()) };
+        let history = log.history().await.map_err(failed)?;
         let finding = status.compare(&history, receipt);
         self.has_recovered = finding.must_recover;
         if finding.must_recover && !status.is_recovering {
@@ -94,12 +89,11 @@ impl<L: EventLog, D: Destinations, T: Transport> Handshake<'_, L, D, T> {
             self.ask(Step::Finish).await?.ok_or_else(unexpected)?;
             info!(subscriber = %self.subscriber, instance = %owner, holdings = owned.len(), events, "An instance has recovered");
         }
-        // An older instance does not know this step, and answers nothing.
-        self.ask(Step::Resume { is_succeeded }).await?;
+        self.ask(Step::Resume { is_succeeded }).await?.ok_or_else(unexpected)?;
         // Last, because a receipt for a batch whose answer was lost ends `is_succeeded` for a repeated handshake.
         receipts.received(self.subscriber.clone(), owner, receipt, None);
         receipts.keep(log, &self.subscriber).await.map_err(failed)?;
-        Ok(true)
+        Ok(())
     }
 
     /// Makes due what the instance may have lost unhandled in repositories that others own by now. Its next report will

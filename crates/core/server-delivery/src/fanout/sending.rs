@@ -14,7 +14,6 @@ use gossamer_oci::PluginName;
 use gossamer_server_base::origins::shortened;
 use gossamer_server_base::{debug, warn};
 use gossamer_server_routing::directory::Instance;
-use gossamer_wire::EventProtocol;
 use gossamer_wire::backlog::with_attempts;
 use gossamer_wire::batch::{BATCH_EVENTS_MAX, Delivery, Verdict};
 use gossamer_wire::handshake::with_timeline;
@@ -43,7 +42,6 @@ struct Outgoing {
 struct Receiver {
     instance: Instance,
     fence: u64,
-    knows_timelines: bool,
 }
 
 impl<L: EventLog, T: Transport> JobContext<L, T> {
@@ -52,12 +50,11 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         self,
         delivery: PendingDelivery,
         owner: FencedOwner,
-        knows_timelines: bool,
         destinations: Arc<impl Destinations>,
     ) -> JobResult {
         let began = Instant::now();
         let mut disowned_by = None;
-        let posted = self.post(&delivery, owner, knows_timelines, &*destinations).await;
+        let posted = self.post(&delivery, owner, &*destinations).await;
         let result = posted.and_then(|(verdict, following)| match verdict {
             Verdict::Stored => Ok(following),
             Verdict::Retry { reason } => Err(Failure::Retry { reason }),
@@ -79,17 +76,13 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         &self,
         delivery: &PendingDelivery,
         FencedOwner { seat, fence }: FencedOwner,
-        knows_timelines: bool,
         destinations: &impl Destinations,
     ) -> Result<(Verdict, Vec<Sequence>), Failure> {
         let lane = &delivery.lane;
         let holding = Holding::of(lane.subscriber.clone(), &lane.repository);
         let instance = handover::instance(&holding, seat, destinations).ok_or(Failure::Unreachable)?;
         let mut run = vec![self.read(delivery, destinations).await?];
-        // An instance without the handshake was promised one event per lane.
-        if knows_timelines {
-            self.read_following(delivery, destinations, &mut run).await;
-        }
+        self.read_following(delivery, destinations, &mut run).await;
         let plugin = instance.plugin.clone();
         let may_read = self.may_read(&plugin, lane, destinations).await?;
         let is_taken = |Outgoing { prepared: Prepared { event, summary, .. }, .. }: &Outgoing| {
@@ -103,7 +96,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             run.truncate(left_out);
         }
         let taken: Vec<_> = run.iter().filter(|one| is_taken(one)).collect();
-        let receiver = Receiver { instance, fence, knows_timelines };
+        let receiver = Receiver { instance, fence };
         let mut answers = self.send(&receiver, &taken, delivery.is_letter, destinations).await?.into_iter();
         let mut verdicts = Vec::with_capacity(run.len());
         for one in &run {
@@ -143,11 +136,7 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
         destinations: &impl Destinations,
     ) -> Result<Vec<Verdict>, Failure> {
         let (Some(first), Some(last)) = (events.first(), events.last()) else { return Ok(Vec::new()) };
-        let Receiver { instance, fence, knows_timelines } = receiver;
-        if destinations.protocol(instance) == EventProtocol::Single {
-            self.transport.post(instance, self.encode(first, *knows_timelines)).await?;
-            return Ok(vec![Verdict::Stored]);
-        }
+        let Receiver { instance, fence } = receiver;
         let range = Range { first: first.prepared.event.sequence, last: last.prepared.event.sequence };
         // Letters go one at a time, so a pause would be paid for each.
         let mut run = Run { deliveries: Vec::new(), summaries: Vec::new(), range, may_linger: !is_letter };
@@ -155,17 +144,15 @@ impl<L: EventLog, T: Transport> JobContext<L, T> {
             let is_subscribed = !destinations.is_claimed_by(&instance.plugin, &one.prepared.event.head());
             // A user's upload may be waiting for the plugin that claims its event.
             run.may_linger &= is_subscribed;
-            run.deliveries.push(Delivery { event: self.encode(one, *knows_timelines), fence: *fence });
+            run.deliveries.push(Delivery { event: self.encode(one), fence: *fence });
             run.summaries.push(gossamer_wire::summary::encode(&one.prepared.summary, is_subscribed));
         }
         self.batches.deliver(instance, run).await
     }
 
-    fn encode(&self, Outgoing { prepared, attempted }: &Outgoing, knows_timelines: bool) -> Bytes {
+    fn encode(&self, Outgoing { prepared, attempted }: &Outgoing) -> Bytes {
         let encoded = gossamer_wire::event::encode(self.log.id(), &prepared.event);
-        // Other inboxes would not recognise an event that they have received without its timeline.
         match attempted {
-            _ if !knows_timelines => encoded,
             Some(_) => with_timeline(&with_attempts(&encoded, attempted.as_slice()), prepared.timeline),
             None => with_timeline(&encoded, prepared.timeline),
         }

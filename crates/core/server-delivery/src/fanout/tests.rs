@@ -9,7 +9,7 @@ mod successions;
 mod webhooks;
 mod world;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,13 +17,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use gossamer_events::delivery::{self, Failure, FailurePolicy};
+use gossamer_events::recovery::Status;
 use gossamer_events::{
     Action, Event, Head, LetterCause, LetterState, LogId, Occasion, Origin, Sequence, SubscriberName,
 };
 use gossamer_oci::{Digest, PluginName, RepositoryName};
 use gossamer_server_routing::directory::Instance;
 use gossamer_wire::batch::{Delivery, HandedBack, OwnershipChange, Verdict};
-use gossamer_wire::{EventProtocol, EventsWanted, Generation, NodeId};
+use gossamer_wire::handshake::{Answer, Step};
+use gossamer_wire::{EventsWanted, Generation, NodeId};
 use http::StatusCode;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -63,10 +65,6 @@ impl Destinations for Mesh {
         EventsWanted { backfill: *plugin == name(FRESH), ..EventsWanted::default() }
     }
 
-    fn protocol(&self, _: &Instance) -> EventProtocol {
-        EventProtocol::Batches
-    }
-
     fn owner(&self, plugin: &PluginName, _: &str) -> Option<Instance> {
         self.instances(plugin).into_iter().next()
     }
@@ -93,6 +91,7 @@ struct Script {
     says: BTreeMap<PluginName, Vec<Said>>,
     /// The fence with which each node owns; one holding is enough for these tests.
     owned: BTreeMap<NodeId, u64>,
+    receipts: BTreeMap<NodeId, u64>,
     /// START and STOP, in order.
     told: Vec<String>,
     /// What a former owner has not handled; it hands back two at a time.
@@ -117,18 +116,60 @@ impl Wire {
             Err(other) => Err(other),
         }
     }
+
+    async fn post(&self, to: &Instance, event: Bytes) -> Result<(), Failure> {
+        let (_, event) = gossamer_wire::event::decode(&event).unwrap();
+        let said = {
+            let mut script = self.0.lock().unwrap();
+            let said = script.says.get_mut(&to.plugin).and_then(Vec::pop);
+            if said.is_none() {
+                script.arrived.push((to.plugin.clone(), event.sequence.get()));
+            }
+            said
+        };
+        match said {
+            None => Ok(()),
+            Some(Said::No(failure)) => Err(failure),
+            Some(Said::Panic) => panic!("as scripted"),
+            Some(Said::Nothing) => std::future::pending().await,
+        }
+    }
 }
 
 impl Transport for Wire {
     async fn post_batch(&self, to: &Instance, batch: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
         let mut verdicts = Vec::new();
+        // Nothing overtakes an event that is not stored.
+        let mut held = BTreeSet::new();
         for Delivery { event, fence } in batch {
+            let repository = gossamer_wire::event::decode(&event).unwrap().1.repository;
             let owned = self.0.lock().unwrap().owned.get(&to.node).copied();
-            let verdict =
-                if owned != Some(fence) { Ok(Verdict::Disowned) } else { self.verdict(to, event).await };
-            verdicts.push(verdict?);
+            let is_taken = owned == Some(fence) && !held.contains(&repository);
+            let verdict = if is_taken { self.verdict(to, event).await? } else { Verdict::Disowned };
+            if verdict != Verdict::Stored {
+                held.insert(repository);
+            }
+            verdicts.push(verdict);
         }
         Ok(verdicts)
+    }
+
+    async fn handshake(&self, to: &Instance, _: LogId, step: Step) -> Result<Option<Answer>, Failure> {
+        let mut script = self.0.lock().unwrap();
+        let receipt = script.receipts.entry(to.node).or_default();
+        Ok(Some(match step {
+            Step::Status => {
+                let mut status = Status::default();
+                status.receipt = *receipt;
+                Answer::Status(status)
+            }
+            Step::Confirm(finding) => {
+                *receipt = finding.receipt;
+                Answer::Done
+            }
+            Step::Holdings { .. } => Answer::Unstarted(Vec::new()),
+            _ => Answer::Done,
+        }))
     }
 
     async fn change_ownership(&self, to: &Instance, change: OwnershipChange) -> Result<HandedBack, Failure> {
@@ -147,24 +188,6 @@ impl Transport for Wire {
         }
         script.unhandled.retain(|(_, sequence)| *sequence > change.kept);
         Ok(HandedBack { events: script.unhandled.iter().take(2).cloned().collect() })
-    }
-
-    async fn post(&self, to: &Instance, event: Bytes) -> Result<(), Failure> {
-        let (_, event) = gossamer_wire::event::decode(&event).unwrap();
-        let said = {
-            let mut script = self.0.lock().unwrap();
-            let said = script.says.get_mut(&to.plugin).and_then(Vec::pop);
-            if said.is_none() {
-                script.arrived.push((to.plugin.clone(), event.sequence.get()));
-            }
-            said
-        };
-        match said {
-            None => Ok(()),
-            Some(Said::No(failure)) => Err(failure),
-            Some(Said::Panic) => panic!("as scripted"),
-            Some(Said::Nothing) => std::future::pending().await,
-        }
     }
 }
 

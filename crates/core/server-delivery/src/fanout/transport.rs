@@ -18,8 +18,6 @@ use gossamer_wire::summary::with_summaries;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
 
-/// Where plugins that do not accept batches receive events.
-const PATH: &str = "/gossamer/v1/events";
 const CONTENT: &str = "application/x-protobuf";
 
 /// A plugin answers after one fsync. If it takes longer than this, it hangs, and the stream is better freed. The
@@ -31,10 +29,7 @@ const REASON_CHARS_MAX: usize = 200;
 
 /// Sends encoded events, and changes of ownership, to plugin instances.
 pub trait Transport: Clone + Send + Sync + 'static {
-    /// Returns once the instance has the event and will not lose it.
-    fn post(&self, to: &Instance, event: Bytes) -> impl Future<Output = Result<(), Failure>> + Send;
-
-    /// As [`post`](Self::post), for several events of different lanes. Returns one verdict for each.
+    /// Sends several events, and returns one verdict for each. The instance will not lose one that it has stored.
     fn post_batch(
         &self,
         to: &Instance,
@@ -76,22 +71,16 @@ pub trait Transport: Clone + Send + Sync + 'static {
         self.post_batch_for_receipt(to, deliveries)
     }
 
-    /// Sends one step of the handshake. `None` if the instance knows no handshake.
+    /// Sends one step of the handshake. `None` if the instance does not know the step.
     fn handshake(
         &self,
-        _to: &Instance,
-        _log: LogId,
-        _step: Step,
-    ) -> impl Future<Output = Result<Option<Answer>, Failure>> + Send {
-        async { Ok(None) }
-    }
+        to: &Instance,
+        log: LogId,
+        step: Step,
+    ) -> impl Future<Output = Result<Option<Answer>, Failure>> + Send;
 }
 
 impl Transport for Pool {
-    async fn post(&self, to: &Instance, event: Bytes) -> Result<(), Failure> {
-        ask(self, to, PATH, event).await.map(drop)
-    }
-
     async fn post_batch(&self, to: &Instance, deliveries: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
         self.post_batch_for_receipt(to, deliveries).await.map(|(verdicts, _)| verdicts)
     }

@@ -36,7 +36,7 @@ use super::served::MayServe;
 use super::store::Stored;
 use super::unanswered::Unanswered;
 use crate::admission::Admission;
-use crate::listeners::{FromPlugin, Secured};
+use crate::listeners::Secured;
 use crate::responses::problem::Problem;
 
 /// For how long a request is sent again while its repository changes hands. An instance waits some seconds more, and
@@ -210,7 +210,7 @@ impl Gateway {
         response: &Response<Body>,
     ) -> Option<Problem> {
         let reason = unescape(response.headers().get(REFUSAL)?);
-        let code = Code::of_answer(StatusCode::FORBIDDEN, response.headers(), &reason);
+        let code = Code::of_answer(StatusCode::FORBIDDEN, response.headers());
         let is_by_policy = code == Code::Policy && self.recorded_refusals(record).is_some();
         let problem = if is_by_policy || code == Code::Guard {
             Problem::new(StatusCode::FORBIDDEN, reason)
@@ -433,9 +433,6 @@ fn for_client(response: Response<Body>) -> Response<Body> {
     }
     head.version = Version::HTTP_11;
     head.extensions.clear();
-    if head.status >= StatusCode::BAD_REQUEST {
-        head.extensions.insert(FromPlugin);
-    }
     if !head.headers.contains_key(header::CONTENT_LENGTH) {
         head.headers.entry(X_ACCEL_BUFFERING).or_insert(HeaderValue::from_static("no"));
     }

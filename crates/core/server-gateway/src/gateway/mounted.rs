@@ -1,7 +1,7 @@
 //! Mounts of single repositories, with which the URLs of another server keep working.
 
 use gossamer_policy::Mount;
-use gossamer_registry::identity::released::python_path;
+use gossamer_registry::identity::layouts::python_path;
 use http::Request;
 
 use super::{Gateway, input, rewrite};

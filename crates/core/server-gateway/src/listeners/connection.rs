@@ -171,9 +171,7 @@ async fn converse(
                 None => app.call(request).await,
             };
             drop(awaited);
-            if response.extensions().get::<super::FromPlugin>().is_none() {
-                response = Code::ensure(response);
-            }
+            response = Code::ensure(response);
             measure.end(response.status());
             if let Some((unread, has_refused_upload)) = unread.zip(has_refused_upload) {
                 unread.announce(response.headers_mut());

@@ -84,7 +84,7 @@ impl Feed {
         let mut page = Page::default();
         loop {
             head.mark_unchanged();
-            let history = self.registry.history().await.map_err(unreadable)?.unwrap_or_default();
+            let history = self.registry.history().await.map_err(unreadable)?;
             let after = seen.as_ref().map(|seen| history.resume_after(seen).unwrap_or(seen.head()));
             let through = match after {
                 Some(after) => self.read(plugin, (after, history.head()), &mut page).await?,

@@ -1,7 +1,6 @@
 //! The records of plugins in the catalog, from which a core without a disk gets its routes.
 //!
-//! They are rows of the table `credentials`, which is shared, moved and backed up with the registry. Older cores read
-//! only the rows of their own kinds, so they do not notice these.
+//! They are rows of the table `credentials`, which is shared, moved and backed up with the registry.
 
 #[cfg(test)]
 mod tests;

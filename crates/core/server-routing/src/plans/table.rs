@@ -94,7 +94,6 @@ impl PlanTable {
                 plan: plan.map(Bytes::from).unwrap_or_default(),
             }
         });
-        // Entries of their own, which older cores skip.
         let retired = self.retired.iter().filter_map(|(plugin, retirement)| {
             let Stamp { generation, by } = *self.stamps.get(plugin)?;
             Some(VersionPlan {

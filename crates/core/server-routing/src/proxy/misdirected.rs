@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::body::Body;
 use http::{HeaderName, Request, Response, StatusCode};
 
-/// With 503, which older cores pass on.
+/// Comes with 503.
 const NOT_OWNER: HeaderName = HeaderName::from_static("gossamer-not-owner");
 
 /// An extension of the instance's answer. It has the request, unless the body was too large to keep.

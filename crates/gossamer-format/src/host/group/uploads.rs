@@ -18,7 +18,7 @@ use crate::{Error, File, Result, rules};
 
 /// The header in which a core names the group that has passed an upload on.
 pub const GROUP: &str = "gossamer-group";
-/// Where a core tells whether the team of a group may read a member. Older cores do not.
+/// Where a core tells whether the team of a group may read a member.
 const GRANT_PATH: &str = "/gossamer/v1/grant";
 const READS_AT_ONCE: usize = 8;
 /// The list of groups is kept for this many times as long as it took, so that an import does not consist of such lists.

@@ -103,7 +103,7 @@ impl Remote {
             // An admission policy sees only what is stored, and a refused file may have the same bytes.
             Some(None) => Ok(age::has_policy() || query.digest.is_none()),
             Some(Some(Refused { status: 403, code, reason })) => {
-                let code = Code::received(StatusCode::FORBIDDEN, Some(&code), &reason);
+                let code = Code::received(StatusCode::FORBIDDEN, Some(&code));
                 Err(Error::new(403, reason).with_code(code))
             }
             Some(Some(_)) | None => Ok(true),
@@ -128,7 +128,7 @@ impl Shared {
         self.ask_guards::<Option<Refused>>(DOWNLOAD_PATH, query).await;
     }
 
-    /// None if no core answers, or only an older one.
+    /// None if no core answers.
     async fn ask_guards<T: DeserializeOwned>(
         &self,
         path: &str,

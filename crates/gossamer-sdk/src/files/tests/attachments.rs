@@ -4,6 +4,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use gossamer_oci::attachments::name_of;
+use gossamer_oci::refusal::Code;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
 
@@ -122,7 +123,10 @@ async fn a_snapshot_has_the_attachments_of_all_files() {
 async fn a_refused_signature_stops_a_promotion_and_a_refused_report_is_a_warning() {
     let refusing: Core = |calls| {
         let reason = "refused by the admission policy: not from you";
-        calls.last()?.starts_with("PUT ").then(|| refusal(StatusCode::FORBIDDEN, "DENIED", reason))
+        calls
+            .last()?
+            .starts_with("PUT ")
+            .then(|| Code::Policy.mark(refusal(StatusCode::FORBIDDEN, "DENIED", reason)))
     };
     let world = World::for_attachments(refusing, &["a", "b"]).await;
     world.refer(file("a"), BUNDLE);

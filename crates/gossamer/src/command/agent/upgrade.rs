@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -137,7 +137,7 @@ fn is_given_up(entry: &Value) -> bool {
 fn is_blocked(entry: &Value) -> bool {
     let reason = text(entry, "reason");
     let is_paused = matches!(text(entry, "state").as_str(), "waiting" | "running") && !reason.is_empty();
-    released::is_refused_status(&reason) || (is_paused && entry.get("failures") == Some(&0.into()))
+    words::is_refused_status(&reason) || (is_paused && entry.get("failures") == Some(&0.into()))
 }
 
 fn seat(step: &Value) -> String {

@@ -5,7 +5,7 @@ use gossamer_server::api::Event;
 /// The lengths of an MD5 and of a SHA-256 in hex. Formats tag a file with such a hash of its name.
 const HASH_DIGITS: [usize; 2] = [32, 64];
 
-/// Such as `npm/shop left 1.2.0 by user/dev`. Empty if the event cannot be read, or comes from an older core.
+/// Such as `npm/shop left 1.2.0 by user/dev`. Empty if the event cannot be read.
 pub(super) fn describe(event: &Event) -> String {
     let Some(repository) = &event.repository_name else { return String::new() };
     let mut words = vec![match &event.tag {

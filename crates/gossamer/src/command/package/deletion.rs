@@ -78,7 +78,7 @@ impl Deletion<'_> {
         // To a plugin that is no format, the DELETE could mean something else.
         repository.settings().await?;
         let answer = repository.call(Method::DELETE, "/packages", fields).await;
-        let answer = answer.map_err(|error| only_own(resolved, error));
+        let answer = answer.map_err(only_own);
         let answer =
             answer.with_context(|| format!("cannot delete the files of {given} from {repository}"))?;
         let sentence = format!("Deleted {} files of {given} from {repository}.", text(&answer, "deleted"));

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use gossamer_install::Platform;
-use gossamer_oci::refusal::Code;
 use gossamer_server::api::{AgentState, AgentStates, AssignedPlugin, PluginResource, PluginSettings};
 use gossamer_wire::agent_status::AssignmentState;
 use tokio::time::{Instant, sleep};
@@ -62,12 +61,7 @@ enum Verdict {
 }
 
 pub(super) async fn states(api: &Api) -> anyhow::Result<Vec<AgentState>> {
-    match api.read::<AgentStates>("/api/v1/agents").await {
-        Err(error) if Failure::code_of(&error) == Some(Code::UnknownCall) => {
-            Err(error.context("this needs a core of 0.4.0 or later"))
-        }
-        answer => Ok(answer?.typed.agents),
-    }
+    Ok(api.read::<AgentStates>("/api/v1/agents").await?.typed.agents)
 }
 
 pub(super) fn has_in_file(agents: &[AgentState], plugin: &str) -> bool {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use gossamer_oci::escape;
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use gossamer_server::api::{
     Guard, Plan, Planned, PluginResource, PluginRollout, PluginSettings, Plugins, PolicyCommand,
     PolicyDetails, Routes,
@@ -311,9 +311,7 @@ impl Rollout<'_> {
     ) -> Failure {
         let Setback { agent, reason } = setback;
         // A refusal of the cores says it all.
-        if let Some(agent) =
-            agent.as_ref().filter(|_| !released::is_refused_status(logs::last_words(&reason)))
-        {
+        if let Some(agent) = agent.as_ref().filter(|_| !words::is_refused_status(logs::last_words(&reason))) {
             let failed = logs::Failed { agent, reason: &reason, is_canary };
             logs::show_failure(self.api, self.name, failed, position).await;
         }

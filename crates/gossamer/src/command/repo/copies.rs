@@ -28,7 +28,7 @@ pub(super) async fn promote(api: &Api, options: &RepoPromote) -> anyhow::Result<
             let fields = with_flag(fields, "allow_deletions", *allow_deletions);
             let fields = with_flag(fields, "allow_incomplete", *allow_incomplete);
             let answer = Managed::new(api, plugin, to.name()).call(Method::POST, "/promote", fields).await;
-            (answer.map_err(|error| only_own(&to, error))?, "files")
+            (answer.map_err(only_own)?, "files")
         }
         None => {
             ensure!(!allow_deletions, to.refusal("has no refs", "leave out --allow-deletions"));

@@ -37,7 +37,7 @@ pub(super) fn changed(resource: &Fields, change: &RepoSet) -> anyhow::Result<Fie
     for (key, names) in lists.into_iter().filter(|(_, names)| !names.is_empty()) {
         settings.insert(key.to_owned(), changed_list(stored, key, names, change.remove)?.into());
     }
-    // Older cores refuse these keys, so their defaults are left out.
+    // The resource shows only what is set, so the defaults are left out.
     let defaults =
         [("minimum_age_seconds", json!(0)), ("offline", json!(false)), ("age_exceptions", json!([]))];
     settings.retain(|key, value| !defaults.contains(&(key.as_str(), value.clone())));

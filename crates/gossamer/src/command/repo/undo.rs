@@ -2,11 +2,9 @@
 
 use anyhow::{Context as _, ensure};
 use gossamer_oci::Digest;
-use gossamer_oci::refusal::Code;
 use gossamer_server::api::{Deletion, Deletions, DroppedDeletions, UndoneDeletions};
 use gossamer_wildcard::split_version;
-use reqwest::{Method, RequestBuilder};
-use serde::de::DeserializeOwned;
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::api::{Answer, Api};
@@ -28,7 +26,7 @@ pub(super) async fn run(api: &Api, given: &str, names: &[String], output: Output
     }
     let body = json!({ "repository": repository, "names": names });
     let answer =
-        call::<UndoneDeletions>(api, api.request(Method::POST, &format!("{PATH}/undo")).json(&body)).await?;
+        api.call::<UndoneDeletions>(api.request(Method::POST, &format!("{PATH}/undo")).json(&body)).await?;
     answer.print(output, |undone| {
         undone.restored.iter().for_each(|deletion| println!("Restored {}", print::visible(&deletion.name)));
         if undone.has_restored_settings {
@@ -88,7 +86,7 @@ pub(in crate::command) async fn forever(
     name: &str,
     deleting: impl Future<Output = anyhow::Result<(Value, String)>>,
 ) -> anyhow::Result<(Value, String)> {
-    // A format can take a name for several versions, or for another spelling of one. An older core refuses here.
+    // A format can take a name for several versions, or for another spelling of one.
     let query = [("repository", repository), ("name", split_version(name).0)];
     let earlier = read(api, &query).await?.typed.deleted;
     let deleted = deleting.await;
@@ -103,9 +101,9 @@ pub(in crate::command) async fn forever(
     names.retain(|deletion| !is_named && name != "*" && is_new(deletion));
     let names: Vec<_> = names.iter().map(|deletion| deletion.name.as_str()).chain([name]).collect();
     let request = api.request(Method::POST, &format!("{PATH}/drop"));
-    let dropped =
-        call::<DroppedDeletions>(api, request.json(&json!({ "repository": repository, "names": names })))
-            .await;
+    let dropped = api
+        .call::<DroppedDeletions>(request.json(&json!({ "repository": repository, "names": names })))
+        .await;
     let ((mut answer, sentence), dropped) = match (deleted, dropped) {
         (Err(error), Err(_)) => return Err(error),
         // The repository was empty.
@@ -153,12 +151,5 @@ fn remains(DroppedDeletions { copies, sharing_layers, unnamed, .. }: &DroppedDel
 }
 
 async fn read(api: &Api, query: &[(&str, &str)]) -> anyhow::Result<Answer<Deletions>> {
-    call(api, api.request(Method::GET, PATH).query(query)).await
-}
-
-async fn call<T: DeserializeOwned>(api: &Api, request: RequestBuilder) -> anyhow::Result<Answer<T>> {
-    api.call(request).await.map_err(|error| match Failure::code_of(&error) {
-        Some(Code::UnknownCall) => error.context("this needs a core of 0.4.0 or later"),
-        Some(_) | None => error,
-    })
+    api.call(api.request(Method::GET, PATH).query(query)).await
 }

@@ -40,7 +40,7 @@ impl Worker {
         })
     }
 
-    /// Once a deployer was known, neither an older core nor the loss of the core's record lifts the limit.
+    /// Once a deployer was known, not even the loss of the core's record lifts the limit.
     pub(super) async fn note_check(&mut self, checked: &Result<Rights, CheckError>) -> Result<(), Error> {
         self.project.view.send_modify(|view| view.last_check = Some(checked.clone()));
         let is_known = checked.as_ref().is_ok_and(|rights| rights.deployer().is_some());
@@ -108,12 +108,8 @@ pub(crate) fn findings<'a>(projects: impl Iterator<Item = &'a Project>) -> Vec<F
             unrestricted,
             "Name what it needs in GOSSAMER_JOBS_EXPOSE and in the secrets' `projects`, then run `gossamer job deploy`.",
         ),
-        ("deployer-unknown", unlimited, "Upgrade the cores, then run `gossamer job deploy` for each again."),
-        (
-            "pushes-not-followed",
-            stopped,
-            "Upgrade older cores; if that is not the cause, run `gossamer job deploy` again.",
-        ),
+        ("deployer-unknown", unlimited, "Run `gossamer job deploy` for each again."),
+        ("pushes-not-followed", stopped, "If the cores are well, run `gossamer job deploy` again."),
     ];
     let found = all.into_iter().filter(|(_, evidence, _)| !evidence.is_empty());
     found.map(|(cause, evidence, advice)| Finding::new(cause, evidence, advice)).collect()

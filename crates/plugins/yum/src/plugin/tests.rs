@@ -44,7 +44,8 @@ impl Plugin {
         let router = registry.router().layer(from_fn(move |request: Request<Body>, next: Next| async move {
             if refuses(&format!("{} {}", request.method(), request.uri())) {
                 let body = json!({ "errors": [{ "message": "the quota of 1 tags is used up" }] });
-                return (StatusCode::FORBIDDEN, body.to_string()).into_response();
+                return (StatusCode::FORBIDDEN, [("gossamer-code", "quota")], body.to_string())
+                    .into_response();
             }
             next.run(request).await
         }));

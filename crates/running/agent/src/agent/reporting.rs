@@ -1,6 +1,6 @@
 //! What the agent says of its processes: to its operator, and to `gossamer doctor`.
 
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use gossamer_wire::Finding;
 
 use super::Owner;
@@ -20,7 +20,7 @@ impl Owner {
             let since = condition.serving.map(|(_, since)| now.saturating_duration_since(since));
             let coming =
                 condition.coming.and_then(|run| self.runs.get(&run)?.handle.facts.borrow().status.clone());
-            let refusal = coming.filter(|status| released::is_refused_status(status));
+            let refusal = coming.filter(|status| words::is_refused_status(status));
             // The supervision knows only that the sidecar runs.
             let is_down = facts.is_program_down && condition.state == State::Running;
             let why_down = facts.status.clone().filter(|_| facts.is_program_down);

@@ -19,7 +19,7 @@ use crate::mesh::Mesh;
 /// A core reads one row of its catalog for the answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// The answers of the cores that gave one. Older cores give none.
+/// The answers of the cores that gave one.
 pub(super) async fn ask(mesh: &Mesh, request: &AssignmentsRequest) -> Vec<Assignments> {
     let Some(cluster) = mesh.cluster() else { return Vec::new() };
     let request = request.encode();

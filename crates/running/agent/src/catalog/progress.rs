@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use gossamer_oci::PluginName;
-use gossamer_oci::refusal::released;
+use gossamer_oci::refusal::words;
 use gossamer_wire::agent_status::{AssignmentState, AssignmentStatus};
 use gossamer_wire::assignment::{Assignment, Assignments};
 
@@ -141,7 +141,7 @@ fn has_failed(entry: &Entry) -> bool {
 fn is_blocked(entry: &Entry) -> bool {
     let Some(reason) = &entry.reason else { return false };
     let is_paused = matches!(entry.state, State::Waiting | State::Running);
-    released::is_refused_status(reason) || (is_paused && entry.failures == 0)
+    words::is_refused_status(reason) || (is_paused && entry.failures == 0)
 }
 
 // === impl Followed ===

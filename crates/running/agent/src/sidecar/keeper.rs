@@ -50,6 +50,11 @@ pub(super) struct Keeper {
 }
 
 impl Keeper {
+    /// Tells the supervisor that the program has ended, and how.
+    pub(super) fn tell_down(&self, end: &End) {
+        self.supervisor.try_notify(&format!("X_PROGRAM_DOWN=1\nSTATUS=the program {}", end.reason));
+    }
+
     /// Runs the program and the plugin, in the only valid order, until the program ends for another reason than a call.
     pub(super) async fn run_once(&self, stop: &Stop) -> Result<RunOutcome, RunError> {
         // 1. Start the program, and wait until it is healthy.
@@ -140,7 +145,7 @@ impl Keeper {
                 // The gate stays open while the plugin drains.
                 () = stop.clone() => return Some(RunOutcome::Stopped),
             };
-            self.supervisor.try_notify(&format!("X_PROGRAM_DOWN=1\nSTATUS=the program {}", end.reason));
+            self.tell_down(&end);
             let is_of_call = is_crash && self.may_restart(&end) && self.gate.count_crash(&running.monitor);
             if !is_of_call {
                 break RunOutcome::Ended { end, ready };

@@ -23,7 +23,7 @@ const COLUMNS: &str = "t.sequence, t.name, f.name, f.naming, f.digest, f.size, f
 /// The search keeps this much of a description, which is a sentence or two.
 const DESCRIPTION_CHARS_MAX: usize = 200;
 
-/// An older core moves a tag without its rows.
+/// 0.1.0 has moved tags without their rows.
 const FILES: &str =
     "LEFT JOIN files f ON f.repository = t.repository AND f.tag = t.name AND f.sequence = t.sequence";
 

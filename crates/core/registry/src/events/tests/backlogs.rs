@@ -87,7 +87,7 @@ async fn a_succession_does_not_count_for_what_the_instance_stores_later() {
 }
 
 #[tokio::test]
-async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
+async fn a_backlog_that_an_earlier_release_has_left_stranded_stays() {
     let fixture = Fixture::new().await;
     let registry = &fixture.registry;
     let holding = |key: &str| Holding { subscriber: plugin(), key: key.to_owned() };
@@ -98,25 +98,20 @@ async fn a_backlog_stays_if_an_older_core_has_moved_one_of_its_repositories() {
         registry.clear_backlog(&plugin(), GONE, unhandled, Some(unhandled.first)).await.unwrap();
         (backlog(registry, GONE).await, registry.is_succeeded(&plugin(), GONE).await.unwrap())
     };
-    for key in ["a", "b"] {
-        registry.claim(&holding(key), GONE, 0).await.unwrap();
-    }
+    registry.claim(&holding("a"), GONE, 0).await.unwrap();
     registry.keep_receipt_for(&plugin(), GONE, 1, Some(range(1, 2))).await.unwrap();
     registry.claim(&holding("a"), OTHER, 1).await.unwrap();
     assert_eq!(succeed(1, range(1, 2)).await, (None, true));
 
-    // The older core writes its receipt only after the move.
-    fixture.database().execute("UPDATE log SET head = 4").unwrap();
-    let moved_by_older_core = format!("UPDATE owners SET owner = '{OTHER}', fence = 2 WHERE key = 'b'");
-    fixture.database().execute(&moved_by_older_core).unwrap();
+    let strand = || fixture.database().execute("UPDATE receipts SET stranded = 4").unwrap();
+    strand();
     assert_eq!(succeed(2, range(3, 4)).await, (Some(range(3, 4)), false));
 
     // The instance came back and handled those.
     assert_eq!(succeed(3, range(5, 6)).await, (None, true));
     assert_eq!(succeed(4, range(3, 3)).await, (None, true), "an event that was redriven later");
 
-    fixture.database().execute(&format!("UPDATE owners SET owner = '{GONE}' WHERE key = 'b'")).unwrap();
-    fixture.database().execute(&moved_by_older_core).unwrap();
+    strand();
     assert_eq!(succeed(5, range(3, 4)).await, (Some(range(3, 4)), false));
     registry.clear_backlog(&plugin(), GONE, range(3, 4), None).await.unwrap();
     assert_eq!(backlog(registry, GONE).await, None, "none of its events was of the moved repository");

@@ -8,7 +8,7 @@ use gossamer_events::{SnapshotMark, owner_key};
 use gossamer_guards::{ActiveGuard, Evidence, GuardSet, IMAGE, Objection, ecosystems, objections};
 use gossamer_memo::Memo;
 use gossamer_oci::{Digest, Reference, RepositoryName};
-use gossamer_registry::identity::released;
+use gossamer_registry::identity::layouts;
 use http::StatusCode;
 use time::OffsetDateTime;
 use tokio::time::Instant;
@@ -181,7 +181,7 @@ impl Guards {
             || guards
                 .iter()
                 .any(|active| active.can_refuse(format) && concerns(active, format, !ecosystems.is_empty()));
-        let judges_own = also_published || released::is_public(stored);
+        let judges_own = also_published || layouts::is_public(stored);
         // An own file can have the bytes of an upstream's, which only a guard needs to find out.
         let judges_flaws = guards.iter().any(|active| active.guard.judges_flaws());
         if !judges_own && !judges_flaws && !format.is_some_and(may_mix_origins) {

@@ -6,7 +6,7 @@ use gossamer_events::owner_key;
 use gossamer_guards::{Evidence, Objection, ecosystems};
 use gossamer_oci::files::{Cursor, File, Query};
 use gossamer_oci::{Digest, RepositoryName, Tag};
-use gossamer_registry::identity::{Identity, IdentityError, Origin, released};
+use gossamer_registry::identity::{Identity, IdentityError, Origin, layouts};
 use gossamer_server_access::access::{Action, Principal};
 use http::StatusCode;
 
@@ -227,7 +227,7 @@ impl Walk<'_> {
             return Ok(None);
         }
         let has_source = ecosystems::of_format(format).is_some_and(|ecosystem| edition.covers(ecosystem));
-        let is_left_out = has_source && !released::is_public(self.stored);
+        let is_left_out = has_source && !layouts::is_public(self.stored);
         Ok(Some(if is_left_out {
             Unchecked::PublishedPackages
         } else {
@@ -329,8 +329,7 @@ impl Walk<'_> {
     /// Only for the selected package, where its normalised name is the one in the catalog.
     fn query(&self) -> Query {
         let mut query = Query::default();
-        if !released::states_packages(self.stored)
-            || self.selection.package.is_some_and(|it| it.contains('*'))
+        if !layouts::states_packages(self.stored) || self.selection.package.is_some_and(|it| it.contains('*'))
         {
             return query;
         }

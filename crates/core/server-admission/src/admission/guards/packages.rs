@@ -2,7 +2,7 @@
 
 use gossamer_guards::{Event, Evidence, Verdict, Versions, ecosystems, vulnerabilities};
 use gossamer_oci::Digest;
-use gossamer_registry::identity::{Origin, released};
+use gossamer_registry::identity::{Origin, layouts};
 use time::OffsetDateTime;
 
 use super::Guards;
@@ -48,7 +48,7 @@ impl Guards {
             }
         }
         // Whoever builds a package chooses its source, so that can only add to what is known against it.
-        if source.is_none() || !released::has_debian_packages(part) {
+        if source.is_none() || !layouts::has_debian_packages(part) {
             self.add_flaws(coverage, own, Epochs::Compared, &mut evidence).await;
         }
         for (package, version) in ecosystems::other_names(format.as_str(), name, version) {
@@ -59,7 +59,7 @@ impl Guards {
         // For the same reason, a waiver for the source must not lift an advisory that names the package itself.
         evidence.own_flaws = evidence.flaws.iter().map(|flaw| flaw.id.clone()).collect();
         evidence.names.push(source.name.clone());
-        let (of_source, epochs) = if !released::lacks_source_epochs(part) {
+        let (of_source, epochs) = if !layouts::lacks_source_epochs(part) {
             (&source.version, Epochs::Compared)
         } else if version.rsplit(':').next() == Some(&source.version) {
             // A sub-package that has its source's version has inherited the epoch too.

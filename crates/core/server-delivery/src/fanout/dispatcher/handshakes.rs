@@ -26,9 +26,7 @@ pub(super) struct Handshake {
 enum State {
     /// With the job, and the steps of the ownership core that wait for it.
     Running(AbortHandle, Vec<Output>),
-    Done {
-        knows_timelines: bool,
-    },
+    Done,
 }
 
 impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
@@ -39,7 +37,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         let is_wanted = known.is_started && known.is_attached && self.stopping == Stopping::No;
         known.handshakes.retain(|_, one| match &one.state {
             _ if instances.contains(&one.instance) => true,
-            State::Done { .. } => false,
+            State::Done => false,
             // It ends as failed, which answers the steps that wait for it.
             State::Running(job, _) => {
                 job.abort();
@@ -71,8 +69,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         }
     }
 
-    /// Returns the step unless it has to wait for a handshake, and whether its instance knows timelines.
-    pub(super) fn after_handshake(&mut self, output: Output) -> Option<(Output, bool)> {
+    /// Returns the step unless it has to wait for a handshake.
+    pub(super) fn after_handshake(&mut self, output: Output) -> Option<Output> {
         let (subscriber, owner) = match &output {
             Output::Stop { holding, seat, .. } | Output::Start { holding, seat, .. } => {
                 (&holding.subscriber, seat.owner)
@@ -80,7 +78,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
             Output::Claim { holding, owner, .. } => (&holding.subscriber, *owner),
             Output::Release { lane, seat, .. } => (&lane.subscriber, seat.owner),
             Output::Find { .. } | Output::Return { .. } | Output::Refuse { .. } | Output::Remind => {
-                return Some((output, false));
+                return Some(output);
             }
         };
         self.begin_handshake(subscriber, owner);
@@ -91,8 +89,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
                 waiting.push(output);
                 None
             }
-            Some(State::Done { knows_timelines }) => Some((output, *knows_timelines)),
-            None => Some((output, false)), // it has left
+            Some(State::Done) | None => Some(output), // without a handshake, it has left
         }
     }
 
@@ -104,10 +101,8 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
         };
         known.has_recovered |= outcome.has_recovered;
         match outcome.result {
-            Ok(knows_timelines) => {
-                known
-                    .handshakes
-                    .insert(owner, Handshake { instance, state: State::Done { knows_timelines } });
+            Ok(()) => {
+                known.handshakes.insert(owner, Handshake { instance, state: State::Done });
                 if std::mem::take(&mut known.has_recovered) && self.stopping == Stopping::No {
                     return self.start_again(subscriber);
                 }
@@ -130,7 +125,7 @@ impl<L: EventLog, D: Destinations, T: Transport> Dispatcher<L, D, T> {
     pub(super) fn start_again(&mut self, subscriber: SubscriberName) {
         let Some(known) = self.subscribers.get_mut(&subscriber) else { return };
         let mut done = std::mem::take(&mut known.handshakes);
-        done.retain(|_, one| matches!(one.state, State::Done { .. }));
+        done.retain(|_, one| matches!(one.state, State::Done));
         self.end(subscriber.clone());
         if let Some(known) = self.subscribers.get_mut(&subscriber) {
             known.handshakes = done;

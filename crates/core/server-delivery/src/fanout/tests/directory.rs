@@ -7,7 +7,7 @@ use gossamer_events::subscription::{EventsFrom, Subscribed};
 use gossamer_events::{Event, Head, Origin, Summary};
 use gossamer_oci::PluginName;
 use gossamer_server_routing::directory::Instance;
-use gossamer_wire::{EventProtocol, EventsWanted};
+use gossamer_wire::EventsWanted;
 
 use crate::fanout::Destinations;
 
@@ -36,10 +36,6 @@ impl Destinations for Directory {
 
     fn events_from(&self, _: &PluginName) -> EventsFrom {
         self.events_from
-    }
-
-    fn protocol(&self, _: &Instance) -> EventProtocol {
-        EventProtocol::Batches
     }
 
     fn plugin_of(&self, _: &Head) -> Option<PluginName> {

@@ -102,10 +102,6 @@ impl Inboxes {
 }
 
 impl Transport for Inboxes {
-    async fn post(&self, _: &Instance, _: Bytes) -> Result<(), Failure> {
-        Err(Failure::Refused { reason: "these instances take only batches".into() })
-    }
-
     async fn post_batch(&self, to: &Instance, deliveries: Vec<Delivery>) -> Result<Vec<Verdict>, Failure> {
         let (verdicts, _) = self.post_batch_for_receipt(to, deliveries).await?;
         Ok(verdicts)
@@ -231,8 +227,8 @@ impl Inbox {
                 owned.retain(|(key, _)| !self.owned.contains_key(key));
                 Some(Answer::Unstarted(owned))
             }
+            Step::Resume { .. } => Some(Answer::Done),
             // No disk goes back in time, so there is never a recovery.
-            Step::Offer(_) | Step::Finish => None,
             _ => None,
         }
     }

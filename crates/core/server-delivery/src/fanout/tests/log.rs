@@ -274,9 +274,9 @@ impl EventLog for Log {
         })
     }
 
-    async fn history(&self) -> Result<Option<History>, Broken> {
+    async fn history(&self) -> Result<History, Broken> {
         let head = self.ask(|kept| kept.events.last().map_or(Sequence::ZERO, |event| event.sequence))?;
-        Ok(Some(History::of_log(self.id(), &[], head)))
+        Ok(History::of_log(self.id(), &[], head))
     }
 
     async fn receipt(&self, _: &SubscriberName, instance: Owner) -> Result<u64, Broken> {

@@ -107,7 +107,7 @@ impl AsCaller {
         let places = ["/error/message", "/detail", "/error", "/errors/0/detail"];
         let reason = places.into_iter().find_map(|place| answer.pointer(place)?.as_str());
         let reason = format!("{:.1000}", reason.unwrap_or(String::from_utf8_lossy(&body).trim()));
-        let code = Code::of_answer(head.status, &head.headers, &reason);
+        let code = Code::of_answer(head.status, &head.headers);
         Err(Error::Format(head.status.as_u16(), reason, code))
     }
 }

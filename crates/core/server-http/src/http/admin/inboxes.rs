@@ -19,7 +19,7 @@ use crate::http::problem::Problem;
 
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// The reports of the instances that answer; those of 0.1.0 do not. The call needs no TCP, so it also goes to those
+/// The reports of the instances that answer. The call needs no TCP, so it also goes to those
 /// that get no events because they cannot be reached.
 pub(super) async fn ask(admin: &Admin) -> Vec<(Instance, InboxReport)> {
     let instances = admin.gateway.directory.snapshot().admitted().to_vec();

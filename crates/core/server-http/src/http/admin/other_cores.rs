@@ -52,7 +52,7 @@ pub(super) async fn read<T: DeserializeOwned>(cluster: &Cluster, path: &'static 
     ask(cluster, &head).await
 }
 
-/// Like [`ask`], for a change that all must make. Returns those that have not, such as older ones without that route.
+/// Like [`ask`], for a change that all must make. Returns those that have not.
 pub(super) async fn tell(cluster: &Cluster, head: &Parts) -> Vec<NodeId> {
     let answers = relay(cluster, head).await.into_iter();
     answers

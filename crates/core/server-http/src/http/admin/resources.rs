@@ -144,7 +144,6 @@ async fn export(
     Extension(by): Extension<Principal>,
     asked: QueryOf<api::ExportQuery>,
 ) -> Result<Json<Value>, Problem> {
-    // Only on request, because the program of 0.3.0 refuses an export with a key that it does not know.
     let mut stamp = None;
     if query(asked)?.stamp {
         stamp = Some(resources.stamp(&*activity).await.map_err(|error| problem(&by, error))?);

@@ -12,7 +12,7 @@ use gossamer_events::owner_key;
 use gossamer_node::Chain;
 use gossamer_oci::Digest;
 use gossamer_registry::Error;
-use gossamer_registry::identity::released::download_path;
+use gossamer_registry::identity::layouts::download_path;
 use gossamer_registry::lost::{LostBlob, Use};
 use gossamer_server_api::{Fields, api, json};
 use gossamer_server_base::error;

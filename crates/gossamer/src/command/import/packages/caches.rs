@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use gossamer_format::Fetch;
 use gossamer_format::embedded::{FetchedImport, ImportState};
 use gossamer_oci::{Descriptor, Digest, Reference, RepositoryName, media_type};
-use reqwest::{Body, Method, StatusCode};
+use reqwest::{Body, Method};
 use tokio_util::io::ReaderStream;
 
 use super::inventory::Asset;
@@ -18,7 +18,6 @@ use crate::api::Api;
 use crate::command::import::copy::Outcome;
 use crate::command::managed::Managed;
 use crate::command::transfer;
-use crate::exit::Failure;
 
 /// An index has at most 256 pages.
 const CALLS_MAX: usize = 300;
@@ -105,10 +104,6 @@ fn call_for(Located { path, package, version, .. }: &Located) -> FetchedImport {
 
 async fn call(api: &Api, proxy: &Repository, import: &FetchedImport) -> anyhow::Result<ImportState> {
     let target = Managed::new(api, proxy.plugin(), &proxy.name);
-    match target.call(Method::PUT, "/import-fetched", serde_json::to_value(import)?).await {
-        Err(error) if Failure::status_of(&error) == Some(StatusCode::METHOD_NOT_ALLOWED) => {
-            Err(error.context("upgrade the plugin"))
-        }
-        answer => Ok(serde_json::from_value(answer?)?),
-    }
+    let answer = target.call(Method::PUT, "/import-fetched", serde_json::to_value(import)?).await?;
+    Ok(serde_json::from_value(answer)?)
 }

@@ -52,8 +52,8 @@ pub(super) fn replace(
         .map(drop)
 }
 
-/// Keeps a backlog with events of repositories that an older core has moved. Only the instance has those, so it must
-/// handle them when it returns, and `doctor` names them until then.
+/// Keeps a backlog that is `stranded`: 0.2.0 and earlier have moved repositories without their events. Only the instance
+/// has those, so it must handle them when it returns, and `doctor` names them until then.
 pub(super) fn clear(
     connection: &Connection,
     (subscriber, instance): (&SubscriberName, Owner),

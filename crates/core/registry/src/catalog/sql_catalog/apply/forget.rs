@@ -172,7 +172,7 @@ fn expire(connection: &Connection, by: DeletedBy, before: OffsetDateTime) -> sql
         count += connection.prepare_cached(&sql)?.execute(params![by.as_str(), microseconds(before)])?;
     }
     if by == DeletedBy::Rule {
-        // Older cores record their clean-ups here.
+        // Releases before 0.4.0 have recorded their clean-ups here.
         connection.prepare_cached("DELETE FROM collected WHERE at < ?1")?.execute([microseconds(before)])?;
     }
     Ok(Applied { count: count as u64, ..Applied::default() })

@@ -47,10 +47,8 @@ pub(super) fn claim(
     }
     let fence = fence.saturating_add(1);
     let (subscriber, key) = (holding.subscriber.as_str(), &holding.key);
-    // An update would count as the move of an older core: see the trigger `stranded_after_move`.
-    let sql = "DELETE FROM owners WHERE subscriber = ?1 AND key = ?2";
-    connection.prepare_cached(sql)?.execute(params![subscriber, key])?;
-    let sql = "INSERT INTO owners (subscriber, key, owner, fence) VALUES (?1, ?2, ?3, ?4)";
+    let sql = "INSERT INTO owners (subscriber, key, owner, fence) VALUES (?1, ?2, ?3, ?4)
+        ON CONFLICT (subscriber, key) DO UPDATE SET owner = excluded.owner, fence = excluded.fence";
     connection.prepare_cached(sql)?.execute(params![subscriber, key, owner.to_string(), signed(fence)])?;
     Ok(Ownership { holding: holding.clone(), owner, fence })
 }

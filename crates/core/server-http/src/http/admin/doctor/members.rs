@@ -36,7 +36,7 @@ pub(super) async fn reports(admin: &Admin, caches: Option<&Caches>, health: Opti
     let members = view.members().filter_map(|member| Some((member.node, member.role()?.clone())));
     let members: Vec<_> = members.filter(|(node, _)| *node != cluster.node()).collect();
     let reports = members.into_iter().map(|(node, role)| async move {
-        let findings = ask(cluster, node, &role).await;
+        let findings = ask(cluster, node).await;
         (node, role, findings)
     });
     let (mut reports, own) = tokio::join!(join_all(reports), of_this_core(admin, health));
@@ -75,14 +75,12 @@ pub(super) fn is_fault(reported: &api::Finding) -> bool {
     faults.iter().any(|causes| causes.contains(&reported.cause.as_str()))
 }
 
-async fn ask(cluster: &Cluster, node: NodeId, role: &Role) -> Vec<Finding> {
+async fn ask(cluster: &Cluster, node: NodeId) -> Vec<Finding> {
     let reason = match timeout(ANSWER_MAX, cluster.call(node, method::FINDINGS, Bytes::new())).await {
         Ok(Ok(answer)) => match Findings::decode(&answer) {
             Ok(answer) => return answer.findings,
             Err(error) => Chain(&error).to_string(),
         },
-        // It is of 0.1.0, or of 0.2.0 and has no caches.
-        Ok(Err(CallError::Refused(_))) if *role == Role::Core => return Vec::new(),
         Ok(Err(CallError::TimedOut)) | Err(_) => return timed_out(),
         Ok(Err(error)) => Chain(&error).to_string(),
     };

@@ -128,7 +128,7 @@ fn seen(headers: &HeaderMap) -> Result<History, Problem> {
 }
 
 async fn history(admin: &Admin) -> Result<History, Problem> {
-    Ok(admin.gateway.registry.history().await.map_err(|error| failed(&error))?.unwrap_or_default())
+    admin.gateway.registry.history().await.map_err(|error| failed(&error))
 }
 
 /// The sequence before the first event at or after the given time.

@@ -94,7 +94,7 @@ pub(in crate::http::v2) async fn blob(
         return Ok(());
     }
     let Err(refusal) = pulls::content(call, from, digest).await else { return Ok(()) };
-    // A snapshot gets its attachments blob by blob, and from older plugins everything.
+    // A snapshot gets its attachments blob by blob.
     if !snapshots::is_for_snapshot(call, to) {
         return Err(refusal);
     }
