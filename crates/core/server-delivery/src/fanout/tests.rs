@@ -168,6 +168,7 @@ impl Transport for Wire {
                 Answer::Done
             }
             Step::Holdings { .. } => Answer::Unstarted(Vec::new()),
+            Step::Offer(_) | Step::Finish => Answer::Done,
             _ => Answer::Done,
         }))
     }

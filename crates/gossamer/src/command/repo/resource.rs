@@ -52,9 +52,7 @@ pub(super) async fn set(api: &Api, name: &str, change: &RepoSet) -> anyhow::Resu
 
 /// Makes a format's repository exist, and changes nothing of one that does.
 pub(super) async fn create(api: &Api, long_name: &str) -> anyhow::Result<()> {
-    writing::change(api, long_name, Intent::Settings, &|_| Ok(()))
-        .await
-        .map(drop)
+    writing::change(api, long_name, Intent::Settings, &|_| Ok(())).await.map(drop)
 }
 
 /// Whether the catalog has anything of it, such as a login for an earlier upstream.

@@ -36,12 +36,23 @@ pub(in crate::command) struct Written {
 }
 
 /// `name` is the long one.
-pub(in crate::command) async fn change(api: &Api, name: &str, intent: Intent, edit: Edit<'_>) -> anyhow::Result<Written> {
+pub(in crate::command) async fn change(
+    api: &Api,
+    name: &str,
+    intent: Intent,
+    edit: Edit<'_>,
+) -> anyhow::Result<Written> {
     change_forcing(api, name, intent, false, edit).await
 }
 
 /// `force` is that of `repo set`.
-pub(super) async fn change_forcing(api: &Api, name: &str, intent: Intent, force: bool, edit: Edit<'_>) -> anyhow::Result<Written> {
+pub(super) async fn change_forcing(
+    api: &Api,
+    name: &str,
+    intent: Intent,
+    force: bool,
+    edit: Edit<'_>,
+) -> anyhow::Result<Written> {
     if force && MirrorKind::of(name).is_some() {
         replace_unreadable(&Managed::parse(api, name)?, edit).await?;
     }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
 use gossamer_events::backlog::Range;
 use gossamer_events::delivery::Failure;
 use gossamer_events::recovery::Status;
@@ -229,6 +228,7 @@ impl Inbox {
             }
             Step::Resume { .. } => Some(Answer::Done),
             // No disk goes back in time, so there is never a recovery.
+            Step::Offer(_) | Step::Finish => None,
             _ => None,
         }
     }
