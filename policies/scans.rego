@@ -4,7 +4,7 @@
 #   trivy image --format cosign-vuln --severity CRITICAL --output scan.json IMAGE
 #   cosign attest --key scanner.key --type vuln --predicate scan.json IMAGE
 #
-# The job in config/trivy does that for each push. docs/reference/older-ways.md says what to change in it.
+# The job in config/trivy does that for each push. docs/operating/admission.md says what to change in it.
 package admission
 
 import rego.v1
