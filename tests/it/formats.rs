@@ -47,6 +47,19 @@ const UNRELIABLE: &str = "http://127.0.0.1:8001";
 
 const TLS: &str = "tls: { certificate: server.crt, key: server.key }";
 
+/// Of `a-long-password`, as `gossamer user create` would store it.
+const HASH: &str =
+    "$argon2id$v=19$m=19456,t=2,p=1$Z29zc2FtZXItZm9ybWF0cw$K7Uu1sdPUg9r5WXP3ZZc9zQloAJ+ANCkc/8FQBkKi5o";
+
+/// For `gossamer apply`: anybody may pull.
+const PUBLIC: &str =
+    "[[rules]]\nname = 'public'\nprincipals = ['anonymous']\nrepositories = ['**']\nactions = ['pull']\n";
+
+/// For `gossamer apply`: a user with the password of all others.
+fn user(name: &str, groups: &[&str]) -> String {
+    format!("[[users]]\nname = '{name}'\ngroups = {groups:?}\npassword_hash = '{HASH}'\n")
+}
+
 /// A host, and what runs on it.
 struct World {
     processes: Vec<Process>,
@@ -143,28 +156,39 @@ impl World {
 
     /// A private core with these settings and plugins. `ada` may do everything and is logged in; `bob` may pull, and
     /// `sam`, if a test adds that account, and robots may also push.
-    fn with_core(mut self, settings: &str, plugins: &[&str]) -> Self {
-        let rule = |user: &str, actions: &str| {
-            format!("{{ principals = ['user/{user}'], actions = [{actions}], repositories = ['**'] }}")
+    fn with_core(self, settings: &str, plugins: &[&str]) -> Self {
+        self.with_resources(settings, "", plugins)
+    }
+
+    /// Like [`with_core`](Self::with_core), with these further tables for `gossamer apply`.
+    fn with_resources(mut self, settings: &str, resources: &str, plugins: &[&str]) -> Self {
+        let rule = |name: &str, principals: &[&str], actions: &[&str]| {
+            format!(
+                "[[rules]]\nname = '{name}'\nprincipals = {principals:?}\nrepositories = ['**']\nactions = {actions:?}\n"
+            )
         };
-        let rules = [
-            rule("ada", "'pull', 'push', 'create', 'update', 'delete', 'list', 'configure'"),
-            rule("bob", "'pull'"),
-            rule("sam", "'pull', 'push'"),
-            rule("*", "'pull', 'push'").replace("user/", "robot/"),
-        ]
-        .join(", ");
-        let access = format!(
-            "access.admin_token_file = 'admin.token'\naccess.accounts = 'accounts'\naccess.rules = [{rules}]"
-        );
+        let own = [
+            user("ada", &[]),
+            user("bob", &[]),
+            rule(
+                "owners",
+                &["user/ada"],
+                &["pull", "push", "create", "update", "delete", "list", "configure"],
+            ),
+            rule("readers", &["user/bob"], &["pull"]),
+            rule("writers", &["user/sam", "robot/*"], &["pull", "push"]),
+        ];
+        self.write("resources.toml", own.concat() + resources);
+        let access = "access.admin_token_file = 'admin.token'";
         let listeners = "mesh_listen = '127.0.0.1:5001'\ncluster.listen = '127.0.0.1:5002'";
         self.write(
             "core.toml",
             format!("mesh = 'test'\ndata = {:?}\n{listeners}\n{access}\n{settings}", self.path("core")),
         );
-        self.sh("echo a-long-password >password; for user in ada bob; do gossamer user create $user --accounts accounts --password-file password; done");
+        self.write("password", "a-long-password\n");
         self.processes.push(self.listen("core", 5000, "gossamer core --config core.toml"));
         self.eventually("gossamer login --token-file admin.token");
+        self.sh("gossamer apply -f resources.toml");
         for plugin in plugins {
             self.sh(&format!("gossamer token create --plugin {plugin} >{plugin}.token"));
             let run = format!(

@@ -4,11 +4,14 @@
 mod answers;
 mod mirrors;
 
-use super::manual::{DOCKER_HUB, blocks, blocks_in, section, steps};
+use super::manual::{DOCKER_HUB, blocks, steps};
 use super::{CORE, World};
 use crate::registry::image_layout;
 
 const ACCEPT: &str = "-H 'Accept: application/vnd.oci.image.manifest.v1+json'";
+
+/// `bob` with `a-long-password`. docker-registry reads only bcrypt.
+const HTPASSWD: &str = "bob:$2b$05$gossamerformatstestsaOF5SM7WfLO7IvejhBTo3JlXFqSkSVS3q\n";
 
 fn world() -> Option<World> {
     let world = World::new(&["podman", "skopeo", "oras", "docker-registry"])?;
@@ -59,13 +62,11 @@ fn the_page_sets_up_a_cache_that_holds_a_moved_tag_back() {
 #[test]
 fn podman_pulls_through_the_cache_and_is_served_while_the_upstream_is_down() {
     let Some(world) = world() else { return };
-    world.sh("echo bob:a-long-password >hub; echo a-long-password | gossamer user create bob --accounts accounts-there --scheme bcrypt --password-file /dev/stdin; cut -d: -f1,2 accounts-there | grep ^bob >htpasswd");
+    world.write("htpasswd", HTPASSWD);
     let mut registry = world.registry("auth: { htpasswd: { realm: there, path: htpasswd } }");
-    let settings = blocks_in(&section("reference/older-ways", "Image caches in the core's file"), "toml")
-        .concat()
-        .replace(DOCKER_HUB, "https://registry.example.org")
-        + "allow = ['127.0.0.1']\ntag_seconds = 0\ncredentials_file = 'hub'\n";
-    let world = world.with_core(&settings, &[]);
+    let world = world.with_core("", &[]);
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer repo set hub --upstream https://registry.example.org --upstream-allow 127.0.0.1 \
+        --upstream-user bob --upstream-password-file password --option default_namespace=library --option tag_seconds=0");
     push(&world, 2, "library/alpine:3");
     let login = "-u bob -p a-long-password";
     world.sh(&format!("oras attach {login} --ca-file ca.crt --artifact-type example/report registry.example.org/library/alpine:3 env"));
@@ -99,13 +100,20 @@ fn the_cache_follows_the_token_flow_of_its_upstream() {
     let Some(world) = world() else { return };
     let world = world.with_core("access.tokens.realm = 'http://127.0.0.1:5000/token'", &[]);
     world.sh("skopeo copy --dest-tls-verify=false --dest-creds ada:a-long-password oci:image-2:latest docker://127.0.0.1:5000/team/app:1");
-    let caches = "{ prefix = 'hub', url = 'http://127.0.0.1:8001', credentials_file = 'hub' }, { prefix = 'anonymous', url = 'http://127.0.0.1:5000' }";
-    world.write("hub", "\u{feff}bob:a-long-password\r\n");
-    world.write("second.toml", format!("{}caches = [{caches}]", super::import::SECOND));
+    world.write("second.toml", super::import::SECOND);
     world.sh("mkdir second");
     let _upstream = world.unreliable("http://127.0.0.1:5000");
     world.write("rules", "Basic anonymous\n");
     let _second = world.listen("second", 6000, "gossamer core --config second.toml");
+    let set = |options: &str| world.sh(&format!("gossamer --address 127.0.0.1:6000 repo set {options}"));
+    let log_in = |user: &str, password: &str| {
+        world.write("hub", password);
+        let login = format!("--upstream-user {user} --upstream-password-file hub");
+        set(&format!("hub --upstream http://127.0.0.1:8001 --upstream-allow 127.0.0.1 {login}"));
+    };
+    world.eventually("curl -fsS 127.0.0.1:6000/readyz");
+    log_in("bob", "\u{feff}a-long-password\r\n");
+    set("anonymous --upstream http://127.0.0.1:5000 --upstream-allow 127.0.0.1");
     let copy = |prefix: &str| {
         format!(
             "skopeo copy --src-tls-verify=false docker://127.0.0.1:6000/{prefix}/team/app:1 oci:pulled:latest"
@@ -120,9 +128,9 @@ fn the_cache_follows_the_token_flow_of_its_upstream() {
         "grep -o 'Bearer [^ ]*' unreliable.log | sed 's/$/ 400/' >>rules; {tags}; grep ' 400$' unreliable.log"
     ));
     let absent = |tag: &str| world.sh(&format!("curl -s 127.0.0.1:6000/v2/hub/team/app/manifests/{tag}"));
-    world.write("hub", "bob:the-wrong-one");
+    log_in("bob", "the-wrong-one");
     assert!(absent("2").contains("the credentials of the cache"));
     world.refuses("gossamer --address 127.0.0.1:6000 doctor", "upstream-failing");
-    world.write("hub", "ada:a-long-password");
+    log_in("ada", "a-long-password");
     assert!(absent("3").contains("404 Not Found"));
 }

@@ -1,6 +1,6 @@
 //! Signed OSTree and Flatpak repositories, with their real clients. The ostree plugin's own tests have its refusals.
 
-use super::World;
+use super::{PUBLIC, World, user};
 
 /// Flatpak sends no password, so anyone may pull. It keeps all its state in the host's directory, and has no bus.
 const SHELL: &str = r#"
@@ -12,6 +12,7 @@ export GNUPGHOME=$HOME/gpg
 SIGN=--gpg-sign=os@example.org UP=http://mirror.example.org:8000
 url() { echo http://127.0.0.1:5000/artifacts/ostree/$1/repo; }
 sam() { GOSSAMER_TOKEN=sam:a-long-password gossamer "$@"; }
+follows() { name=$1 from=$2; shift 2; gossamer repo set ostree/$name --upstream $from --option gpg_key=$(base64 -w0 upstream.asc) "$@"; }
 same() { from=$1 to=$2; shift 2; for f; do curl -fsSL $(url $to)/$f | cmp - $from/$f; done; }
 lacks() { test $(curl -so /dev/null -w '%{http_code}' $(url $1)/$2) = 404; }
 
@@ -56,9 +57,8 @@ fn world(settings: &str) -> Option<World> {
     world.write("shell", SHELL);
     world.sh("cat shell >>env; . ./shell; mkdir -m 700 gpg keys users
         for who in os depot; do gpg --batch --passphrase '' --quick-generate-key $who@example.org ed25519 sign never; done
-        gpg --export >trusted.gpg; gpg -a --export os@ >upstream.asc; gpg -a --export-secret-keys depot@ >keys/keyed.asc
-        echo a-long-password | gossamer user create sam --accounts accounts --password-file -");
-    Some(world.with_web().with_core(&format!("access.anonymous_pull = true\n{settings}"), &["ostree"]))
+        gpg --export >trusted.gpg; gpg -a --export os@ >upstream.asc; gpg -a --export-secret-keys depot@ >keys/keyed.asc");
+    Some(world.with_web().with_resources(settings, &(user("sam", &[]) + PUBLIC), &["ostree"]))
 }
 
 const APPS: &str = "ostree init --repo=www/up --mode=archive --collection-id=org.example.Apps; runtime www/up Base 1; app www/up 1";
@@ -70,13 +70,11 @@ fn flatpak_installs_and_updates_from_mirrors_and_their_copies() {
     // Only the index lists the second architecture.
     world.sh("runtime www/up Old 1; runtime www/up Base 1 --arch=s390x
         ostree config --repo=www/up set flatpak.summary-arches $(flatpak --default-arch); index www/up
-        gossamer ostree mirror apps $UP/up --key upstream.asc; installs apps App 1
+        follows apps $UP/up; gossamer ostree sync apps; installs apps App 1
         user update --appstream depot; zgrep org.example.App users/apps/appstream/depot/*/active/appstream.xml.gz
         user install -y --noninteractive depot org.example.Base/s390x; gossamer repo promote ostree/apps ostree/stable");
-    let some = "$UP/up --key upstream.asc $(ostree refs --repo=www/up | grep -v Old | sed 's/^/--ref /')";
-    world.sh(&format!(
-        "gossamer ostree mirror keyed {some}; installs keyed App 1; user update --appstream depot"
-    ));
+    world.sh("follows keyed $UP/up --option refs=$(ostree refs --repo=www/up | grep -v Old | paste -sd,)
+        gossamer ostree sync keyed; installs keyed App 1; user update --appstream depot");
     let details = |who| {
         world.sh(&format!(
             "who={who}; user remote-ls --app --columns=ref,commit,runtime,installed-size,download-size depot"
@@ -114,9 +112,8 @@ fn ostree_verifies_what_was_mirrored_pushed_and_promoted() {
     let Some(world) = world("") else { return };
     world.sh("mkdir -p tree/usr/bin tree/empty; ln -s usr/bin tree/bin; head -c 300000 /dev/urandom >tree/usr/bin/big
         commit www/up x 1; commit www/up y 1; ostree static-delta generate --repo=www/up --empty --inline y; summary www/up");
-    world.refuses("gossamer ostree mirror os $UP/up", "--no-gpg-verify");
     world.sh(
-        "gossamer ostree mirror os https://mirror.example.org/up --key upstream.asc --max-delete-percent 40
+        "follows os https://mirror.example.org/up --option max_delete_percent=40; gossamer ostree sync os
         pulls os x 1; pulls os y 1; gossamer repo snapshot ostree/os ostree/then
         sam push ostree --repo testing www/up; sam repo promote ostree/testing ostree/keyed x; pulls keyed x 1
         sam repo promote ostree/testing ostree/waived y; pulls waived y 1 false",
@@ -131,7 +128,8 @@ fn ostree_verifies_what_was_mirrored_pushed_and_promoted() {
         cp good $part; gossamer ostree sync os; pulls os x 2; pulls then x 1
         sam push ostree --repo testing www/up; sam repo promote ostree/testing ostree/keyed x; pulls keyed x 2");
 
-    world.sh("gossamer ostree mirror part $UP/up --key upstream.asc --ref x --depth -1 --no-static-deltas 2>said; grep 'is not signed' said
+    world.sh("follows part $UP/up --option refs=x --option depth=-1 --option no_static_deltas=true
+        gossamer ostree sync part 2>said; grep 'is not signed' said
         lacks part $(cd www/up; echo deltas/*/*-*/superblock); copies part; ostree cat --repo=copy x^ /usr/version | grep -x 'x 1'
         commit own own 1; gossamer push ostree --repo part own 2>said; grep 'is not signed' said
         (GOSSAMER_TOKEN_FILE=admin.token gossamer doctor || true) | grep 'ostree/part: The new summary is not signed'");
@@ -144,4 +142,6 @@ fn ostree_verifies_what_was_mirrored_pushed_and_promoted() {
         "ostree init --repo=bare --mode=bare-user-only; gossamer push ostree --repo testing bare",
         "archive mode",
     );
+    world.sh("gossamer repo set ostree/keyless --upstream $UP/up");
+    world.refuses("gossamer ostree sync keyless", "no_gpg_verify");
 }

@@ -132,7 +132,7 @@ fn an_upstreams_package_is_judged_at_its_first_download() {
         world.wheel(&format!("www/simple/{name}"), name, "1.0");
     }
     let world = world.with_web().with_core("admission.policy = 'admission.rego'", &["pypi"]);
-    world.sh("gossamer pypi upstream team https://mirror.example.org/simple/");
+    world.sh("gossamer repo set pypi/team --upstream https://mirror.example.org/simple/");
     let download = format!("pip download -d $(mktemp -dp .) --index-url {CORE}/artifacts/pypi/team/simple/");
     for _ in 0..2 {
         world.sh(&format!("{download} good"));

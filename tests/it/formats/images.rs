@@ -170,9 +170,8 @@ async fn a_promotion_of_images_is_checked_as_a_whole_and_brings_what_is_attached
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_changes_a_snapshot_of_images() {
-    let rule =
-        "registry.collection.rules = [{ repositories = 'shop/.*', keep_newest = 1, untagged_days = 0 }]\n";
-    let mesh = TestMesh::start_with(PROGRAMS, rule).await;
+    let mesh = crate::core().await;
+    run(&mesh, "repo keep shop/** 1 --untagged-for 1s --yes");
     let first = mesh.push("shop/web", "v1", &image("1")).await;
     mesh.push("shop/web", "v2", &image("2")).await;
     mesh.push("other", "v1", &image("other")).await;
@@ -346,9 +345,8 @@ async fn an_import_from_another_gossamer_brings_untagged_images_and_guards() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_configuration_deletes() {
-    let rule = "registry.collection.rules = [{ repositories = 'shop/web', keep_newest = 1 }]\n";
-    let mesh = TestMesh::start_private(crate::PROGRAMS, rule, "").await;
+async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_rule_for_all_images_deletes() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
     let admin = crate::teams::Person::admin(&mesh);
     for minor in 1..=12 {
         mesh.push("shop/web", &format!("1.{minor}"), &image(&minor.to_string())).await;
@@ -360,7 +358,9 @@ async fn a_restore_keeps_the_order_and_lifting_a_rule_shows_what_the_configurati
     admin.run("restore saved --repository shop/web");
     assert_eq!(plans(), before);
 
-    assert_eq!(admin.run("repo keep shop/web"), "shop/web keeps what its other settings keep.\n");
+    admin.run("repo keep images:** 1 --yes");
+    let inherited = admin.run("repo keep shop/web");
+    assert!(inherited.contains("the last 1 versions, by the rule of images:**"), "{inherited}");
     admin.run("repo keep shop/web 20");
     admin.run("rule set all --principals authenticated --repositories ** --rights pull");
     assert!(admin.add_user("bob").run("repo keep shop/web").contains("the last 20"));

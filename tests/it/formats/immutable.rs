@@ -59,13 +59,13 @@ async fn an_immutable_tag_neither_moves_nor_goes_until_the_setting_is_lifted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rules_of_the_configuration_spare_immutable_tags_and_an_import_moves_none() {
-    let rule = "registry.collection.rules = [{ repositories = 'shop/.*', keep_newest = 1 }]\n";
-    let (mesh, source) = (TestMesh::start_with(crate::PROGRAMS, rule).await, crate::core().await);
+async fn the_rule_of_a_pattern_spares_immutable_tags_and_an_import_moves_none() {
+    let (mesh, source) = (crate::core().await, crate::core().await);
     for tag in ["v1", "old", "new"] {
         mesh.push("shop/web", tag, &image(tag)).await;
     }
     run(&mesh, "repo set shop/web --immutable v*");
+    run(&mesh, "repo keep shop/** 1 --yes");
     run(&mesh, "gc --grace-seconds 0");
     assert_eq!(tags(&mesh, "shop/web").await, json!(["new", "v1"]));
 

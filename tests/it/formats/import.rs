@@ -85,9 +85,9 @@ fn keys_mirrors_snapshots_and_referrers_arrive() {
     world.rpm("www/epel", "b", "1.0");
     world.until(HOST, "gossamer --address 127.0.0.1:6000 mesh plugins --output json | jq -ne 'input | [.plugins[].instances[].state] == [\"admitted\", \"admitted\", \"admitted\"]'");
     world.sh("export GOSSAMER_ADDRESS=127.0.0.1:6000; createrepo_c www/epel
-        gossamer yum set own --key key.asc; gossamer push yum --repo own a-*.rpm; gossamer repo snapshot yum/own yum/then
-        gossamer yum mirror epel https://mirror.example.org/epel; gossamer yum sync epel
-        gossamer mirror set tree https://mirror.example.org/; gossamer mirror sync tree
+        gossamer repo set yum/own --option gpg_key=$(base64 -w0 key.asc); gossamer push yum --repo own a-*.rpm; gossamer repo snapshot yum/own yum/then
+        gossamer repo set yum/epel --upstream https://mirror.example.org/epel; gossamer yum sync epel
+        gossamer repo set mirror/tree --upstream https://mirror.example.org/; gossamer mirror sync tree
         oras push --plain-http 127.0.0.1:6000/app:1 key.asc; oras attach --plain-http --artifact-type example/report 127.0.0.1:6000/app:1 env");
 
     // A user who could mark a repository as a snapshot could keep everyone from writing to it.

@@ -34,7 +34,7 @@ fn keys_are_replaced_without_a_gap_and_doctor_warns_of_their_end() {
         ago 1 --quick-generate-key new@example.org rsa2048 sign 2y
         ago 400 --quick-generate-key ended@example.org ed25519 sign 1y
         signs old");
-    let world = world.with_core("access.anonymous_pull = true", &["apt", "yum", "ostree"]);
+    let world = world.with_resources("", super::PUBLIC, &["apt", "yum", "ostree"]);
     world.rpm(".", "demo", "1.0");
     let pushed = world.sh("push $(deb demo 1.0); date +%s");
     world.sh("gossamer push yum --repo shop demo*.rpm

@@ -177,18 +177,18 @@ async fn assert_nothing_is_copied(mesh: &TestMesh, target: &str, cause: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_retention_rule_of_the_registry_spares_a_snapshot() {
-    let mesh =
-        with_static("registry.collection.rules = [{ repositories = 'artifacts/.*', keep_newest = 1 }]").await;
-    for name in ["a", "b"] {
+async fn the_rule_of_a_pattern_spares_a_snapshot() {
+    let mesh = with_static("").await;
+    let [old, new] = ["app-1.1", "app-1.2"];
+    for name in [old, new] {
         mesh.put(&file("now", name), name).await;
     }
     run(&mesh, "repo snapshot static/now static/then");
+    run(&mesh, "repo keep static/** 1 --yes");
+    mesh.eventually(&file("now", old), StatusCode::NOT_FOUND).await;
     run(&mesh, "gc --grace-seconds 0");
-    for (repository, name, is_kept) in
-        [("now", "a", false), ("now", "b", true), ("then", "a", true), ("then", "b", true)]
-    {
-        assert_eq!(content(&mesh, repository, name).await.is_some(), is_kept, "{repository} {name}");
+    for (repository, name) in [("now", new), ("then", old), ("then", new)] {
+        assert!(content(&mesh, repository, name).await.is_some(), "{repository} {name}");
     }
 }
 

@@ -5,7 +5,7 @@ use gossamer_tests::tool;
 use serde_json::{Value, json};
 
 use super::signatures::COMMANDS;
-use super::{CORE, World};
+use super::{CORE, World, user};
 use crate::registry::image_layout;
 
 const JOB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../config/trivy");
@@ -30,9 +30,8 @@ pub(super) fn world(programs: &[&str], plugins: &[&str]) -> Option<World> {
         "secrets.SCANNER_KEY = { file = 'scanner.key', projects = ['*'] }\nsecrets.SCANNER_PASSWORD = { file = 'password', projects = ['*'] }",
     );
     world.sh("for key in release stranger; do cosign generate-key-pair --output-key-prefix $key; done
-        COSIGN_PASSWORD=a-long-password cosign generate-key-pair --output-key-prefix scanner
-        echo a-long-password | gossamer user create sam --accounts accounts --password-file -");
-    Some(world.with_core("", plugins))
+        COSIGN_PASSWORD=a-long-password cosign generate-key-pair --output-key-prefix scanner");
+    Some(world.with_resources("", &user("sam", &[]), plugins))
 }
 
 #[test]
@@ -175,7 +174,7 @@ fn cosign_signs_and_verifies_under_a_guard_and_a_scanner_adds_only_reports() {
     world.refuses("pull prod/app:2", "not signed");
     world.sh("signed sign release $HERE/prod/app:2; pull prod/app:2; gossamer repo snapshot prod/app old/app
         admin repo set hub --remove --require-signature release.pub; pull hub/app:unsigned
-        echo a-long-password | gossamer user create scan --group scanners --accounts accounts --password-file -
+        admin user create scan --group scanners --password-file password
         admin rule set scans --principals group/scanners --repositories '**' --rights pull,create");
 
     world.write("large.json", format!(r#"{{"scanner": {{"result": "{}"}}}}"#, "x".repeat(13 << 20)));

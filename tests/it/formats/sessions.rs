@@ -38,7 +38,7 @@ fn a_session_ends_with_each_kind_of_credential_and_at_a_logout_that_survives_a_r
     world.refuses("GOSSAMER_TOKEN_FILE=jwt gossamer access-token create a --repositories a", "robot");
     let certificate = "--cert server.crt --key server.key";
     for (credential, end, cause) in [
-        ("-u bob:a-long-password", "gossamer user delete bob --accounts accounts", "removed"),
+        ("-u bob:a-long-password", "GOSSAMER_TOKEN_FILE=admin.token gossamer user delete bob", "deleted"),
         ("-u admin:$(cat admin.token)", "openssl rand -hex 32 >admin.token", "replaced"),
         ("-u jwt:$(cat jwt)", "issue second", "its key"),
         (certificate, "openssl req -x509 -key issuer.key -subj /CN=other -out clients.crt", "issuer"),

@@ -29,13 +29,15 @@ pull() { podman rmi -af; podman pull -q --tls-verify=false --creds bob:a-long-pa
 inspect() { skopeo inspect --raw --tls-verify=false --creds bob:a-long-password docker://$HERE/$1; }
 "#;
 
-fn world(policy: &str, settings: &str) -> Option<World> {
+fn world(policy: &str, resources: &str) -> Option<World> {
     let world = World::new(&["cosign", "helm", "podman", "skopeo", "oras", "docker-registry"])?;
     world.write("env", world.read("env") + COMMANDS);
-    world.sh("echo $ADA >login; for key in release scanner stranger; do cosign generate-key-pair --output-key-prefix $key; done
-        echo a-long-password | gossamer user create sam --group signers --group scanners --accounts accounts --password-file -");
+    world.sh(
+        "for key in release scanner stranger; do cosign generate-key-pair --output-key-prefix $key; done",
+    );
     let keys = "admission.keys = { release = 'release.pub', scanner = 'scanner.pub' }";
-    Some(world.with_core(&format!("admission.policy = '{POLICIES}/{policy}.rego'\n{keys}\n{settings}"), &[]))
+    let settings = format!("admission.policy = '{POLICIES}/{policy}.rego'\n{keys}");
+    Some(world.with_resources(&settings, &(super::user("sam", &["signers", "scanners"]) + resources), &[]))
 }
 
 /// The console tells a reader what a pull would, and hands out as much. An empty signer is one that is not verified.
@@ -159,9 +161,16 @@ fn who_may_not_pull_an_image_still_pushes_tags_attaches_and_deletes() {
 #[test]
 fn an_upstreams_signatures_count_from_the_first_pull_until_it_withdraws_them() {
     // The first has no API for referrers. The second is this core itself.
-    let caches = "caches = [{ prefix = 'prod/hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0 },
-        { prefix = 'prod/own', url = 'http://127.0.0.1:5000', credentials_file = 'login', tag_seconds = 0 }]";
+    let caches = "[[repositories]]
+        name = 'prod/hub'
+        upstream = { url = 'https://registry.example.org', allow = ['127.0.0.1'] }
+        settings.tag_seconds = 0
+        [[repositories]]
+        name = 'prod/own'
+        upstream = { url = 'http://127.0.0.1:5000', allow = ['127.0.0.1'] }
+        settings.tag_seconds = 0";
     let Some(world) = world("admission", caches) else { return };
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer repo set prod/own --upstream-user ada --upstream-password-file password");
     let registry = world.registry("");
     for (tag, format) in FORMATS.iter().enumerate() {
         world.sh(&format!(
@@ -191,7 +200,10 @@ fn an_upstreams_signatures_count_from_the_first_pull_until_it_withdraws_them() {
 
 #[test]
 fn the_newest_attested_scan_decides_by_its_age_and_its_findings() {
-    let caches = "caches = [{ prefix = 'hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], tag_seconds = 0 }]";
+    let caches = "[[repositories]]
+        name = 'hub'
+        upstream = { url = 'https://registry.example.org', allow = ['127.0.0.1'] }
+        settings.tag_seconds = 0";
     let Some(world) = world("scans", caches) else { return };
     let _registry = world.registry("");
     for (image, name, format) in

@@ -66,7 +66,7 @@ fn clients_get_files_through_links_with_a_login_behind_a_mount_and_in_a_snapshot
     let Some(world) = mirror_world(&["apt-get", "dpkg-deb", "dnf", "createrepo_c"], mount) else { return };
     world.sh(ARCHIVE);
     world.rpm("www/9.4", "a", "1.0");
-    world.sh(&format!("createrepo_c www/9.4; ln -s 9.4 www/9; gossamer mirror set os {DAEMON}; {SYNC}; gossamer repo snapshot mirror/os mirror/then"));
+    world.sh(&format!("createrepo_c www/9.4; ln -s 9.4 www/9; gossamer repo set mirror/os --upstream {DAEMON}; {SYNC}; gossamer repo snapshot mirror/os mirror/then"));
     for path in [format!("{WEB}/os"), "/pub/web/v1/then".to_owned()] {
         world.sh(&format!("url={}{path}; {APT}", CORE.replace("ada", "bob")));
     }
@@ -90,7 +90,7 @@ fn a_yum_mirror_takes_each_file_from_a_server_that_has_it() {
     world.sh(
         "cd www; echo 1 | tee a/install.img a/GPG-KEY; createrepo_c a; cp -a a b; echo more | tee -a a/*.rpm",
     );
-    world.sh(&format!("gossamer yum mirror os {UPSTREAM}/a {UPSTREAM}/b; gossamer yum sync os"));
+    world.sh(&format!("gossamer repo set yum/os --upstream {UPSTREAM}/a --option more_upstreams={UPSTREAM}/b; gossamer yum sync os"));
     world.sh("rm www/a/.treeinfo www/a/install.img www/b/GPG-KEY; gossamer yum sync os");
     world.sh(&format!(
         "for f in .treeinfo install.img GPG-KEY; do curl -f {CORE}/artifacts/yum/os/repo/$f; done"
@@ -109,12 +109,13 @@ fn a_sync_from_a_busy_daemon_skips_and_deletes_only_what_it_is_told_to() {
     );
     let _front = world.listen("front", 874, "socat tcp-listen:874,bind=127.0.0.1,fork 'exec:sh front'");
     world.sh("mkdir -p www/os/d www/os/many; cd www/os; echo 1 | tee a z d/a; for n in $(seq 120); do echo $n >many/$n; done");
-    world.sh(&format!("gossamer mirror set os rsync://mirror.example.org:874/pub/os; {SYNC}"));
+    world
+        .sh(&format!("gossamer repo set mirror/os --upstream rsync://mirror.example.org:874/pub/os; {SYNC}"));
     world.sh(r"cd www/os; echo 2 | tee a b.iso z d/a $(printf 'bad\377 bad\001'); chmod 0 d z; rm -r many");
     world.refuses(SYNC, "d: Permission denied (13); z: Permission denied");
     // A command that changes only a safeguard keeps the exclusions.
     world.sh(&format!(
-        "for option in --exclude=b.iso --skip-unreadable; do gossamer mirror set os {DAEMON}/os $option; done"
+        "for option in exclusions=b.iso skip_unreadable=true; do gossamer repo set mirror/os --upstream {DAEMON}/os --option $option; done"
     ));
     world.refuses(SYNC, "would delete 120 of 123 files");
     assert_eq!(contents(&world, "a z d/a many/120"), "1 1 1 120");
@@ -134,7 +135,7 @@ fn a_quota_refuses_all_of_a_sync_that_takes_several_commits_and_one_that_succeed
     let quota = "registry.quotas = [{ below = 'artifacts/mirror/os/files', tags = 1020 }]";
     let Some(world) = mirror_world(&[], quota) else { return };
     // A commit has at most a thousand entries, of which directories cost the least.
-    world.sh(&format!("cd www; mkdir $(seq -f d%g 931); for n in $(seq 99); do echo $n >$n; done; gossamer mirror set os {DAEMON}"));
+    world.sh(&format!("cd www; mkdir $(seq -f d%g 931); for n in $(seq 99); do echo $n >$n; done; gossamer repo set mirror/os --upstream {DAEMON}"));
     world.refuses(SYNC, "quota");
     assert_eq!(contents(&world, "1 99"), "- -");
     world.sh(&format!("rm www/[23]?; echo new | tee www/9?; {SYNC}"));
@@ -154,7 +155,7 @@ fn a_yum_mirror_follows_a_change_during_its_sync_and_asks_before_it_loses_packag
     world.write("www/.treeinfo", "[stage2]\nmainimage = install.img\n");
     world.write("faults/a-1.0-1.noarch.rpm", "rm $0 www/a-*; mv later/b-* www; createrepo_c www");
     world.write("faults/install.img", "[ -e www/b-* ] && rm $0 && echo signed >www/repodata/repomd.xml.asc");
-    world.sh(&format!("echo 1 | tee www/install.img www/GPG-KEY; createrepo_c www; gossamer yum mirror os {UPSTREAM}; {sync}"));
+    world.sh(&format!("echo 1 | tee www/install.img www/GPG-KEY; createrepo_c www; gossamer repo set yum/os --upstream {UPSTREAM}; {sync}"));
     world.sh(&format!("for f in repodata/repomd.xml repodata/repomd.xml.asc; do curl -f {CORE}/artifacts/yum/os/repo/$f | cmp - www/$f; done"));
 
     world.sh("mv later/c-* www; createrepo_c www; rm www/c-*; echo hello >www/index.html; echo 403 >faults/.treeinfo.answer");
@@ -168,7 +169,7 @@ fn a_yum_mirror_follows_a_change_during_its_sync_and_asks_before_it_loses_packag
     );
     assert_eq!(status("b-1.0-1.noarch.rpm"), "200");
     doctor_says(&world, "sync-failed");
-    world.sh(&format!("gossamer yum set os --max-delete-percent 100; {sync}"));
+    world.sh(&format!("gossamer repo set yum/os --option max_delete_percent=100; {sync}"));
     assert_eq!(status("b-1.0-1.noarch.rpm"), "404");
 }
 
@@ -182,8 +183,8 @@ fn a_sync_brings_back_what_the_store_has_lost() {
     );
     let world = world.with_web().with_core("", &["mirror", "yum", "ostree"]);
     world.sh(&format!(
-        "gossamer mirror set os {UPSTREAM}/files/; gossamer yum mirror os {UPSTREAM}/rpms
-        gossamer ostree mirror os {UPSTREAM}/ostree --key upstream.asc"
+        "gossamer repo set mirror/os --upstream {UPSTREAM}/files/; gossamer repo set yum/os --upstream {UPSTREAM}/rpms
+        gossamer repo set ostree/os --upstream {UPSTREAM}/ostree --option gpg_key=$(base64 -w0 upstream.asc)"
     ));
     let sync = "for plugin in mirror yum ostree; do gossamer $plugin sync os; done";
     let repair = "GOSSAMER_TOKEN_FILE=admin.token gossamer repair --config core.toml";
@@ -192,4 +193,45 @@ fn a_sync_brings_back_what_the_store_has_lost() {
     world.refuses_with_all(repair, &["mirror/os a", "yum/os a-1.0-1.noarch.rpm", "ostree/os objects/"]);
     world.sh(sync);
     world.sh(repair);
+}
+
+#[test]
+fn only_force_mirrors_over_content_replaces_unreadable_settings_and_moves_a_mirror_to_a_root() {
+    let Some(world) = World::new(&["createrepo_c", "ostree"]) else { return };
+    world.rpm("www/yum", "a", "1.0");
+    world.sh("createrepo_c www/yum; mkdir www/mirror; echo mirrored >www/mirror/a
+        ostree init --repo=www/ostree --mode=archive; ostree commit --repo=www/ostree -b stable www/mirror; ostree summary --repo=www/ostree -u");
+    let world = world.with_web().with_core("", &["mirror", "yum", "ostree"]);
+    for (plugin, part, options, file) in [
+        ("mirror", "settings", "", "web/v1/os/a"),
+        ("yum", "repodata", "--option gpg_key=", "os/repo/a-1.0-1.noarch.rpm"),
+        ("ostree", "settings", "--option no_gpg_verify=true", "os/repo/refs/heads/stable"),
+    ] {
+        let set = format!("gossamer repo set {plugin}/os --upstream {UPSTREAM}/{plugin}/");
+        let sync = format!("gossamer {plugin} sync os; curl -fsSLo got {CORE}/artifacts/{plugin}/{file}");
+        world.sh(&format!("{set} {options}; {sync}; gossamer repo set {plugin}/os --no-upstream"));
+        world.refuses(&format!("{set} {options}"), "--force");
+        world.sh(&format!("{set} {options} --force; {sync}"));
+
+        damage_settings(&world, plugin, part);
+        world.refuses(&format!("{set} {options}"), "cannot read the");
+        if plugin == "yum" {
+            // The settings may have had keys, which must not go unnoticed.
+            world.refuses(&format!("{set} --force"), "gpg_key");
+        }
+        world.sh(&format!("{set} {options} --force; {sync}"));
+    }
+
+    let to_root = format!("gossamer repo set mirror/os --upstream {UPSTREAM}/");
+    world.refuses(&to_root, "--force");
+    world.sh(&format!("rm -r www/yum www/ostree; {to_root} --force; {SYNC} --allow-deletions"));
+    assert_eq!(contents(&world, "a mirror/a"), "- mirrored");
+}
+
+fn damage_settings(world: &World, plugin: &str, part: &str) {
+    world.sh(&format!(
+        r#"url=127.0.0.1:5000/v2/artifacts/{plugin}/os/{part}/manifests/properties; login=admin:$(cat admin.token)
+        curl -fsS -u $login $url | jq '.annotations["dev.gossamer.{plugin}.properties"] = "{{"' >damaged.json
+        curl -sS --fail-with-body -u $login -H "Content-Type: $(jq -r .mediaType damaged.json)" -T damaged.json $url"#
+    ));
 }

@@ -47,8 +47,8 @@ fn two_cores(s3: &S3) -> Option<World> {
 fn podman_twine_and_dnf_work_with_a_token_behind_nginx_until_it_is_revoked() {
     let s3 = S3::start();
     let Some(world) = two_cores(&s3) else { return };
-    let own = blocks("operating/access-tokens", "sh");
-    let robots = blocks_in(&section("reference/older-ways", "An administrator's robot"), "sh").concat();
+    let robots = blocks_in(&section("operating/access-tokens", "An administrator's robot"), "sh").concat();
+    let own = blocks("operating/access-tokens", "sh").replace(&robots, "");
     world.sh(&format!("{own}export GOSSAMER_TOKEN_FILE=admin.token\n{robots}"));
     world.rpm("rpms", "tool", "1");
     world.wheel("dist", "app", "1.0");
@@ -140,19 +140,22 @@ fn a_token_stays_within_its_scope_and_its_owner_and_survives_a_restore() {
     world.refuses(&format!("GOSSAMER_TOKEN=$({bob} create all --repositories '**' --rights '*') gossamer push static --repo bob a"), "user/bob lacks");
     world.eventually("GOSSAMER_TOKEN_FILE=brief gossamer whoami 2>&1 | grep 'brief has expired'");
 
-    world.sh("cp accounts core; sed -i \"/accounts *=/s|=.*|= '$PWD/core/accounts'|\" core.toml");
     world.sh("gossamer backup backups --config core.toml");
     world.fails(HOST, "grep -rq $(cut -d_ -f3 token) core core.log backups");
     world.processes.clear();
     let said = world.sh(
         "mv core/backup.key .; rm -r core admin.token; gossamer restore backups --config core.toml --age-key backup.key",
     );
-    assert!(
-        said.contains("Put back") && said.contains("admin.token") && !said.contains("accounts"),
-        "{said}"
-    );
+    assert!(said.contains("Put back") && said.contains("admin.token"), "{said}");
     world.processes.push(world.listen("core", 5000, "gossamer core --config core.toml"));
     world.eventually(&format!("{WITH_TOKEN} whoami | grep user/ada"));
-    world.sh("gossamer user delete ada --accounts core/accounts; gossamer user create ada --accounts core/accounts --password-file password");
+    world.sh(&format!("{ADMIN} user passwd ada --password-file password"));
     world.eventually(&format!("{WITH_TOKEN} whoami 2>&1 | grep 'password of the account has changed'"));
+
+    // A namesake gets no token of a deleted user.
+    world.sh(&format!(
+        "GOSSAMER_TOKEN=ada:a-long-password gossamer access-token create again --repositories a >token; {WITH_TOKEN} whoami
+        {ADMIN} user delete ada; {ADMIN} user create ada --password-file password"
+    ));
+    world.refuses(&format!("{WITH_TOKEN} whoami"), "401");
 }

@@ -14,7 +14,7 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
     let world = world.with_rsync().with_core("", &["mirror"]);
     world.sh(TREE);
     world.sh(
-        "gossamer mirror set os rsync://mirror.example.org/pub --exclude /debug/; gossamer mirror sync os",
+        "gossamer repo set mirror/os --upstream rsync://mirror.example.org/pub --option exclusions=/debug/; gossamer mirror sync os",
     );
     for (path, content) in [
         ("9/BaseOS/Tool", "9.4/BaseOS/Tool"),
@@ -45,11 +45,11 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
     );
 
     world.refuses(
-        "gossamer mirror set os rsync://mirror.example.org/pub/empty; gossamer mirror sync os",
+        "gossamer repo set mirror/os --upstream rsync://mirror.example.org/pub/empty; gossamer mirror sync os",
         "lists no file",
     );
     world.refuses(
-        "gossamer mirror set os rsync://mirror.example.org/absent; gossamer mirror sync os",
+        "gossamer repo set mirror/os --upstream rsync://mirror.example.org/absent; gossamer mirror sync os",
         "Unknown module",
     );
     world.refuses("GOSSAMER_TOKEN=bob:a-long-password gossamer mirror sync os", "403");
@@ -59,20 +59,24 @@ fn a_mirror_follows_an_rsync_daemon_and_keeps_the_last_good_state() {
 #[test]
 fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_http() {
     let Some(world) = World::new(&["rsync"]) else { return };
-    world.sh("echo 'machine 127.0.0.1 login ada password a-long-password repositories **' >netrc; echo 'export GOSSAMER_NETRC=$HOME/netrc' >>env");
     let world = world.with_rsync().with_web().with_core("", &["mirror"]);
     world.sh(&format!("{TREE}; rm outside 9.4/[0-9]*"));
     for (name, upstream) in [
         ("pages", "https://mirror.example.org/"),
-        ("second", &format!("http://127.0.0.1:5000{WEB}/pages")),
-        ("both", "rsync://mirror.example.org/pub --http-url https://mirror.example.org"),
+        (
+            "second",
+            &format!(
+                "http://127.0.0.1:5000{WEB}/pages --upstream-user ada --upstream-password-file password"
+            ),
+        ),
+        ("both", "rsync://mirror.example.org/pub --option http_url=https://mirror.example.org"),
     ] {
-        world.sh(&format!("gossamer mirror set {name} {upstream}; gossamer mirror sync {name}; curl -f {CORE}{WEB}/{name}/large | cmp - www/large"));
+        world.sh(&format!("gossamer repo set mirror/{name} --upstream {upstream}; gossamer mirror sync {name}; curl -f {CORE}{WEB}/{name}/large | cmp - www/large"));
         assert_eq!(world.get(&format!("{WEB}/{name}/a%20b/ü+%2541%23.txt")), "a b/ü+%41#.txt");
         assert_eq!(world.get(&format!("{WEB}/{name}/9/BaseOS/Tool")), "9.4/BaseOS/Tool");
         assert_eq!(world.sh(&format!("gossamer mirror plan {name}")), "");
     }
-    world.sh("gossamer repo snapshot mirror/both mirror/then; gossamer mirror set both rsync://mirror.example.org/pub/9.4/BaseOS --destination extra; gossamer mirror sync both");
+    world.sh("gossamer repo snapshot mirror/both mirror/then; gossamer repo set mirror/both --upstream rsync://mirror.example.org/pub/9.4/BaseOS --destination extra; gossamer mirror sync both");
     assert_eq!(
         ["both/extra/Tool", "both/old", "then/9/BaseOS/Tool"].map(|path| world.get(&format!("{WEB}/{path}"))),
         ["9.4/BaseOS/Tool", "old", "9.4/BaseOS/Tool"]
@@ -80,6 +84,30 @@ fn a_mirror_follows_index_pages_another_mirror_and_rsync_with_downloads_over_htt
 
     // The web server is behind the daemon.
     world.sh("mkdir www/now www/behind; echo 4 | tee www/now/a >www/now/c; echo 3 >www/behind/a; touch -d yesterday www/behind/a
-        gossamer mirror set ahead rsync://mirror.example.org/pub/now --http-url https://mirror.example.org/behind; gossamer mirror sync ahead");
+        gossamer repo set mirror/ahead --upstream rsync://mirror.example.org/pub/now --option http_url=https://mirror.example.org/behind; gossamer mirror sync ahead");
     assert_eq!(["a", "c"].map(|path| world.get(&format!("{WEB}/ahead/{path}"))), ["4", "4"]);
+}
+
+#[test]
+fn each_destination_has_its_own_upstream_and_options() {
+    let Some(world) = World::new(&["rsync"]) else { return };
+    let world = world.with_rsync().with_web().with_core("", &["mirror"]);
+    world.sh("cd www; for d in base one two next; do mkdir $d; echo $d | tee $d/a >$d/b; done");
+    let set = |options: &str| {
+        world.sh(&format!(
+            "from=rsync://mirror.example.org/pub; gossamer repo set mirror/os {options} >&2
+            gossamer mirror sync os --allow-deletions >&2
+            for path in a b x/a x/b y/a y/b; do curl -fs {CORE}{WEB}/os/$path || echo -; done | xargs"
+        ))
+    };
+    assert_eq!(set("--upstream $from/base --option exclusions=a"), "- base - - - -");
+    assert_eq!(set("--upstream $from/one --destination x --option exclusions=b"), "- base one - - -");
+    let over_http = "--option http_url=https://mirror.example.org/two";
+    assert_eq!(set(&format!("--upstream $from/two --destination y {over_http}")), "- base one - two two");
+    let downloads = world.read("web.log");
+    assert!(downloads.contains("GET /two/a") && !downloads.contains("GET /base"), "{downloads}");
+
+    let replaced = set("--upstream $from/next --destination x --option exclusions=a");
+    assert_eq!(replaced, "- base - next two two");
+    assert_eq!(set("--no-upstream --destination x"), "- base - - two two");
 }

@@ -64,7 +64,7 @@ fn install_wheels(world: &World) {
     let install = format!(
         "pip install --retries 0 --resume-retries 0 --upgrade --index-url {CORE}/artifacts/pypi/team/simple/"
     );
-    world.sh(&format!("gossamer pypi upstream team {UNRELIABLE}/simple/; {install} one two"));
+    world.sh(&format!("gossamer repo set pypi/team --upstream {UNRELIABLE}/simple/; {install} one two"));
     // Without a hash on the page, only the upstream's validator shows that the rest is of another file.
     world.write("change", "# whl bytes\ntouch -d yesterday www/simple/three/*");
     world.refuses(&format!("{install} three"), "three");
@@ -83,7 +83,7 @@ fn sync_rpms(world: &World) {
         ["a", "b", "c"].into_iter().for_each(|name| world.rpm(&format!("rpms-{version}"), name, version));
     }
     world.sh("createrepo_c rpms-1; createrepo_c rpms-2; find rpms-1 -exec touch -d yesterday {} +; ln -s ../rpms-1 www/rpms");
-    let sync = format!("gossamer yum mirror os {UNRELIABLE}/rpms/; gossamer yum sync os");
+    let sync = format!("gossamer repo set yum/os --upstream {UNRELIABLE}/rpms/; gossamer yum sync os");
     changing(world, ("GET /rpms/c-", "ln -sfn ../rpms-2 www/rpms"), &sync);
     world.sh(&format!(
         "dnf -y --nogpgcheck --repofrompath=r,{CORE}/artifacts/yum/os/repo install a-2 b-2 c-2"

@@ -69,7 +69,7 @@ fn dnf_gets_the_same_from_a_mirror_as_from_every_kind_of_upstream() {
         ["a", "b"].iter().for_each(|package| world.rpm(&format!("www/{name}"), package, "1.0"));
         world.sh(&format!("{EDIT}; cd www/{name}; {script}"));
         world.sh(&format!(
-            "gossamer yum mirror {name} https://mirror.example.org/{name}; gossamer yum sync {name}"
+            "gossamer repo set yum/{name} --upstream https://mirror.example.org/{name}; gossamer yum sync {name}"
         ));
     }
     let expected = known(&world, "direct", |name| format!("http://127.0.0.1:8000/{name}"));
@@ -90,7 +90,10 @@ fn a_kickstart_tree_and_its_keys_come_along_and_a_failed_sync_changes_nothing() 
     world.write("www/list", "\u{feff}# the mirrors\r\n\r\nhttps://mirror.example.org/absent/\r\nhttps://mirror.example.org/$releasever/$basearch/\r\n");
     let treeinfo = r#"printf '[checksums]\nimages/install.img = sha256:%s\n[images-x86_64]\nkernel = images/pxeboot/vmlinuz\n' $(sha256sum <images/install.img | cut -c-64) >.treeinfo"#;
     world.sh(&format!("cd www/9/x86_64; mkdir -p images/pxeboot; for f in images/install.img images/pxeboot/vmlinuz RPM-GPG-KEY-os EULA; do echo $f >$f; done; {treeinfo}; createrepo_c ."));
-    world.sh("gossamer yum mirror os https://mirror.example.org/list --var releasever=9 --var basearch=x86_64 --extra-file EULA; gossamer yum sync os");
+    world.sh(
+        r#"gossamer repo set yum/os --upstream https://mirror.example.org/list --option extra_files=EULA \
+        --option 'variables={"releasever":"9","basearch":"x86_64"}'; gossamer yum sync os"#,
+    );
     let check = || {
         for file in ["images/install.img", "images/pxeboot/vmlinuz", "RPM-GPG-KEY-os", "EULA"] {
             assert_eq!(world.get(&format!("/artifacts/yum/os/repo/{file}")), file);

@@ -8,9 +8,9 @@ use gossamer_tests::standalone::{OPEN, StandaloneCore};
 use crate::PROGRAMS;
 
 fn core(upstream: &Upstream) -> StandaloneCore {
-    let caches = format!("caches = [{{ prefix = 'hub', url = '{}' }}]", upstream.url(""));
-    let mut core = StandaloneCore::new(PROGRAMS.gossamer, &format!("{caches}\n{OPEN}"));
+    let mut core = StandaloneCore::new(PROGRAMS.gossamer, OPEN);
     core.start();
+    core.run(&["repo", "set", "hub", "--upstream", &upstream.url(""), "--upstream-allow", "127.0.0.1"]);
     core
 }
 

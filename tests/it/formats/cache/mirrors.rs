@@ -13,9 +13,14 @@ const DAEMON: &str = r#"echo '{"deprecated-key-path": "key.json", "registry-mirr
     exec dockerd --config-file daemon.json --iptables=false --ip6tables=false --ip-forward=false --bridge=none \
         --storage-driver vfs --data-root $PWD/docker --exec-root $PWD/exec -H unix://$PWD/socket'"#;
 
-const SETTINGS: &str = "access.tokens.realm = 'http://127.0.0.1:5000/token'
-    caches = [{ prefix = 'hub', url = 'https://registry.example.org', allow = ['127.0.0.1'], at_root = true },
-        { prefix = 'other', url = 'https://registry.example.org', allow = ['127.0.0.1'], mirror_of = ['other.example.org'] }]";
+const CACHES: &str = "[[repositories]]
+    name = 'hub'
+    upstream = { url = 'https://registry.example.org', allow = ['127.0.0.1'] }
+    settings.at_root = true
+    [[repositories]]
+    name = 'other'
+    upstream = { url = 'https://registry.example.org', allow = ['127.0.0.1'] }
+    settings.mirror_of = ['other.example.org']";
 
 #[test]
 fn containerd_and_dockerd_pull_by_the_upstreams_names_and_local_names_stay_local() {
@@ -28,7 +33,7 @@ fn containerd_and_dockerd_pull_by_the_upstreams_names_and_local_names_stay_local
     let mut daemon = Command::new("nsenter");
     daemon.arg(format!("--net=/proc/{}/ns/net", registry.id())).args(["sh", "-ec", DAEMON]);
     let _daemon = Process::start(daemon.current_dir(world.path("")), &world.path("docker.log"));
-    let world = world.with_core(SETTINGS, &[]);
+    let world = world.with_resources("access.tokens.realm = 'http://127.0.0.1:5000/token'", CACHES, &[]);
     push(&world, 2, "library/app:1");
     push(&world, 3, "team/app:1");
     world.sh("crane auth login -u ada -p a-long-password 127.0.0.1:5000; crane push image-1 127.0.0.1:5000/team/app:1");
@@ -47,8 +52,7 @@ fn containerd_and_dockerd_pull_by_the_upstreams_names_and_local_names_stay_local
     world.sh(&format!("{fetch} -u bob:a-long-password other.example.org/team/app:1; {ctr} images ls | grep $(crane digest registry.example.org/team/app:1)"));
 
     // dockerd has no login for a mirror.
-    world.sh("sed -i \"s|^access.rules = \\[|&{ principals = ['anonymous'], actions = ['pull'], repositories = ['hub/**'] }, |\" core.toml");
-    world.processes[0].signal(rustix::process::Signal::HUP);
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer repo set hub --readers anonymous");
     world.eventually("curl -fsS 127.0.0.1:5000/v2/hub/library/app/manifests/1");
     let docker = "docker -H unix://$PWD/socket";
     assert_eq!(

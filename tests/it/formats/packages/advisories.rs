@@ -67,7 +67,7 @@ pub(super) fn assert_guarded(world: &World, case: &Case<'_>) {
     world.sh(&format!("{ADMIN}; gossamer advisories add osv www/osv {named}; gossamer repo set {format}/far --readers anonymous"));
     world.sh(&format!("gossamer repo set {format}/public --refuse malware {named}"));
     world.sh(&match format {
-        "yum" => format!("gossamer yum mirror public {far}; gossamer yum sync public"),
+        "yum" => format!("gossamer repo set yum/public --upstream {far}; gossamer yum sync public"),
         _ => format!("gossamer repo set {format}/public --upstream {far}"),
     });
 
@@ -144,7 +144,7 @@ fn dnf_is_refused_malware_from_a_mirror() {
     assert_eq!(world.status("", &format!("/artifacts/yum/last/repo/{file}")), "403");
     as_admin(&world, "gossamer repo set '**' --refuse high --only-packages");
     world.refuses("gossamer repo set yum/public --no-guard", "on which other guards may depend");
-    let mirror = "gossamer yum mirror second http://127.0.0.1:5000/artifacts/yum/far/repo/";
+    let mirror = "gossamer repo set yum/second --upstream http://127.0.0.1:5000/artifacts/yum/far/repo/";
     world.refuses(mirror, "cannot judge yum/second without its ecosystem");
     world.sh("gossamer repo promote yum/public yum/promoted '*5.10*'");
     world.refuses(&format!("{ADMIN}; gossamer doctor >&2"), "cannot judge yum/promoted");

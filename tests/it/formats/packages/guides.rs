@@ -8,6 +8,7 @@ use serde_json::json;
 
 use self::reader::Reader;
 use super::{HOST, World, npm, steps};
+use crate::formats::HASH;
 use crate::formats::manual::{DOCKER_HUB, section};
 use crate::registry::image_layout;
 
@@ -27,6 +28,22 @@ export REGISTRY_AUTH_FILE=$HOME/auth.json COSIGN_PASSWORD=secret
 /// Goes on in the terminal of the CI job.
 const IN_JOB: &str = ". ./caching-for-ci.terminal";
 
+/// Stands in for the program of 0.2.0, with the files that it has written. All passwords become the one of `$HASH`.
+const RELEASE_0_2_0: &str = r#"
+account() { echo a-long-password >$1.password; echo "$1:$HASH:$2" >>depot/accounts; }
+gossamer() {
+    case $1 in
+    init)
+        command gossamer "$@"; rm depot/first-user.hash; sed -i '/^\[access\]/,$d' depot/core.toml
+        printf '%s\n' '[access]' "accounts = \"$PWD/depot/accounts\"" >>depot/core.toml \
+            'rules = [{ principals = ["group/admins"], repositories = ["**"], actions = ["*", "administer"] }]'
+        account ada admins;;
+    user) account $3 $5;;
+    config) command gossamer upgrade $3 --dry-run;;
+    esac
+}
+"#;
+
 const LOGS: &str = "gossamer plugin logs";
 
 #[test]
@@ -39,7 +56,7 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
 
     let mut guide = Reader::open(&world, "first-registry");
     guide.paste();
-    let files = "cat depot/core.toml depot/agent.toml depot/accounts";
+    let files = "cat depot/core.toml depot/agent.toml depot/first-user.hash";
     let written = world.sh(files);
     let mut core = start_core(&world, &mut guide);
     guide.paste_one();
@@ -55,12 +72,14 @@ fn a_first_registry_caches_packages_demands_signatures_and_is_restored() {
 }
 
 #[test]
-fn the_edits_that_the_guides_of_0_2_0_make_to_the_files_of_init_still_work() {
+fn the_edits_that_the_guides_of_0_2_0_make_to_the_files_of_init_hold_after_an_upgrade() {
     let Some(world) = World::new(&["cosign", "skopeo"]) else { return };
     world.write("env", world.read("env") + SHELL);
     world.sh("ip route replace default dev eth0");
     world.write("admission.rego", include_str!("../../../../policies/admission.rego"));
-    world.sh(include_str!("guides/edits-0.2.0.sh"));
+    world.sh(&format!("HASH='{HASH}'{RELEASE_0_2_0}{}", include_str!("guides/edits-0.2.0.sh")));
+    world.refuses("gossamer config check depot/core.toml", "gossamer upgrade");
+    world.sh("gossamer upgrade depot");
     let _core = world.start(HOST, "core.log", "exec gossamer core --config depot/core.toml");
     let curl = format!("curl -sS --fail-with-body --cacert depot/tls.pem https://{REGISTRY}");
     world.eventually(&format!("{curl}/readyz"));
@@ -68,7 +87,7 @@ fn the_edits_that_the_guides_of_0_2_0_make_to_the_files_of_init_still_work() {
         "gossamer login https://{REGISTRY} --ca depot/tls.pem --user ada --password-file ada.password
         gossamer access-token create builds --robot ci --repositories '**' --rights pull --ttl 90d >ci.password
         openssl rand -hex 16 >sam.password
-        gossamer user create sam --group signers --accounts depot/accounts --password-file sam.password"
+        gossamer user create sam --group signers --password-file sam.password"
     ));
     let send = |user: &str, path: &str| format!("{curl}/v2/{path} -u {user}:$(cat {user}.password)");
     world.sh(&send("bob", "team/app/blobs/uploads/ -X POST"));
@@ -198,8 +217,8 @@ fn signed_images(world: &World) {
 fn signatures_demanded_by_a_policy(world: &World, core: &mut Process) {
     world.write("depot/admission.rego", include_str!("../../../../policies/admission.rego"));
     let mut guide =
-        Reader::of(world, "older-ways", &section("reference/older-ways", "Signatures demanded by a policy"));
-    world.sh("cp signed-images.terminal older-ways.terminal");
+        Reader::of(world, "admission", &section("operating/admission", "Signatures demanded by a policy"));
+    world.sh("cp signed-images.terminal admission.terminal");
     guide.paste();
     interrupt(core);
     *core = start_core(world, &mut guide);

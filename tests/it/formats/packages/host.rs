@@ -114,7 +114,8 @@ fn a_repository_is_promoted_and_restored(world: &World) {
 async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
     let mut mesh = crate::core().await;
     let netrc = mesh.path("netrc");
-    std::fs::write(&netrc, "default login a password b repositories artifacts/npm/*").unwrap();
+    // No repository takes this one.
+    std::fs::write(&netrc, "default login c password d").unwrap();
     std::fs::set_permissions(&netrc, std::fs::Permissions::from_mode(0o600)).unwrap();
     let token = mesh.token("npm", &["*"]).await;
     let mut command = mesh.command();
@@ -127,7 +128,10 @@ async fn only_the_upstream_gets_its_login_and_doctor_reports_its_failures() {
 
     let upstream = Upstream::start();
     let elsewhere = Upstream::start();
-    tool::run(mesh.command().args(["repo", "set", "npm/shop", "--upstream", &upstream.url("")]));
+    std::fs::write(mesh.path("password"), "b").unwrap();
+    let mut set = mesh.command();
+    set.args(["repo", "set", "npm/shop", "--upstream", &upstream.url(""), "--upstream-user", "a"]);
+    tool::run(set.arg("--upstream-password-file").arg(mesh.path("password")));
     for (name, files) in [("here", &upstream), ("there", &elsewhere)] {
         let tarball = npm_tarball(name, "1.0.0", "");
         let version = json!({ "name": name, "version": "1.0.0", "dist": { "tarball": files.url("a.tgz") } });

@@ -1,8 +1,9 @@
-//! The other ways to a format's parts: skopeo, `import`, `restore`, the console's API and the registry's retention.
+//! The other ways to a format's parts: skopeo, `import`, `restore`, the console's API and the clean-up of images.
 
 use super::super::import::SECOND;
 use super::World;
 use super::host::{FUNCTIONS, instances};
+use crate::registry::image_layout;
 
 const CORE: &str = "http://127.0.0.1:5000";
 
@@ -17,17 +18,16 @@ as() { curl -so answer -w '%{http_code}' -u $1:a-long-password "http://127.0.0.1
 upload() { twine upload -u ada -p a-long-password --repository-url http://127.0.0.1:5000/artifacts/pypi/$1/ $2/*.whl >&2; }
 "#;
 
-fn world(settings: &str, plugins: &[&str]) -> Option<World> {
-    let world = World::new(&["nginx", "skopeo"])?.with_python()?.with_packages(settings, plugins);
+fn world(plugins: &[&str]) -> Option<World> {
+    let world = World::new(&["nginx", "skopeo"])?.with_python()?.with_packages("", plugins);
     world.write("env", world.read("env") + FUNCTIONS + SYNC);
-    world.sh("gossamer user create sam --accounts accounts --password-file password");
-    world.eventually("test $(as sam /v2/) = 200");
+    world.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer user create sam --password-file password");
     Some(world)
 }
 
 #[test]
 fn a_user_who_may_push_imports_and_restores_packages_and_replaces_none() {
-    let Some(world) = world("", &["npm", "pypi"]) else { return };
+    let Some(world) = world(&["npm", "pypi"]) else { return };
     world.wheel("first", "tools", "1.0");
     world.sh(r#"publish team ui 1.0.0 first; publish scratch ui 1.0.0 second; gossamer repo set npm/team --reserve ui
         upload team first; cp -r first other; printf x | zip -qz other/*.whl; upload scratch other"#);
@@ -67,7 +67,7 @@ fn a_user_who_may_push_imports_and_restores_packages_and_replaces_none() {
 
 #[test]
 fn a_minimum_age_holds_on_v2_and_in_the_console_also_without_an_instance() {
-    let Some(mut world) = world("", &[]) else { return };
+    let Some(mut world) = world(&[]) else { return };
     let mut instance = world.replica("npm", "one");
     instances(&world, 1);
     world.sh("offer ui 1.0.0:9 2.0.0:1; gossamer repo set npm/team --upstream https://mirror.example.org/npm/
@@ -87,10 +87,10 @@ fn a_minimum_age_holds_on_v2_and_in_the_console_also_without_an_instance() {
 
 #[test]
 fn a_token_for_a_nested_repository_has_all_of_that_and_nothing_of_its_parent() {
-    let Some(world) = world("", &["pypi"]) else { return };
+    let Some(world) = world(&["pypi"]) else { return };
     world.wheel("dist", "tools", "1.0");
     world.sh(&format!(
-        "upload acme dist; gossamer pypi upstream acme https://mirror.example.org/; gossamer login --user ada --password-file password
+        "upload acme dist; gossamer repo set pypi/acme --upstream https://mirror.example.org/; gossamer login --user ada --password-file password
         gossamer access-token create nested --repositories 'artifacts/pypi/acme/tools/**' --rights pull,push,delete,configure >nested
         gossamer login --token-file nested; gossamer repo keep pypi/acme/tools 3
         twine upload -u __token__ -p $(cat nested) --repository-url {CORE}/artifacts/pypi/acme/tools/ dist/*.whl"
@@ -113,16 +113,28 @@ fn a_token_for_a_nested_repository_has_all_of_that_and_nothing_of_its_parent() {
 }
 
 #[test]
-fn no_retention_rule_of_the_registry_removes_packages_or_settings() {
-    let rules = "registry.collection.rules = [{ repositories = 'artifacts/(npm|pypi|static/old).*', keep_newest = 0 },
-        { repositories = '.*', keep_newest = 0 }]";
-    let Some(world) = world(rules, &["npm", "pypi", "static"]) else { return };
-    world.wheel("dist", "tools", "1.0");
-    world.sh("publish team ui 1.0.0; gossamer repo set npm/team --reserve ui; upload team dist; echo 1 >file
-        for name in old new; do gossamer push static --repo $name file; done; gossamer repo keep static/old 5");
-    let removed =
-        "admin gc --grace-seconds 0 --output json | jq -r '.removals[] | select(.item.tag) | .repository'";
-    assert_eq!(world.sh(removed), "artifacts/static/old/files");
-    let said = world.sh("gossamer config check core.toml");
-    assert!(said.contains("(`.*`) removes no tags below artifacts/"), "{said}");
+fn the_rule_for_all_images_removes_no_packages_files_or_settings() {
+    let Some(world) = world(&["npm", "pypi", "static"]) else { return };
+    ["1.0", "2.0"].iter().for_each(|version| world.wheel("dist", "tools", version));
+    (1..=2).for_each(|layers| image_layout(&world.path(format!("image-{layers}")), layers));
+    world.sh("for n in 1 2; do publish team ui $n.0.0; echo $n >app-1.$n; done; gossamer repo set npm/team --reserve ui
+        upload team dist; gossamer push static --repo team app-1.*
+        for n in 1 2; do for name in app shop/web; do
+            skopeo copy --dest-tls-verify=false --dest-creds ada:a-long-password oci:image-$n:latest docker://127.0.0.1:5000/$name:$n
+        done; done");
+    world.refuses("gossamer repo keep 'images:**' 1 --yes", "administrator");
+    // A rule that also covered packages would have to say whether its time is for own or fetched ones.
+    world.sh("admin repo keep 'images:**' --older-than 30d --yes; admin repo keep 'images:**' 1 --yes");
+    assert!(world.sh("gossamer repo keep shop/web").contains("images:**"));
+    assert_eq!(world.sh("gossamer repo keep npm/team"), "npm/team keeps all versions.");
+
+    let removed = "admin gc --grace-seconds 0 --force --output json |
+        jq -r '.removals[] | select(.item.tag) | .repository + \":\" + .item.tag' | sort";
+    assert_eq!(world.sh(removed), "app:1\nshop/web:1");
+    // An upload would start the clean-up of a format.
+    world.sh("publish team ui 3.0.0; echo 3 >app-1.3; gossamer push static --repo team app-1.3");
+    assert_eq!(world.sh("versions team/ui"), "1.0.0 2.0.0 3.0.0");
+    assert_eq!(world.get("/artifacts/static/team/file/app-1.1"), "1");
+    assert!(world.get("/artifacts/pypi/team/simple/tools/").contains("tools-1.0"));
+    assert!(world.sh("gossamer repo show npm/team --output json").contains("\"ui\""));
 }

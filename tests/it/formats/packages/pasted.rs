@@ -4,7 +4,6 @@ use std::path::Path;
 use std::process::Command;
 
 use gossamer_tests::tool;
-use rustix::process::Signal;
 
 use super::World;
 use crate::registry::image_layout;
@@ -51,9 +50,8 @@ fn paste_at(url: &str, chosen: &[&str]) -> Option<()> {
     }
     let world = world.with_core(&format!("public_url = '{url}'"), &plugins);
     if std::env::var_os("GOSSAMER_ANONYMOUS").is_some() {
-        world.sh("sed -i 's|user/sam|anonymous|' core.toml; echo export ANONYMOUS=1 >>env");
-        world.processes[world.processes.len() - plugins.len() - 1].signal(Signal::HUP);
-        world.eventually("curl -f -X POST 127.0.0.1:5000/v2/team/app/blobs/uploads/");
+        world.sh("echo export ANONYMOUS=1 >>env
+            GOSSAMER_TOKEN_FILE=admin.token gossamer rule set visitors --principals anonymous --repositories '**' --rights pull,push");
     }
     let tls = "socat openssl-listen:8443,reuseaddr,fork,backlog=64,cert=server.crt,key=server.key,verify=0 tcp:127.0.0.1:5000";
     let _proxy = world.listen("proxy", 8443, tls);

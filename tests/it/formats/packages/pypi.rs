@@ -30,7 +30,7 @@ fn world() -> Option<World> {
     world.write("www/acme-core/index.html", "<a href=acme_core-9.0-py3-none-any.whl>");
     world.sh(
         "echo export PIP_INDEX_URL=https://ada:$TOKEN@registry.example.org/artifacts/pypi/team/simple >>env
-        gossamer pypi upstream team https://mirror.example.org/",
+        gossamer repo set pypi/team --upstream https://mirror.example.org/",
     );
     Some(world)
 }
@@ -83,7 +83,7 @@ fn a_young_file_is_withheld_from_pip_even_if_it_was_fetched_before() {
     let stored = world.sh(&layers("simple.index"));
     assert!(!stored.contains("pypi.upstream.v1+json"), "the first release would serve everything: {stored}");
 
-    world.sh("gossamer pypi upstream team --remove; gossamer pypi upstream team https://mirror.example.org/
+    world.sh("gossamer repo set pypi/team --no-upstream; gossamer repo set pypi/team --upstream https://mirror.example.org/
         touch www/down");
     assert_eq!([OLD, NEW].map(|file| status(&world, file)), ["200", "403"]);
     assert!(!page(&world, "other").contains("other-2.0"));

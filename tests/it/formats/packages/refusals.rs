@@ -158,7 +158,7 @@ fn one_admission_rule_covers_own_and_fetched_packages_of_every_format() {
     }
     world.write("upstream.py", UPSTREAM);
     world.sh("python3 upstream.py; gossamer repo set npm/team --upstream https://mirror.example.org/
-        gossamer pypi upstream team https://mirror.example.org/simple/; npm publish own-1.0.0.tgz; npm publish own-2.0.0.tgz");
+        gossamer repo set pypi/team --upstream https://mirror.example.org/simple/; npm publish own-1.0.0.tgz; npm publish own-2.0.0.tgz");
     world.refuses("npm publish own-9.0.0.tgz", "own 9.0.0 is unwanted");
     world.refuses(
         &format!("twine upload -u x -p $TOKEN --repository-url {URL}/artifacts/pypi/team/ own-*.whl"),

@@ -194,7 +194,6 @@ async fn fill(admin: &Person<'_>) {
     assert_eq!(admin.push("shop/web", "v1", "").await, 201);
 }
 
-/// With the default settings, under which `update` in a rule includes changing settings.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_role_may_do_exactly_what_the_table_of_roles_says() {
     let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
@@ -223,18 +222,16 @@ async fn each_role_may_do_exactly_what_the_table_of_roles_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_for_publishing_changes_settings_only_while_update_includes_that() {
-    for (setting, lowest) in [("update_includes_configure = true", 0), ("", 1)] {
-        let mesh = TestMesh::start_private(PROGRAMS, "", setting).await.plugin("npm").await;
-        let admin = Person::admin(&mesh);
-        admin.run("rule set all --principals robot/* --repositories ** --rights *");
-        for (rank, rights) in ["pull,push", "configure"].into_iter().enumerate() {
-            let create =
-                format!("access-token create t{rank} --robot ci --repositories npm/shop --rights {rights}");
-            let mut trial = Trial { person: admin.token(&create), rank, wrong: Vec::new() };
-            trial.expect(0, upload(&trial.person, &formats::NPM, "shop", 1 + rank)).await;
-            trial.call(lowest, "npm", (Method::PUT, "/settings"), settings(&admin, "a")).await;
-            assert_eq!(trial.wrong, [""; 0], "{setting}, {rights}");
-        }
+async fn a_token_for_publishing_changes_no_settings() {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
+    let admin = Person::admin(&mesh);
+    admin.run("rule set all --principals robot/* --repositories ** --rights *");
+    for (rank, rights) in ["pull,push", "configure"].into_iter().enumerate() {
+        let create =
+            format!("access-token create t{rank} --robot ci --repositories npm/shop --rights {rights}");
+        let mut trial = Trial { person: admin.token(&create), rank, wrong: Vec::new() };
+        trial.expect(0, upload(&trial.person, &formats::NPM, "shop", 1 + rank)).await;
+        trial.call(1, "npm", (Method::PUT, "/settings"), settings(&admin, "a")).await;
+        assert_eq!(trial.wrong, [""; 0], "{rights}");
     }
 }

@@ -111,7 +111,7 @@ with_static() {
 with_mirror() {
   mkdir ~/www/docs
   echo hello >~/www/docs/README
-  GOSSAMER_TOKEN=$secret gossamer mirror set team https://mirror.example.org/
+  GOSSAMER_TOKEN=$secret gossamer repo set mirror/team --upstream https://mirror.example.org/
   GOSSAMER_TOKEN=$secret gossamer mirror sync team
   open artifacts/mirror/team
   paste setup {}
@@ -138,7 +138,7 @@ with_yum() {
   rpmsign -D "__gpg $(command -v gpg)" -D '_gpg_name packager@example.org' --addsign ~/hello-*.rpm
   gpgconf --kill gpg-agent
   gossamer push yum --repo team/9 ~/hello-*.rpm
-  gossamer yum set team/9 --key ~/packager.asc
+  gossamer repo set yum/team/9 --option "gpg_key=$(base64 -w0 ~/packager.asc)"
   open artifacts/yum/team/9
   GOSSAMER_TOKEN=$reader paste setup {}
   chmod 644 ~/repos/*.repo # as if the repository had been public
