@@ -8,43 +8,34 @@ mod stage;
 mod tls;
 
 use std::process::Command;
-use std::sync::OnceLock;
 
 use gossamer_tests::{tool, wait};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
+use crate::resources::{rules, user};
 use stage::{Stage, bearer, challenge};
 
 const RULES: &str = r#"
-rules = [
   { principals = ["group/dev"], repositories = ["team/**"], actions = ["pull", "push", "delete"] },
   { principals = ["user/reader"], repositories = ["team/*"], actions = ["pull"] },
   { principals = ["user/writer"], repositories = ["open/**"], actions = ["pull", "push"] },
   { principals = ["user/creator"], repositories = ["team/app"], actions = ["pull", "create"] },
   { principals = ["anonymous"], repositories = ["public/**"], actions = ["pull"] },
-]
 "#;
 
-/// Writes the accounts of users of every kind. Their passwords are hashed once for all tests, since that takes a while.
-fn people(stage: &Stage) {
-    static ACCOUNTS: OnceLock<Vec<u8>> = OnceLock::new();
-    let accounts = ACCOUNTS.get_or_init(|| {
-        stage.add_user("alice", "correct horse", &["dev"]);
-        for name in ["reader", "writer", "creator"] {
-            stage.add_user(name, &format!("{name} secret"), &[]);
-        }
-        std::fs::read(stage.accounts()).unwrap()
-    });
-    std::fs::write(stage.accounts(), accounts).unwrap();
+/// Users of every kind, and their rules.
+fn people() -> Value {
+    let others = ["reader", "writer", "creator"].map(|name| user(name, &format!("{name} secret"), &[]));
+    let users = [&[user("alice", "correct horse", &["dev"])], &others[..]].concat();
+    json!({ "users": users, "rules": rules(RULES) })
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skopeo_logs_in_with_a_password_only_while_it_is_valid() {
     let Some(skopeo) = tool::find("skopeo") else { return };
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start(RULES);
+    let core = stage.start("").with(&people());
     crate::registry::image_layout(&stage.path("in"), 2);
     let source = format!("oci:{}:latest", stage.path("in").display());
     let remote = format!("docker://{}/team/app:1", core.address());
@@ -73,10 +64,10 @@ async fn skopeo_logs_in_with_a_password_only_while_it_is_valid() {
     let copied = copy("alice:correct horse");
     assert!(copied.status.success(), "{}", String::from_utf8_lossy(&copied.stderr));
 
-    stage.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
+    core.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
     wait::blocking("the new password counts", || copy("alice:battery staple").status.success());
     assert!(!copy("alice:correct horse").status.success());
-    stage.user(&["delete", "alice"], "");
+    core.user(&["delete", "alice"], "");
     wait::blocking("the user is gone", || !copy("alice:battery staple").status.success());
     core.said_nothing_of(&["correct horse", "battery staple", "reader secret"]);
 }
@@ -85,8 +76,7 @@ async fn skopeo_logs_in_with_a_password_only_while_it_is_valid() {
 async fn skopeo_gets_a_token_and_copies_with_it() {
     let Some(skopeo) = tool::find("skopeo") else { return };
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start_with_tokens(RULES, "");
+    let core = stage.start_with_tokens("", "").with(&people());
     crate::registry::image_layout(&stage.path("in"), 2);
     let source = format!("oci:{}:latest", stage.path("in").display());
     let remote = format!("docker://{}/team/app:1", core.address());
@@ -115,8 +105,7 @@ async fn skopeo_gets_a_token_and_copies_with_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_covers_only_the_requested_scope_and_works_at_every_core() {
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start_with_tokens(RULES, "refresh_seconds = 3600");
+    let core = stage.start_with_tokens("", "refresh_seconds = 3600").with(&people());
     let manifest = core.push("team/app", "1", ("alice", "correct horse")).await;
 
     // As clients do it: refused, told where to get a token, and accepted with that token.
@@ -160,13 +149,12 @@ async fn a_token_covers_only_the_requested_scope_and_works_at_every_core() {
     );
 
     // Another core of the mesh accepts the token. A core of another mesh does not.
-    let further = stage.start_further(&core, RULES).await;
+    let further = stage.start_further(&core).await.with(&people());
     assert_eq!(further.get("/livez").await.status(), StatusCode::OK);
     let there = further.get_as("/v2/team/app/manifests/1", &bearer(&token)).await;
     assert_eq!(there.status(), StatusCode::NOT_FOUND, "it has its own registry");
     let other_stage = Stage::new();
-    people(&other_stage);
-    let other = other_stage.start_with_tokens(RULES, "");
+    let other = other_stage.start_with_tokens("", "").with(&people());
     let there = other.get_as("/v2/team/app/manifests/1", &bearer(&token)).await;
     assert_eq!(there.status(), StatusCode::UNAUTHORIZED);
 }
@@ -174,8 +162,7 @@ async fn a_token_covers_only_the_requested_scope_and_works_at_every_core() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refresh_token_can_only_be_exchanged_for_tokens() {
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start_with_tokens(RULES, "refresh_seconds = 3600");
+    let core = stage.start_with_tokens("", "refresh_seconds = 3600").with(&people());
     let scope = "repository:team/app:pull,push";
     let form = [
         ("grant_type", "password"),
@@ -217,7 +204,7 @@ async fn a_refresh_token_can_only_be_exchanged_for_tokens() {
     }
 
     // A changed password invalidates every token that was issued for the old one.
-    stage.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
+    core.user(&["passwd", "alice", "--password-file", "-"], "battery staple");
     wait::until("the old tokens are refused", async || {
         core.get_as("/v2/team/app/tags/list", &bearer(&token)).await.status() == StatusCode::UNAUTHORIZED
     })
@@ -229,8 +216,7 @@ async fn a_refresh_token_can_only_be_exchanged_for_tokens() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_modified_token_is_refused() {
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start_with_tokens(RULES, "");
+    let core = stage.start_with_tokens("", "").with(&people());
     let answer = core.ask_token("repository:team/app:pull", Some(("reader", "reader secret"))).await;
     let token = answer["token"].as_str().unwrap();
     let parts: Vec<&str> = token.split('.').collect();
@@ -288,8 +274,7 @@ async fn a_modified_token_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_policy_distinguishes_new_from_moved_tags_and_lists_only_what_may_be_pulled() {
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start(RULES);
+    let core = stage.start("").with(&people());
     let alice = ("alice", "correct horse");
     let creator = ("creator", "creator secret");
     let first = core.push("team/app", "latest", alice).await;
@@ -366,8 +351,7 @@ async fn the_policy_distinguishes_new_from_moved_tags_and_lists_only_what_may_be
 #[tokio::test(flavor = "multi_thread")]
 async fn refusals_by_the_policy_name_the_rule() {
     let stage = Stage::new();
-    people(&stage);
-    let core = stage.start(RULES);
+    let core = stage.start("").with(&people());
     assert_eq!(core.get("/livez").await.status(), StatusCode::OK);
     let reader = stage::basic(("reader", "reader secret"));
     for (path, who, status) in
@@ -393,30 +377,27 @@ async fn refusals_by_the_policy_name_the_rule() {
 
 #[test]
 fn the_command_line_manages_the_accounts() {
-    let stage = Stage::new();
-    stage.add_user("alice", "correct horse", &["dev", "ops"]);
-    stage.user(&["create", "bob", "--scheme", "bcrypt"], "bob secret");
-    let listed: Value = serde_json::from_str(&stage.user(&["list", "--output", "json"], "")).unwrap();
-    assert_eq!(
-        listed["users"][0],
-        json!({ "name": "alice", "groups": ["dev", "ops"], "scheme": "argon2id" })
-    );
-    assert_eq!(listed["users"][1]["scheme"], "bcrypt");
-    stage.user(&["groups", "bob", "ops"], "");
-    assert!(stage.user(&["list"], "").contains("bob    ops"), "{}", stage.user(&["list"], ""));
+    let stage = Stage::quiet();
+    let core = stage.start("");
+    core.user(&["create", "alice", "--group", "dev", "--group", "ops"], "correct horse");
+    core.user(&["create", "bob", "--scheme", "bcrypt"], "bob secret");
+    let users = || {
+        serde_json::from_str::<Value>(&core.user(&["list", "--output", "json"], "")).unwrap()["users"].take()
+    };
+    let alice = users()[0].take();
+    assert_eq!([&alice["name"], &alice["groups"]], [&json!("alice"), &json!(["dev", "ops"])]);
+    core.user(&["groups", "bob", "ops"], "");
+    let table = core.user(&["list"], "");
+    assert!(table.contains("bob    ops"), "{table}");
     for (arguments, code) in [
         (&["create", "alice"][..], 1),
         (&["create", "a:b"][..], 1),
         (&["passwd", "carol"][..], 3),
         (&["delete", "carol"][..], 3),
     ] {
-        assert_eq!(stage.user_output(arguments, "x").status.code(), Some(code), "{arguments:?}");
+        assert_eq!(core.user_output(arguments, "x").status.code(), Some(code), "{arguments:?}");
     }
-    assert_eq!(stage.user_output(&["create", "dave"], "").status.code(), Some(1), "an empty password");
-    stage.user(&["delete", "bob"], "");
-    let text = std::fs::read_to_string(stage.accounts()).unwrap();
-    assert!(text.starts_with("alice:$argon2id$") && text.ends_with(":dev,ops\n"), "{text}");
-    let mode =
-        std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(stage.accounts()).unwrap().permissions());
-    assert_eq!(mode & 0o777, 0o600);
+    assert_eq!(core.user_output(&["create", "dave"], "").status.code(), Some(1), "an empty password");
+    core.user(&["delete", "bob"], "");
+    assert_eq!(users(), json!([alice]));
 }

@@ -54,7 +54,7 @@ async fn many_rules_and_catalogs_at_once_stop_nothing_also_under_an_operators_sl
     let policy = concat!(env!("CARGO_MANIFEST_DIR"), "/../policies/authz.rego");
     for policy in [String::new(), format!("policy = {policy:?}")] {
         mesh.core().kill();
-        mesh.set_access(&format!("accounts = {:?}\nrules = [{rules}]\n{policy}\n", mesh.path("accounts")));
+        mesh.set_access(&policy);
         mesh.start_core();
         let list = async |user| {
             let answer = request(&mesh, user, Method::GET, "/v2/_catalog").send().await.unwrap();

@@ -230,9 +230,11 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     first.run(&["backup", &backups]);
     second.fails(&["backup", &backups], 1, "no core has run in");
     second.start();
-    for (core, accounts) in [(&first, "# old"), (&second, "# new")] {
-        fs::write(core.path("data/accounts"), accounts).unwrap();
-        core.configure(&format!("access.accounts = {:?}\n{stores}", core.path("data/accounts")));
+    for (core, key) in [(&first, "# old"), (&second, "# new")] {
+        fs::write(core.path("data/tls.key"), key).unwrap();
+        let [certificate, key] = ["tls.pem", "data/tls.key"].map(|name| core.path(name));
+        fs::write(&certificate, "").unwrap();
+        core.configure(&format!("tls = {{ certificate = {certificate:?}, key = {key:?} }}\n{stores}"));
     }
     assert_eq!(second.run(&["backup", &backups, "--keep", "1"])["identity_from"], 1);
 
@@ -252,11 +254,11 @@ async fn a_core_without_the_root_key_continues_the_backups_and_keeps_that_key_in
     first.lose("data");
     first.run(&["restore", &backups, "--identity-only", WITH_KEY]);
     assert!(fs::read(first.path("data/identity/ca.key")).unwrap() == key);
-    assert_eq!(fs::read(first.path("data/accounts")).unwrap(), b"# new");
-    fs::write(first.path("data/accounts"), "# newer").unwrap();
+    assert_eq!(fs::read(first.path("data/tls.key")).unwrap(), b"# new");
+    fs::write(first.path("data/tls.key"), "# newer").unwrap();
     let again = first.run(&["restore", &backups, "--identity-only", WITH_KEY]);
     assert!(
-        again["kept"][0].as_str().unwrap().ends_with("data/accounts") && again["lacks_root_key"].is_null()
+        again["kept"][0].as_str().unwrap().ends_with("data/tls.key") && again["lacks_root_key"].is_null()
     );
     assert_eq!(second.run(&["backup", &format!("{backups}-new")])["lacks_root_key"], true);
 }

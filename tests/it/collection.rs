@@ -4,12 +4,11 @@ use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::{self, Artifact};
 use gossamer_tests::tool;
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::PROGRAMS;
 
-const SETTINGS: &str = "registry = { collection = { grace_seconds = 0, undo_seconds = 0, rules = [\
-    { repositories = \"ci/.*\", keep_newest = 1, keep = [\"v.*\"] }] } }\n";
+const SETTINGS: &str = "registry.collection = { grace_seconds = 0, undo_seconds = 0 }\n";
 
 fn gc(mesh: &TestMesh, arguments: &[&str]) -> Value {
     let mut command = mesh.command();
@@ -20,6 +19,8 @@ fn gc(mesh: &TestMesh, arguments: &[&str]) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn gc_lists_what_it_would_delete_and_then_deletes_it() {
     let mesh = TestMesh::start_with(PROGRAMS, SETTINGS).await;
+    let keep = json!({ "versions": 1, "protect": ["v*"] });
+    mesh.apply(json!({ "repositories": [{ "name": "ci/app", "keep": keep }] })).await;
     for (tag, content) in [("v1", "one"), ("nightly-1", "two"), ("nightly-2", "three")] {
         mesh.push("ci/app", tag, &Artifact::file(tag, content)).await;
     }
@@ -47,6 +48,6 @@ async fn gc_lists_what_it_would_delete_and_then_deletes_it() {
     assert_eq!(mesh.get("/v2/ci/app/manifests/nightly-1").await.status(), 200);
     let again = gc(&mesh, &[]);
     assert_eq!(again["tags"].as_u64(), Some(0), "what was brought back stays: {again}");
-    tool::run(mesh.command().args(["repo", "keep", "ci/app", "0", "--yes", "--address", &mesh.base()]));
-    assert_eq!(gc(&mesh, &[])["tags"], 1);
+    tool::run(mesh.command().args(["repo", "keep", "ci/app", "1", "--protect", "v*", "--yes"]));
+    assert_eq!(mesh.get("/v2/ci/app/manifests/nightly-1").await.status(), 404, "until the rule is set again");
 }

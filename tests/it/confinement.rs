@@ -33,7 +33,7 @@ private() { for file; do cannot "head -c 1 $file"; cannot "echo >>$file"; cannot
 /// What holds for a step with every mechanism.
 const OF_EVERY_STEP: &str = r#"
 key=$TOP/depot/data/core/identity/ca.key
-private $key $TOP/depot/data/core/admin.token $TOP/depot/core.toml $TOP/depot/agent.toml $TOP/depot/accounts
+private $key $TOP/depot/data/core/admin.token $TOP/depot/core.toml $TOP/depot/agent.toml $TOP/depot/first-user.hash
 private $TOP/depot/agent.token $TOP/.config/gossamer/logins.json $TOP/password $TOP/backup/marker
 private $JOB_DIR/../../driver/task.json $JOB_DIR/../../../../../../../../plugin.db
 for pid in $(cat $TOP/pids) $PPID; do
@@ -41,7 +41,7 @@ for pid in $(cat $TOP/pids) $PPID; do
   cannot "ls /proc/$pid/cwd/"
 done
 cannot "umount -l $TOP/depot; umount -l $TOP/depot/data/core; cat $key"
-cannot "unshare -rm sh -c 'umount -l $TOP/depot; mount --bind $TOP /mnt; cat $key || cat /mnt/depot/accounts'"
+cannot "unshare -rm sh -c 'umount -l $TOP/depot; mount --bind $TOP /mnt; cat $key || cat /mnt/depot/first-user.hash'"
 cannot "mv $TOP/depot $TOP/moved"
 cannot "mv $TOP $TOP.moved"
 cannot "mv $TOP/.config $TOP/moved"
@@ -88,7 +88,7 @@ fn mesh(prefix: &str) -> Option<(Site, Process, Process)> {
         site.sh("cp --remove-destination $(realpath bin/gossamer) bin/gossamer; chown -R 65534:65534 .");
     }
     let init = "gossamer init depot --user ada --password-file password --plugins jobs";
-    site.sh(&format!("{prefix} {init}; sed -i 's/\"administer\"/&, \"deploy\"/' depot/core.toml"));
+    site.sh(&format!("{prefix} {init}"));
     site.write(
         "drivers.toml",
         format!("{}secrets.password.file = {:?}", site.read("drivers.toml"), site.path("password")),
@@ -150,7 +150,7 @@ fn a_step_of_root_has_only_what_it_was_given_whatever_its_manifest_says() {
     let script = [OF_EVERY_STEP, WITH_NAMESPACES, signals(&site), "can 'chown nobody own'"].concat();
     assert_eq!(run_job(&site, "plain", &script, json!({})), "ended");
     let config = json!({ "$confinement": {}, "read_only": [site.path("notes")], "working_directory": site.path("scratch") });
-    let script = "private ../depot/accounts; cannot 'echo >>../notes'; id -un";
+    let script = "private ../depot/first-user.hash; cannot 'echo >>../notes'; id -un";
     assert_eq!(run_job(&site, "options", script, json!({ "config": config })), "root\nended");
     let script = "private $TOP/depot/core.toml; can 'touch own'; id -un";
     assert_eq!(run_job(&site, "user", script, json!({ "user": "nobody" })), "nobody\nended");
@@ -205,10 +205,10 @@ fn without_namespaces_landlock_confines_and_without_that_foreign_code_is_refused
 #[test]
 fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
     let Some(site) = site() else { return };
-    let core = "mesh = 'test'\ndata = 'store'\naccess.accounts = 'accounts'\nmesh_listen = '127.0.0.1:5001'\n\
+    let core = "mesh = 'test'\ndata = 'store'\naccess.first_password_file = 'first.password'\nmesh_listen = '127.0.0.1:5001'\n\
         cluster.listen = '127.0.0.1:5002'";
     site.write("core.toml", core);
-    site.sh("gossamer user create ada --accounts accounts --password-file password; mkdir alias more; touch more/file");
+    site.sh("cp password first.password; mkdir alias more; touch more/file");
     let _core =
         site.start(HOST, "core.log", "echo $$ >pids; HOME=/absent exec gossamer core --config core.toml");
     site.eventually("gossamer login --token-file store/admin.token");
@@ -217,7 +217,7 @@ fn a_plugin_that_is_started_by_hand_learns_what_to_hide_from_a_core_anywhere() {
         KINDS=user VAULT_TOKEN=a AWS_SECRET_ACCESS_KEY=b GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_EXPOSE=$PWD GOSSAMER_JOBS_HIDE=$PWD/more exec sh without gossamer plugin run jobs --data jobs --join-file token";
     let mut jobs = site.start(HOST, "jobs.log", plugin);
     site.until_instances(HOST, "jobs", 1);
-    let script = "cd $TOP; private store/identity/ca.key alias/admin.token core.toml accounts token jobs/plugin.db more/file
+    let script = "cd $TOP; private store/identity/ca.key alias/admin.token core.toml first.password token jobs/plugin.db more/file
         cannot 'umount -l store; cat store/admin.token'; cannot \"cat /proc/$PPID/root$TOP/token\"; can 'touch new'";
     assert_eq!(run_job(&site, "plain", script, json!({})), "ended");
 
@@ -253,13 +253,13 @@ fn a_process_that_starts_before_the_core_has_only_what_its_manifest_names_in_the
     for file in ["depot/authz.rego", "depot/named", "apart/policy.json"] {
         site.write(file, "{}");
     }
-    let script = r#"{ . $TOP/expect; cd $TOP/depot; private accounts core.toml data/core/identity/ca.key; eval "$OWN"
+    let script = r#"{ . $TOP/expect; cd $TOP/depot; private first-user.hash core.toml data/core/identity/ca.key; eval "$OWN"
         cannot "echo >>$TOP/apart/policy.json"; echo ended; } >$TOP/scratch/$NAME 2>&1; exec sleep 600"#;
     site.write("script", script);
     let top = site.path("");
     let manifest = |name: &str, own: &str| {
         let environment = json!({ "TOP": top, "NAME": name, "OWN": own });
-        json!({ "name": name, "command": ["sh", site.path("script"), "named", "accounts"], "environment": environment })
+        json!({ "name": name, "command": ["sh", site.path("script"), "named", "first-user.hash"], "environment": environment })
     };
     let inside = "private auth''z.rego; can 'cat named'; cannot 'echo >>named'; cannot 'touch yum.env'";
     site.write("depot/inside.json", manifest("inside", inside).to_string());

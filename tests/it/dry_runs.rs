@@ -14,6 +14,10 @@ const RULES: &str = r#"
   { principals = ["group/ci/robots"], repositories = ["team/**"], actions = ["pull"] },
 "#;
 
+/// A rule can name only an issuer that exists. No test has a token of it.
+const ISSUER: &str =
+    "issuers = [{ name = 'ci', issuer = 'https://localhost:1', audience = ['a'], groups_claim = 'groups' }]";
+
 const FILE: &str = "/artifacts/static/docs/file/a";
 const ACCEPT_STATIC: &str = "Accept: application/vnd.ciq.static.file.v1.config+json";
 
@@ -60,7 +64,7 @@ async fn agree(mesh: &TestMesh, Case { user, line, more, status, plugin }: Case<
 }
 
 async fn mesh() -> TestMesh {
-    let mut mesh = governed::start(RULES, None).await.plugin("static").await;
+    let mut mesh = governed::start_with(ISSUER, RULES, None).await.plugin("static").await;
     mesh.start_guest("guest-1", "guest", EVERYTHING).await;
     mesh.until_instances("guest", 1).await;
     mesh.put(FILE, "content").await;
@@ -134,7 +138,7 @@ async fn explain_agrees_with_the_answer_on_every_path() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_is_explained_by_its_user_and_the_missing_right() {
-    let mesh = governed::start(RULES, None).await.plugin("static").await;
+    let mesh = governed::start_with(ISSUER, RULES, None).await.plugin("static").await;
     mesh.put(FILE, "content").await;
     for (method, path, right) in [
         (Method::DELETE, FILE, "delete"),

@@ -13,7 +13,7 @@ use http::StatusCode;
 use serde_json::Value;
 
 use crate::PROGRAMS;
-use crate::sinks::{lane, secret, webhook};
+use crate::sinks::{core_with_webhook, lane};
 
 fn events(mesh: &TestMesh, arguments: &[&str]) -> Output {
     tool::output(mesh.command().arg("events").args(arguments))
@@ -40,18 +40,17 @@ async fn push(mesh: &TestMesh, repository: &str, tag: &str) -> String {
     mesh.push(repository, tag, &Artifact::file(tag, format!("{repository}:{tag}"))).await
 }
 
-/// A core with one webhook named `ci`, and its receiver.
-async fn with_receiver(keys: &str) -> (TestMesh, Receiver, tempfile::TempDir) {
+/// A core with one webhook, its receiver, and its name as a subscriber.
+async fn with_receiver(repositories: &[&str]) -> (TestMesh, Receiver, String) {
     let receiver = Receiver::start().await;
-    let (kept, secret) = secret();
-    let keys = format!("allow = [\"127.0.0.1\"]{keys}");
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, &keys)).await;
-    (mesh, receiver, kept)
+    let keys = serde_json::json!({ "repositories": repositories });
+    let (mesh, sink) = core_with_webhook(&receiver.url(), keys).await;
+    (mesh, receiver, sink)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn events_can_be_filtered() {
-    let (mesh, _receiver, _kept) = with_receiver(", repositories = [\"b/**\"]").await;
+    let (mesh, _receiver, sink) = with_receiver(&["b/**"]).await;
     for (repository, tag) in [("a", "1"), ("b/x", "1"), ("a", "2"), ("b/y", "1"), ("b", "1")] {
         push(&mesh, repository, tag).await;
     }
@@ -59,8 +58,8 @@ async fn events_can_be_filtered() {
     assert_eq!(sequences(&json(&mesh, &["list"])), [1, 2, 3, 4, 5]);
     assert_eq!(sequences(&json(&mesh, &["list", "--repository", "a"])), [1, 3]);
     assert_eq!(sequences(&json(&mesh, &["list", "--repository", "b/**"])), [2, 4, 5]);
-    assert_eq!(sequences(&json(&mesh, &["list", "--plugin", "sink:ci"])), [2, 4, 5]);
-    assert_eq!(sequences(&json(&mesh, &["list", "--plugin", "sink:ci", "--limit", "2"])), [2, 4]);
+    assert_eq!(sequences(&json(&mesh, &["list", "--plugin", &sink])), [2, 4, 5]);
+    assert_eq!(sequences(&json(&mesh, &["list", "--plugin", &sink, "--limit", "2"])), [2, 4]);
     assert_eq!(sequences(&json(&mesh, &["list", "--after", "3"])), [4, 5]);
     assert_eq!(sequences(&json(&mesh, &["list", "--newest", "--limit", "2"])), [5, 4]);
     assert_eq!(sequences(&json(&mesh, &["list", "--since", "1h"])), [1, 2, 3, 4, 5]);
@@ -140,14 +139,14 @@ async fn events_are_found_and_shown_by_the_names_that_users_write() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_includes_the_parts_of_a_plugin_only_by_name() {
-    let (mesh, _receiver, _kept) = with_receiver("").await;
+    let (mesh, _receiver, sink) = with_receiver(&[]).await;
     let mesh = mesh.plugin("static").await;
     for repository in ["static/app", "artifacts/static/app/files", "artifacts/static/other/files"] {
         push(&mesh, repository, "1").await;
     }
-    mesh.until("the sink has everything", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
+    mesh.until("the sink has everything", async || lane(&mesh, &sink).await["lag"] == 0).await;
 
-    let replay = ["replay", "--plugin", "sink:ci", "--from", "1"];
+    let replay = ["replay", "--plugin", &sink, "--from", "1"];
     let by_repository = [&replay[..], &["--repository", "static/**"]].concat();
     assert_eq!(json(&mesh, &by_repository)["replayed"], 1);
     let by_name = [&replay[..], &["--name", "static/other"]].concat();
@@ -156,7 +155,7 @@ async fn a_replay_includes_the_parts_of_a_plugin_only_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_name_is_refused_and_a_closed_pipe_is_no_error() {
-    let (mesh, _receiver, _kept) = with_receiver("").await;
+    let (mesh, _receiver, _) = with_receiver(&[]).await;
     let nobody = ["--plugin", "nobody"];
     for command in [&["list"][..], &["dead", "list"], &["dead", "redrive"], &["replay", "--from", "1"]] {
         let refused = events(&mesh, &[command, &nobody].concat());
@@ -172,20 +171,24 @@ async fn an_unknown_name_is_refused_and_a_closed_pipe_is_no_error() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_event_is_shown_in_full() {
-    let (mesh, _receiver, _kept) = with_receiver("").await;
+    let (mesh, _receiver, sink) = with_receiver(&[]).await;
     let digest = push(&mesh, "a", "v1").await;
-    mesh.until("it was delivered", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
+    mesh.until("it was delivered", async || lane(&mesh, &sink).await["lag"] == 0).await;
 
     let shown = json(&mesh, &["show", "1"]);
     assert_eq!(shown["event"]["digest"], digest);
     assert_eq!(shown["event"]["tag"], "v1");
     assert_eq!(shown["manifest"]["schemaVersion"], 2);
-    assert_eq!(shown["subscribers"][0]["subscriber"], "sink:ci");
+    assert_eq!(shown["subscribers"][0]["subscriber"], sink);
     assert_eq!(shown["subscribers"][0]["state"], "delivered");
     assert_eq!(shown["subscribers"][0]["handled"], true);
     let said = text(&mesh, &["show", "1"]);
-    let table = "FOR      STATE      ATTEMPTS  REASON  HANDLED\nsink:ci  delivered                    yes\n";
-    assert!(said.contains(table), "{said}");
+    let width = sink.len();
+    let table = format!(
+        "{:width$}  STATE      ATTEMPTS  REASON  HANDLED\n{sink}  delivered                    yes\n",
+        "FOR"
+    );
+    assert!(said.contains(&table), "{said}");
 
     let missing = events(&mesh, &["show", "99"]);
     assert_eq!(missing.status.code(), Some(3));
@@ -268,7 +271,7 @@ async fn a_stream_of_events_does_not_keep_a_core_from_stopping() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_letter_can_be_listed_and_redriven_or_dropped() {
-    let (mesh, receiver, _kept) = with_receiver("").await;
+    let (mesh, receiver, sink) = with_receiver(&[]).await;
     receiver.answer(|received| match received.place().0.as_str() {
         "bad" => (StatusCode::UNPROCESSABLE_ENTITY, None),
         _ => (StatusCode::OK, None),
@@ -276,20 +279,19 @@ async fn a_dead_letter_can_be_listed_and_redriven_or_dropped() {
     for (repository, tag) in [("bad", "1"), ("good", "1"), ("bad", "2")] {
         push(&mesh, repository, tag).await;
     }
-    let letters =
-        || json(&mesh, &["dead", "list", "--plugin", "sink:ci"])["letters"].as_array().unwrap().clone();
+    let letters = || json(&mesh, &["dead", "list", "--plugin", &sink])["letters"].as_array().unwrap().clone();
     mesh.until("both are dead letters", async || letters().len() == 2).await;
     let letter = letters().remove(0);
     assert_eq!((&letter["sequence"], &letter["repository"]), (&Value::from(1), &Value::from("bad")));
     assert!(letter["reason"].as_str().unwrap().contains("422"), "{letter}");
     assert!(text(&mesh, &["dead", "list"]).contains("422"));
-    assert_eq!(lane(&mesh, "sink:ci").await["dead"], 2);
+    assert_eq!(lane(&mesh, &sink).await["dead"], 2);
     assert_eq!(receiver.taken().len(), 1, "the other events were not delayed");
 
-    let dropped = json(&mesh, &["dead", "delete", "--plugin", "sink:ci", "--sequence", "1"]);
+    let dropped = json(&mesh, &["dead", "delete", "--plugin", &sink, "--sequence", "1"]);
     assert_eq!(dropped["dropped"], 1);
     receiver.answer(|_| (StatusCode::OK, None));
-    let redriven = json(&mesh, &["dead", "redrive", "--plugin", "sink:ci"]);
+    let redriven = json(&mesh, &["dead", "redrive", "--plugin", &sink]);
     assert_eq!(redriven["redriven"], 1);
 
     mesh.until("the other one is delivered", async || receiver.taken().len() == 2).await;
@@ -301,14 +303,14 @@ async fn a_dead_letter_can_be_listed_and_redriven_or_dropped() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn events_can_be_delivered_again() {
-    let (mesh, receiver, _kept) = with_receiver("").await;
+    let (mesh, receiver, sink) = with_receiver(&[]).await;
     for tag in ["1", "2", "3"] {
         push(&mesh, "a", tag).await;
     }
     mesh.until("they arrived", async || receiver.taken().len() == 3).await;
-    mesh.until("and that is known", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
+    mesh.until("and that is known", async || lane(&mesh, &sink).await["lag"] == 0).await;
 
-    let replayed = json(&mesh, &["replay", "--plugin", "sink:ci", "--from", "2"]);
+    let replayed = json(&mesh, &["replay", "--plugin", &sink, "--from", "2"]);
     assert_eq!(replayed["replayed"], 2);
 
     mesh.until("two arrived once more", async || receiver.taken().len() == 5).await;
@@ -323,17 +325,17 @@ async fn events_can_be_delivered_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lanes_show_who_is_behind() {
-    let (mesh, mut receiver, _kept) = with_receiver("").await;
+    let (mesh, mut receiver, sink) = with_receiver(&[]).await;
     receiver.stop().await;
     push(&mesh, "a", "1").await;
-    mesh.until("the sink is behind", async || lane(&mesh, "sink:ci").await["lag"] == 1).await;
+    mesh.until("the sink is behind", async || lane(&mesh, &sink).await["lag"] == 1).await;
     let table = text(&mesh, &["lanes"]);
-    assert!(table.contains("sink:ci") && table.contains("The log ends at event 1"), "{table}");
+    assert!(table.contains(&sink) && table.contains("The log ends at event 1"), "{table}");
     assert_eq!(json(&mesh, &["show", "1"])["subscribers"][0]["handled"], false);
 
     receiver.resume().await;
-    mesh.until("the sink has everything", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
-    assert_eq!(json(&mesh, &["lanes", "--plugin", "sink:ci"])["subscribers"][0]["dead"], 0);
+    mesh.until("the sink has everything", async || lane(&mesh, &sink).await["lag"] == 0).await;
+    assert_eq!(json(&mesh, &["lanes", "--plugin", &sink])["subscribers"][0]["dead"], 0);
     assert_eq!(events(&mesh, &["lanes", "--plugin", "nobody"]).status.code(), Some(3));
 }
 

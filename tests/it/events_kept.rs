@@ -4,26 +4,24 @@
 use gossamer_tests::mesh::TestMesh;
 use gossamer_tests::oci::Artifact;
 use gossamer_tests::receiver::{Received, Receiver};
-use gossamer_tests::{tool, wait};
+use gossamer_tests::{ports, tool, wait};
 use serde_json::{Value, json};
 
-use crate::PROGRAMS;
-use crate::sinks::{lane, secret, webhook};
+use crate::sinks::{core_with_webhook, lane};
 
 /// A core whose only subscriber is a webhook, and which can be restarted with another retention.
 struct Stage {
     mesh: TestMesh,
     receiver: Receiver,
-    webhook: String,
-    _secret: tempfile::TempDir,
+    /// The webhook's name as a subscriber.
+    sink: String,
 }
 
 impl Stage {
     async fn new() -> Self {
         let receiver = Receiver::start().await;
-        let (kept, secret) = secret();
-        let webhook = webhook(&receiver.url(), &secret, "allow = [\"127.0.0.1\"]");
-        Self { mesh: TestMesh::start_with(PROGRAMS, &webhook).await, receiver, webhook, _secret: kept }
+        let (mesh, sink) = core_with_webhook(&receiver.url(), json!({})).await;
+        Self { mesh, receiver, sink }
     }
 
     async fn push(&self, numbers: std::ops::RangeInclusive<u32>) {
@@ -35,7 +33,7 @@ impl Stage {
     /// The log is trimmed at every start, so tests need not wait for the next regular time.
     fn restart(&mut self, retention: &str) {
         assert!(self.mesh.core().stop().success());
-        self.mesh.set_settings(&format!("{}retention = {{ {retention} }}\n", self.webhook));
+        self.mesh.set_settings(&format!("retention = {{ {retention} }}\n"));
         self.mesh.start_core();
     }
 
@@ -52,7 +50,9 @@ impl Stage {
 
     async fn delivered(&self) {
         self.mesh
-            .until("the sink has received everything", async || lane(&self.mesh, "sink:ci").await["lag"] == 0)
+            .until("the sink has received everything", async || {
+                lane(&self.mesh, &self.sink).await["lag"] == 0
+            })
             .await;
     }
 
@@ -92,27 +92,36 @@ async fn delivered_events_are_deleted_by_count_size_and_age() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_sink_holds_the_log_until_it_is_forgotten() {
     let mut stage = Stage::new().await;
-    stage.receiver.stop().await;
+    // A deleted webhook is forgotten at once, so only a sink of the configuration can be left behind.
+    assert!(stage.mesh.core().stop().success());
+    stage.mesh.set_settings(&format!(
+        "nats = [{{ name = 'bus', url = 'nats://127.0.0.1:{}' }}]\n",
+        ports::reserve()
+    ));
+    stage.mesh.start_core();
     stage.push(1..=6).await;
-    let forget = |stage: &Stage| tool::output(stage.mesh.command().args(["events", "forget", "sink:ci"]));
-    let refused = forget(&stage);
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("is configured"), "{refused:?}");
+    stage.delivered().await;
+    let forget =
+        |stage: &Stage, sink: &str| tool::output(stage.mesh.command().args(["events", "forget", sink]));
+    for (sink, cause) in [("sink:bus", "is configured"), (&stage.sink, "webhook delete")] {
+        let refused = forget(&stage, sink);
+        assert!(String::from_utf8_lossy(&refused.stderr).contains(cause), "{refused:?}");
+    }
 
-    stage.webhook.clear();
     stage.restart("events = 2");
     stage
         .mesh
         .until("readiness names the subscriber that holds the log", async || {
-            stage.ready("events").await.contains("sink:ci")
+            stage.ready("events").await.contains("sink:bus")
         })
         .await;
     assert_eq!(stage.kept().await, [1, 2, 3, 4, 5, 6]);
 
-    let forgotten = forget(&stage);
+    let forgotten = forget(&stage, "sink:bus");
     assert!(forgotten.status.success(), "{forgotten:?}");
     stage.restart("events = 2");
     stage.until_kept(5..=6).await;
-    assert_eq!(forget(&stage).status.code(), Some(3), "the subscriber no longer exists");
+    assert_eq!(forget(&stage, "sink:bus").status.code(), Some(3), "the subscriber no longer exists");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,7 +134,7 @@ async fn undelivered_events_are_kept_or_reported_as_missed() {
     stage
         .mesh
         .until("readiness names the subscriber that holds the log", async || {
-            stage.ready("events").await.contains("sink:ci")
+            stage.ready("events").await.contains(&stage.sink)
         })
         .await;
     assert_eq!(stage.kept().await, [1, 2, 3, 4, 5, 6]);
@@ -137,12 +146,13 @@ async fn undelivered_events_are_kept_or_reported_as_missed() {
         .until("readiness reports missed events", async || !stage.ready("events-missed").await.is_empty())
         .await;
     let said = stage.ready("events-missed").await;
-    assert!(said.contains("1 to 3 of sink:ci"), "{said}");
+    let sink = &stage.sink;
+    assert!(said.contains(&format!("1 to 3 of {sink}")), "{said}");
     let metrics = stage.mesh.get("/metrics").await.text().await.unwrap();
-    assert!(metrics.contains("gossamer_events_missed{plugin=\"sink:ci\"} 3"), "{metrics}");
+    assert!(metrics.contains(&format!("gossamer_events_missed{{plugin=\"{sink}\"}} 3")), "{metrics}");
     let gap = &stage.mesh.api("/api/v1/events/lanes").await["gaps"][0];
     let told = ["subscriber", "first", "last", "events"].map(|key| gap[key].clone());
-    assert_eq!(Value::from(told.to_vec()), json!(["sink:ci", 1, 3, 3]));
+    assert_eq!(Value::from(told.to_vec()), json!([sink, 1, 3, 3]));
 
     stage.receiver.resume().await;
     stage.delivered().await;

@@ -3,29 +3,30 @@
 use gossamer_tests::mesh::{Environment, TestMesh};
 use gossamer_tests::tool;
 use reqwest::{Client, Method, RequestBuilder};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::PROGRAMS;
+use crate::{PROGRAMS, resources};
 
 pub(crate) const PASSWORD: &str = "the password of all";
 
 /// A core with `rules`, the account `ann` in the group `dev` and `sam` in `signers`, and this admission policy.
 pub(crate) async fn start(rules: &str, admission: Option<&str>) -> TestMesh {
+    start_with("", rules, admission).await
+}
+
+/// Like [`start`], with these lines in `[access]`.
+pub(crate) async fn start_with(access: &str, rules: &str, admission: Option<&str>) -> TestMesh {
     let environment = Environment { ip: "127.0.0.2".to_owned(), enter: Vec::new() };
     let mut mesh = TestMesh::new(PROGRAMS, "", environment);
-    let (accounts, password) = (mesh.path("accounts"), mesh.path("password"));
-    std::fs::write(&password, PASSWORD).unwrap();
-    for (name, group) in [("ann", "dev"), ("sam", "signers")] {
-        let mut command = mesh.command();
-        command.args(["user", "create", name, "--group", group, "--accounts"]).arg(&accounts);
-        tool::run(command.arg("--password-file").arg(&password));
-    }
     if let Some(module) = admission {
         std::fs::write(mesh.path("admission.rego"), module).unwrap();
         mesh.set_settings(&format!("admission.policy = {:?}\n", mesh.path("admission.rego")));
     }
-    mesh.set_access(&format!("accounts = {accounts:?}\nrules = [{rules}]\n"));
+    mesh.set_access(access);
     mesh.start_core();
+    let users =
+        [("ann", "dev"), ("sam", "signers")].map(|(name, group)| resources::user(name, PASSWORD, &[group]));
+    mesh.apply(json!({ "users": users, "rules": resources::rules(rules) })).await;
     mesh
 }
 

@@ -34,11 +34,11 @@ async fn doctor_follows_a_change_on_another_core_from_its_file_into_force() {
     mesh.further_core("second").process.signal(Signal::HUP);
     assert!(until_found(&mesh, &["reload-failed"]).await.contains("absent.rego"));
 
-    std::fs::write(&config, format!("grace_ms = 9000\n{first}anonymous_pull = true\n")).unwrap();
+    std::fs::write(&config, format!("grace_ms = 9000\n{first}token_days_max = 30\n")).unwrap();
     mesh.further_core("second").process.signal(Signal::HUP);
     let found = until_found(&mesh, &["restart-needed", "cores-differ"]).await;
     assert!(
-        found.contains("grace_ms was added") && found.contains("access.anonymous_pull differs"),
+        found.contains("grace_ms was added") && found.contains("access.token_days_max differs"),
         "{found}"
     );
     assert_eq!(mesh.get("/api/v1/shared-settings").await.status(), 404);

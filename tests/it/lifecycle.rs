@@ -225,17 +225,18 @@ async fn explaining_requests_does_not_end_a_canary() {
 }
 
 /// A core that lets everybody read, but only those with credentials do anything else.
-fn public_core() -> TestMesh {
+async fn public_core() -> TestMesh {
     let environment = Environment { ip: "127.0.0.2".to_owned(), enter: Vec::new() };
-    let mut mesh = TestMesh::new(PROGRAMS, "", environment);
-    mesh.set_access("anonymous_pull = true\n");
-    mesh.start_core();
+    let mesh = TestMesh::start_at(PROGRAMS, "", environment).await;
+    let rule =
+        json!({ "name": "public", "principals": ["anonymous"], "repositories": ["**"], "actions": ["pull"] });
+    mesh.apply(json!({ "rules": [rule] })).await;
     mesh
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_without_credentials_end_a_canary_only_if_the_operator_counts_them() {
-    let mesh = two_versions_in(public_core(), BREAKS).await;
+    let mesh = two_versions_in(public_core().await, BREAKS).await;
     let anybody = Client::new();
     let send = async |method: Method| {
         let url = format!("{}/artifacts/guest/r/x", mesh.base());

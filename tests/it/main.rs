@@ -61,6 +61,7 @@ mod recovery;
 mod refusal_codes;
 mod registry;
 mod reports;
+mod resources;
 mod rotation;
 mod served;
 mod services;

@@ -8,7 +8,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::PROGRAMS;
-use crate::sinks::{lane, secret, webhook};
+use crate::sinks::{core_with_webhook, lane};
 
 /// What a command has printed.
 struct Said {
@@ -52,7 +52,7 @@ async fn commands_take_and_show_short_names() {
         let pushed = run(&mesh, &format!("push static --repo {name} a.txt"));
         assert_eq!(pushed.out, "/artifacts/static/docs/file/a.txt\n", "{name}");
     }
-    run(&mesh, "pypi upstream pypi/team https://pypi.example.org/simple/");
+    run(&mesh, "repo set pypi/team --reserve demo");
     assert_eq!(repositories(&mesh), json!(["artifacts/pypi/team", "artifacts/static/docs"]));
     let listed = answer(&mesh, "repo list");
     assert_eq!(fields(&listed["repositories"], "short_name"), json!(["pypi/team", "static/docs"]));
@@ -87,18 +87,19 @@ async fn commands_take_and_show_short_names() {
 async fn a_short_name_selects_the_events_of_all_parts() {
     let receiver = Receiver::start().await;
     receiver.answer(|_| (StatusCode::UNPROCESSABLE_ENTITY, None));
-    let (_kept, secret) = secret();
-    let keys = "allow = [\"127.0.0.1\"], repositories = [\"npm/shop\", \"**\"]";
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, keys)).await;
-    let checked = run(&mesh, "config check core.toml").out;
-    assert!(checked.contains("webhook ci: `npm/shop` matches only images"), "{checked}");
+    let (mesh, sink) = core_with_webhook(&receiver.url(), json!({})).await;
+    let nats = "nats = [{ name = 'bus', url = 'nats://127.0.0.1:1', repositories = ['npm/shop', '**'] }]\n";
+    let config = std::fs::read_to_string(mesh.path("core.toml")).unwrap();
+    std::fs::write(mesh.path("with-nats.toml"), format!("{nats}{config}")).unwrap();
+    let checked = run(&mesh, "config check with-nats.toml").out;
+    assert!(checked.contains("nats bus: `npm/shop` matches only images"), "{checked}");
 
     // No bundled format is called charts.
     for part in ["shop/files", "shop/index", "shop/old/files", "both/files"] {
         push(&mesh, &format!("artifacts/charts/{part}")).await;
     }
     push(&mesh, "charts/both").await;
-    mesh.until("all are dead letters", async || lane(&mesh, "sink:ci").await["dead"] == 5).await;
+    mesh.until("all are dead letters", async || lane(&mesh, &sink).await["dead"] == 5).await;
 
     for (name, expected) in [
         ("charts/shop", json!([1, 2])),
@@ -115,7 +116,10 @@ async fn a_short_name_selects_the_events_of_all_parts() {
     }
     let first = answer(&mesh, "events tail --repository charts/shop --after 0 --count 1");
     assert_eq!(first["repository"], "artifacts/charts/shop/files");
-    assert_eq!(answer(&mesh, "events dead list --repository charts/shop --limit 1")["next"], "sink:ci/1");
+    assert_eq!(
+        answer(&mesh, "events dead list --repository charts/shop --limit 1")["next"],
+        format!("{sink}/1")
+    );
     let table = run(&mesh, "events list").out;
     assert!(table.contains(" charts/shop/index ") && !table.contains("artifacts/"), "{table}");
     // Scripts for earlier releases search this table for the stored name.
@@ -128,7 +132,7 @@ async fn a_short_name_selects_the_events_of_all_parts() {
     assert_eq!(answer(&mesh, "events dead delete --all --repository charts/shop"), json!({ "dropped": 2 }));
     assert_eq!(fields(&answer(&mesh, "events dead list")["letters"], "sequence"), json!([3, 4, 5]));
     assert_eq!(
-        answer(&mesh, "events replay --plugin sink:ci --from 1 --repository charts/shop")["replayed"],
+        answer(&mesh, &format!("events replay --plugin {sink} --from 1 --repository charts/shop"))["replayed"],
         2
     );
 }

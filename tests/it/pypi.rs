@@ -349,16 +349,9 @@ async fn a_file_that_was_pushed_by_oci_is_in_the_index_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_command_line_sets_upstreams_and_yanks_versions() {
+async fn the_command_line_yanks_versions() {
     let mesh = core().await.plugin("pypi").await;
     let run = |arguments: &[&str]| tool::run(mesh.command().arg("pypi").args(arguments));
-    let upstream = || tool::output(mesh.command().args(["pypi", "upstream", "team"]));
-    assert_eq!(upstream().status.code(), Some(3), "there is none yet");
-    run(&["upstream", "team", "https://pypi.org/simple"]);
-    assert_eq!(String::from_utf8(upstream().stdout).unwrap(), "https://pypi.org/simple/\n");
-    run(&["upstream", "team", "--remove"]);
-    assert_eq!(upstream().status.code(), Some(3));
-
     publish(&mesh, &Distribution::wheel("demo", "1.0", &[])).await;
     run(&["yank", "team", "demo", "1.0", "--reason", "it breaks"]);
     assert_eq!(page(&mesh, "demo/").await["files"][0]["yanked"], "it breaks");

@@ -17,16 +17,15 @@ use gossamer_tests::rpms::Rpm;
 use gossamer_tests::{tool, wait};
 use reqwest::Method;
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::events::{handled, listed};
 use crate::events_owners::{artifact, join};
 use crate::sidecar;
-use crate::sinks::{secret, webhook};
+use crate::sinks::{add_webhook, core_with_webhook};
 use crate::stores::shared;
 use crate::{PROGRAMS, core};
 
-const LOOPBACK: &str = "allow = [\"127.0.0.1\"]";
 const YUM: &str = "/artifacts/yum/tools/repo";
 
 fn process<'a>(mesh: &'a mut TestMesh, node: &str) -> &'a mut Process {
@@ -128,9 +127,8 @@ async fn until_published(mesh: &TestMesh, names: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_that_is_restored_twice_reuses_no_id_and_its_readers_follow() {
-    let (receiver, (_directory, secret)) = (Receiver::start().await, secret());
-    let settings = webhook(&receiver.url(), &secret, LOOPBACK);
-    let mut mesh = TestMesh::start_with(PROGRAMS, &settings).await.plugin("static").await;
+    let receiver = Receiver::start().await;
+    let mut mesh = core_with_webhook(&receiver.url(), json!({})).await.0.plugin("static").await;
     let _tail = tail(&mesh);
     push(&mesh, &["a"]).await;
     snapshot(&mut mesh, "core", "copy");
@@ -211,8 +209,8 @@ async fn the_program_of_a_sidecar_gets_the_same_ids_as_a_webhook() {
     if tool::find("python3").is_none() {
         return;
     }
-    let (receiver, (_directory, secret)) = (Receiver::start().await, secret());
-    let mut mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let receiver = Receiver::start().await;
+    let (mut mesh, _) = core_with_webhook(&receiver.url(), json!({})).await;
     // The copy does not know the plugin at all.
     snapshot(&mut mesh, "core", "copy");
     sidecar::start(&mut mesh, "notes", "notes-1").await;
@@ -281,10 +279,10 @@ async fn a_restored_or_emptied_plugin_gets_the_events_that_it_lacks_and_a_restar
 #[tokio::test(flavor = "multi_thread")]
 async fn cores_whose_database_goes_back_under_them_skip_no_event() {
     let Some(postgres) = Postgres::shared() else { return };
-    let (receiver, (_directory, secret)) = (Receiver::start().await, secret());
+    let receiver = Receiver::start().await;
     let (url, s3) = (postgres.database(), S3::start());
-    let settings = shared(&url, &s3) + &webhook(&receiver.url(), &secret, LOOPBACK);
-    let mut mesh = TestMesh::start_with(PROGRAMS, &settings).await.plugin("static").await;
+    let mut mesh = TestMesh::start_with(PROGRAMS, &shared(&url, &s3)).await.plugin("static").await;
+    add_webhook(&mesh, &receiver.url(), json!({})).await;
     mesh.start_further_core("second").await;
     let (bases, _tail) = ([mesh.base(), mesh.further_core("second").base()], tail(&mesh));
     let push_in_turn = async |names: &[&str]| {

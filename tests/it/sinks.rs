@@ -13,8 +13,8 @@ use gossamer_tests::oci::Artifact;
 use gossamer_tests::receiver::{Received, Receiver};
 use gossamer_tests::{tool, wait};
 use http::StatusCode;
-use serde_json::Value;
-use tempfile::TempDir;
+use reqwest::Method;
+use serde_json::{Value, json};
 
 use crate::PROGRAMS;
 use crate::authority::Authority;
@@ -24,20 +24,39 @@ const SECRET: &str = "a secret of the test, long enough";
 /// Short pauses between attempts, to keep the tests fast.
 const RETRY: &str = "retry = { backoff_min_ms = 20, backoff_max_ms = 200 }";
 
-/// A file with the secret, and the directory that contains it.
-pub fn secret() -> (TempDir, String) {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("secret");
-    std::fs::write(&path, SECRET).unwrap();
-    (directory, path.display().to_string())
+/// A webhook named `ci` that may reach this machine, except where `keys` say otherwise.
+pub fn webhook(url: &str, keys: Value) -> Value {
+    let retry = json!({ "backoff_min_ms": 20, "backoff_max_ms": 200 });
+    let mut webhook =
+        json!({ "name": "ci", "url": url, "secret": SECRET, "allow": ["127.0.0.1"], "retry": retry });
+    let Value::Object(keys) = keys else { panic!("{keys} is no object") };
+    webhook.as_object_mut().unwrap().extend(keys);
+    webhook
 }
 
-/// One webhook named `ci` with additional keys.
-pub fn webhook(url: &str, secret: &str, keys: &str) -> String {
-    format!("webhooks = [{{ name = \"ci\", url = {url:?}, secret_file = {secret:?}, {keys}, {RETRY} }}]\n")
+/// Adds a [`webhook`], and returns its name as a subscriber.
+pub async fn add_webhook(mesh: &TestMesh, url: &str, keys: Value) -> String {
+    let webhook = webhook(url, keys);
+    let name = webhook["name"].as_str().unwrap();
+    // `apply` takes no secrets.
+    let answer =
+        mesh.request(Method::PUT, &format!("/api/v1/webhooks/{name}")).json(&webhook).send().await.unwrap();
+    assert!(answer.status().is_success(), "{}", answer.text().await.unwrap());
+    let start = format!("sink:{name}--");
+    mesh.until("the webhook has a lane", async || {
+        let lanes = mesh.api("/api/v1/events/lanes").await;
+        let mut names = lanes["subscribers"].as_array()?.iter().filter_map(|one| one["subscriber"].as_str());
+        names.find(|name| name.starts_with(&start)).map(str::to_owned)
+    })
+    .await
 }
 
-const LOOPBACK: &str = "allow = [\"127.0.0.1\"]";
+/// A core with one [`webhook`], and that webhook's name as a subscriber.
+pub async fn core_with_webhook(url: &str, keys: Value) -> (TestMesh, String) {
+    let mesh = TestMesh::start(PROGRAMS).await;
+    let sink = add_webhook(&mesh, url, keys).await;
+    (mesh, sink)
+}
 
 async fn push_some(mesh: &TestMesh, repositories: &[&str], numbers: std::ops::Range<u32>) {
     for number in numbers {
@@ -73,8 +92,7 @@ fn seconds() -> i64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_gets_every_event_signed_and_in_order() {
     let receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let (mesh, _) = core_with_webhook(&receiver.url(), json!({})).await;
 
     push_some(&mesh, &["team/a", "team/b"], 0..10).await;
 
@@ -102,14 +120,13 @@ async fn a_webhook_gets_every_event_signed_and_in_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_gets_only_the_events_that_it_selects() {
     let receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
-    let keys = format!("{LOOPBACK}, mode = \"binary\", repositories = [\"team/*\"]");
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, &keys)).await;
+    let keys = json!({ "mode": "binary", "repositories": ["team/*"] });
+    let (mesh, sink) = core_with_webhook(&receiver.url(), keys).await;
 
     push_some(&mesh, &["other/a", "team/a", "team/a/below"], 0..3).await;
 
     mesh.until("its events arrived", async || receiver.taken().len() >= 3).await;
-    mesh.until("the others were passed over", async || lane(&mesh, "sink:ci").await["lag"] == 0).await;
+    mesh.until("the others were passed over", async || lane(&mesh, &sink).await["lag"] == 0).await;
     let received = receiver.taken();
     assert_eq!(received.len(), 3);
     for one in &received {
@@ -122,8 +139,7 @@ async fn a_sink_gets_only_the_events_that_it_selects() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restarts_of_receiver_and_core_lose_no_event() {
     let mut receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
-    let mut mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let (mut mesh, _) = core_with_webhook(&receiver.url(), json!({})).await;
     push_some(&mesh, &["team/a"], 0..3).await;
     mesh.until("the first arrived", async || receiver.taken().len() >= 3).await;
 
@@ -144,9 +160,7 @@ async fn restarts_of_receiver_and_core_lose_no_event() {
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_a_sink_until_a_repository_matches_it() {
     let receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
-    let keys = format!("{LOOPBACK}, repositories = [\"shop/**\"]");
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, &keys)).await;
+    let (mesh, _) = core_with_webhook(&receiver.url(), json!({ "repositories": ["shop/**"] })).await;
     let is_named = async || {
         let answer = mesh.api("/api/v1/doctor").await;
         answer["warnings"].as_array().unwrap().iter().any(|warning| warning["cause"] == "sink-unmatched")
@@ -160,8 +174,7 @@ async fn doctor_names_a_sink_until_a_repository_matches_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
     let mut receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let (mesh, sink) = core_with_webhook(&receiver.url(), json!({})).await;
     let is_named = async || {
         let answer = mesh.api("/api/v1/doctor").await;
         answer["findings"].as_array().unwrap().iter().any(|finding| finding["cause"] == "sink-unavailable")
@@ -169,7 +182,7 @@ async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
     receiver.stop().await;
     push_some(&mesh, &["team/a"], 0..1).await;
     mesh.until("the outage is named", async || is_named().await).await;
-    let last_error = async || lane(&mesh, "sink:ci").await["last_error"].as_str().map(str::to_owned);
+    let last_error = async || lane(&mesh, &sink).await["last_error"].as_str().map(str::to_owned);
     let names_cause = async || last_error().await.is_some_and(|error| error.contains("connect"));
     mesh.until("the lanes name its cause", names_cause).await;
     receiver.resume().await;
@@ -181,10 +194,8 @@ async fn doctor_names_a_sink_for_as_long_as_it_is_away() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_cannot_reach_this_machine_unless_configured() {
     let receiver = Receiver::start().await;
-    let (_kept, secret) = secret();
     let url = format!("http://localhost:{}/", receiver.address().port());
-    let settings = webhook(&url, &secret, "timeout_ms = 1000");
-    let mesh = TestMesh::start_with(PROGRAMS, &settings).await;
+    let (mesh, _) = core_with_webhook(&url, json!({ "allow": [], "timeout_ms": 1000 })).await;
 
     push_some(&mesh, &["team/a"], 0..1).await;
 
@@ -199,24 +210,16 @@ async fn a_webhook_cannot_reach_this_machine_unless_configured() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_core_does_not_start_with_a_webhook_that_names_a_forbidden_address() {
+async fn a_webhook_that_names_a_forbidden_address_is_refused() {
     let mesh = TestMesh::start(PROGRAMS).await;
-    let (_kept, secret) = secret();
-    for (settings, words) in [
-        (webhook("http://169.254.169.254/latest", &secret, "timeout_ms = 1"), ["link-local", "allow"]),
-        (webhook("https://example.org/", "/nowhere/secret", "timeout_ms = 1"), ["secret_file", "/nowhere"]),
-        (webhook("ftp://example.org/", &secret, "timeout_ms = 1"), ["https", "url"]),
-    ] {
-        let config = mesh.path("refused.toml");
-        let data = mesh.path("refused");
-        std::fs::write(
-            &config,
-            format!("{settings}mesh = \"test\"\ndata = {data:?}\nlisten = \"127.0.0.1:0\"\n"),
-        )
-        .unwrap();
-        let output = tool::output(mesh.command().args(["core", "--config"]).arg(&config));
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success());
+    for (url, words) in
+        [("http://127.0.0.1:1/", ["loopback", "allow"]), ("ftp://localhost:1/", ["https", "URL"])]
+    {
+        let request =
+            mesh.request(Method::PUT, "/api/v1/webhooks/ci").json(&webhook(url, json!({ "allow": [] })));
+        let answer = request.send().await.unwrap();
+        assert_eq!(answer.status(), 400, "{url}");
+        let said = answer.text().await.unwrap();
         assert!(words.iter().all(|word| said.contains(word)), "{said}");
     }
 }
@@ -226,8 +229,7 @@ async fn redirects_are_not_followed() {
     let (receiver, elsewhere) = (Receiver::start().await, Receiver::start().await);
     let target = elsewhere.url();
     receiver.answer(move |_| (StatusCode::TEMPORARY_REDIRECT, Some(target.clone())));
-    let (_kept, secret) = secret();
-    let mesh = TestMesh::start_with(PROGRAMS, &webhook(&receiver.url(), &secret, LOOPBACK)).await;
+    let (mesh, _) = core_with_webhook(&receiver.url(), json!({})).await;
 
     push_some(&mesh, &["team/a"], 0..1).await;
     mesh.until("it was offered twice", async || receiver.received().len() >= 2).await;
@@ -333,7 +335,8 @@ async fn a_server_without_tls_gets_no_events_if_an_authority_is_configured() {
 async fn a_password_for_nats_is_never_logged_and_can_be_corrected_without_a_restart() {
     let Some(server) = NatsServer::start_with_password("hush@1") else { return };
     server.stream("E").await;
-    let (_kept, file) = secret();
+    let kept = tempfile::NamedTempFile::new().unwrap();
+    let file = kept.path().display().to_string();
     std::fs::write(&file, "user = core\npassword = hush-wrong\n").unwrap();
     let from_file = nats(&server).replace("timeout_ms", &format!("credentials_file = {file:?}, timeout_ms"));
     let mut mesh = TestMesh::start_with(PROGRAMS, &from_file).await;

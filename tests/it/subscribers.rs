@@ -16,7 +16,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use crate::sinks::{lane, secret};
+use crate::sinks::{add_webhook, lane};
 use crate::{PROGRAMS, governed};
 
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/subscriber.py");
@@ -173,19 +173,6 @@ fn summaries_at(receiver: &Receiver) -> Vec<Value> {
     receiver.taken().iter().map(|one| summary(&one.json()["data"])).collect()
 }
 
-/// A core at which `ann` may publish to `npm/shop`, with a webhook for everything and one without derived files.
-async fn core_with_webhooks(all: &Receiver, lean: &Receiver, secret: &str) -> TestMesh {
-    let rule = r#"{ principals = ["user/ann"], repositories = ["artifacts/npm/shop/**"], actions = ["*"] }"#;
-    let mut mesh = governed::start(rule, None).await;
-    let shared = format!("secret_file = {secret:?}, allow = ['127.0.0.1']");
-    let all = format!("{{ name = 'all', url = {:?}, {shared} }}", all.url());
-    let lean = format!("{{ name = 'lean', url = {:?}, {shared}, derived = false }}", lean.url());
-    assert!(mesh.core().stop().success());
-    mesh.set_settings(&format!("webhooks = [{all}, {lean}]\n"));
-    mesh.start_core();
-    mesh
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn subscribers_and_webhooks_learn_who_has_published_which_version() {
     if tool::find("python3").is_none() {
@@ -193,8 +180,10 @@ async fn subscribers_and_webhooks_learn_who_has_published_which_version() {
     }
     let all = Receiver::start().await;
     let lean = Receiver::start().await;
-    let (_directory, secret) = secret();
-    let mut mesh = core_with_webhooks(&all, &lean, &secret).await.plugin("npm").await;
+    let rule = r#"{ principals = ["user/ann"], repositories = ["artifacts/npm/shop/**"], actions = ["*"] }"#;
+    let mut mesh = governed::start(rule, None).await.plugin("npm").await;
+    let of_all = add_webhook(&mesh, &all.url(), json!({ "name": "all" })).await;
+    let of_lean = add_webhook(&mesh, &lean.url(), json!({ "name": "lean", "derived": false })).await;
     let wants = json!({ "subscribe": { "repositories": ["npm/shop"], "derived": false } });
     join(&mut mesh, "news", "news-1", wants).await;
 
@@ -215,7 +204,7 @@ async fn subscribers_and_webhooks_learn_who_has_published_which_version() {
     mesh.until("the subscriber has both versions", async || handled(&mesh, "news").len() >= 2).await;
     until_idle(&mesh, "news").await;
     assert_eq!(handled(&mesh, "news").iter().map(summary).collect::<Vec<_>>(), published);
-    for (sink, receiver) in [("sink:all", &all), ("sink:lean", &lean)] {
+    for (sink, receiver) in [(&of_all, &all), (&of_lean, &lean)] {
         mesh.until(&format!("{sink} has everything"), async || {
             receiver.taken().len() >= 2 && lane(&mesh, sink).await["lag"] == 0
         })

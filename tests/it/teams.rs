@@ -131,10 +131,9 @@ fn activity(person: &Person<'_>, arguments: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_owner_runs_a_team_without_an_administrator() {
-    let rules =
-        r#"rules = [{ principals = ["authenticated"], repositories = ["open/**"], actions = ["*"] }]"#;
-    let mesh = TestMesh::start_private(PROGRAMS, "", rules).await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
     let admin = Person::admin(&mesh);
+    admin.run("rule set open --principals authenticated --repositories open/** --rights *");
     let [olga, bob] = ["olga", "bob"].map(|name| admin.add_user(name));
     admin.run("team create shop --quota 50GiB");
     admin.run("team create web");

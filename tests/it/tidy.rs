@@ -46,6 +46,7 @@ const EDGES: &[(&str, &[&str])] = &[
         "gossamer-server",
         &[
             "disk",
+            "egress",
             "access",
             "policy",
             "registry",

@@ -366,6 +366,13 @@ impl TestMesh {
         assert_eq!(response.status(), StatusCode::CREATED, "PUT {path}: {}", response.text().await.unwrap());
     }
 
+    /// Creates or replaces users, rules and other resources, as `gossamer apply` does.
+    pub async fn apply(&self, resources: Value) {
+        let request = self.request(Method::POST, "/api/v1/apply").json(&json!({ "resources": resources }));
+        let response = request.send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK, "{}", response.text().await.unwrap());
+    }
+
     /// Pushes an artifact with the OCI protocol. Returns the manifest's digest.
     pub async fn push(&self, repository: &str, tag: &str, artifact: &Artifact) -> String {
         oci::push(&self.client, &self.base(), repository, tag, artifact).await

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use reqwest::header::{AUTHORIZATION, HeaderMap};
 use reqwest::{Client, StatusCode};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::oci::{self, Artifact};
@@ -168,6 +168,16 @@ impl StandaloneCore {
         let output = tool::output(&mut self.command(arguments));
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.code() == Some(code) && said.contains(cause), "{}: {said}", output.status);
+    }
+
+    /// Creates or replaces users, rules and other resources, as `gossamer apply` does.
+    #[track_caller]
+    pub fn apply(&self, resources: &Value) {
+        let token = std::fs::read_to_string(self.data.join("admin.token")).unwrap();
+        let headers = [&format!("Authorization: Bearer {}", token.trim()), "Content-Type: application/json"];
+        let call = json!({ "resources": resources }).to_string();
+        let answer = self.send("POST", "/api/v1/apply", &headers, call.as_bytes());
+        assert_eq!(answer.status, 200, "{}", answer.text());
     }
 
     /// Pushes an artifact to `team/app` whose content is its tag.

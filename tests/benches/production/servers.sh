@@ -27,9 +27,6 @@ optimised_program() {
 make_credentials() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.pem -subj /CN=bench \
         -addext "subjectAltName=IP:$host" -addext basicConstraints=CA:FALSE 2>/dev/null
-    local create=create
-    [ -z "${programs[released]:-}" ] || create=add # its name in the first releases
-    "${programs[released]:-${programs[current]}}" user "$create" "${credentials%:*}" --accounts accounts --password-file - <<<"${credentials#*:}" >/dev/null
     AUTHORIZATION="Basic $(printf %s "$credentials" | base64 -w0)"
     export AUTHORIZATION
 }
@@ -44,12 +41,22 @@ listen = "$host:$port"
 mesh_listen = "$host:$((port + 1))"
 cluster.listen = "$host:$((port + 2))"
 tls = { certificate = "$scratch/tls.pem", key = "$scratch/tls.key" }
-[access]
-accounts = "$scratch/accounts"
-rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["*"] }]
 END
+    # The first releases have users and rules only in files.
+    if [ "$1" = released ]; then
+        [ -e accounts ] ||
+            "${programs[$1]}" user add "${credentials%:*}" --accounts accounts --password-file - <<<"${credentials#*:}" >/dev/null
+        printf '%s\n' '[access]' "accounts = '$scratch/accounts'" \
+            'rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["*"] }]' >>"$1.toml"
+    fi
+    local is_new=true
+    [ ! -e "$1/core" ] || is_new=false
     start "$1-core" "${@:2}" "${programs[$1]}" core --config "$1.toml"
     eventually http "$(url "$1")/readyz"
+    if [ "$1" = current ] && $is_new; then
+        as_administrator "$1" user create "${credentials%:*}" --password-file - <<<"${credentials#*:}" >/dev/null
+        as_administrator "$1" rule set all --principals authenticated --repositories '**' --rights '*' >/dev/null
+    fi
 }
 
 # join NAME PLUGIN COMMAND...: starts a node that has no data yet.

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use reqwest::{Client, StatusCode};
+use serde_json::json;
 
-use super::RULES;
 use super::stage::{Stage, basic};
+use crate::resources::user;
 
 /// More than may wait to be hashed, and fewer than the 320 that get the owner a 429 at the same address.
 const GUESSES: usize = 300;
@@ -15,9 +16,8 @@ const GUESSES: usize = 300;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_logins_does_not_starve_other_users() {
     let stage = Stage::quiet();
-    stage.add_user("alice", "correct horse", &["dev"]);
-    stage.add_user("bob", "bob secret", &["dev"]);
-    let core = stage.start(RULES);
+    let users = [user("alice", "correct horse", &["dev"]), user("bob", "bob secret", &["dev"])];
+    let core = stage.start("").with(&json!({ "users": users }));
     let (here, elsewhere) =
         (&core.client, &Client::builder().local_address(IpAddr::from([127, 0, 0, 2])).build().unwrap());
     let log_in = async |client: &Client, user: (&str, &str)| {

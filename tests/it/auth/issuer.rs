@@ -19,6 +19,7 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
 
 use super::stage::{Stage, bearer, close};
+use crate::resources::rules;
 
 /// A signing key with a name.
 pub(crate) struct Key {
@@ -147,6 +148,11 @@ fn now() -> u64 {
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs()
 }
 
+const RULES: &str = r#"
+  { principals = ["oidc/ci/repo:example/*"], repositories = ["team/**"], actions = ["pull", "push"] },
+  { principals = ["group/ci/admins"], repositories = ["**"], actions = ["*"] },
+"#;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_of_an_issuer_are_accepted_as_configured() {
     let stage = Stage::new();
@@ -154,15 +160,12 @@ async fn tokens_of_an_issuer_are_accepted_as_configured() {
     let (one, two, mallory) = (Key::generate("one"), Key::generate("two"), Key::generate("one"));
     publisher.publish(&[&one]);
     let settings = format!(
-        "[[access.rules]]\nprincipals = [\"oidc/ci/repo:example/*\"]\nrepositories = [\"team/**\"]\n\
-         actions = [\"pull\", \"push\"]\n\
-         [[access.rules]]\nprincipals = [\"group/ci/admins\"]\nrepositories = [\"**\"]\nactions = [\"*\"]\n\
-         [[access.issuers]]\nname = \"ci\"\nissuer = {:?}\naudience = [\"registry\"]\nca = {:?}\n\
+        "[[access.issuers]]\nname = \"ci\"\nissuer = {:?}\naudience = [\"registry\"]\nca = {:?}\n\
          groups_claim = \"realm.roles\"\nrefresh_seconds_min = 1\nleeway_seconds = 5\n",
         publisher.url,
         stage.path("ca.pem")
     );
-    let core = stage.start_with_tokens("", &settings);
+    let core = stage.start_with_tokens("", &settings).with(&json!({ "rules": rules(RULES) }));
     let header = json!({ "alg": "ES256", "kid": "one" });
     let claims = json!({
         "iss": publisher.url, "aud": "registry", "sub": "repo:example/app", "exp": now() + 60, "iat": now(),
@@ -187,13 +190,13 @@ async fn tokens_of_an_issuer_are_accepted_as_configured() {
         ("a public key as secret", one.hmac(&with(&header, "alg", json!("HS256")), &claims, &one.jwk()["x"])),
         ("the right name of another key", mallory.sign(&header, &claims)),
         ("a key of its own", mallory.sign(&with(&header, "jwk", mallory.jwk()), &claims)),
-        ("a key elsewhere", mallory.sign(&with(&header, "jku", json!("https://mallory.test")), &claims)),
-        ("a chain elsewhere", mallory.sign(&with(&header, "x5u", json!("https://mallory.test")), &claims)),
+        ("a key elsewhere", mallory.sign(&with(&header, "jku", json!("https://localhost:1")), &claims)),
+        ("a chain elsewhere", mallory.sign(&with(&header, "x5u", json!("https://localhost:1")), &claims)),
         ("a chain of its own", mallory.sign(&with(&header, "x5c", json!([mallory.certificate()])), &claims)),
         ("a path as key", one.sign(&with(&header, "kid", json!("../../../dev/null")), &claims)),
         ("an unknown extension", one.sign(&with(&header, "crit", json!(["x"])), &claims)),
         ("another audience", one.sign(&header, &with(&claims, "aud", json!("other")))),
-        ("another issuer", one.sign(&header, &with(&claims, "iss", json!("https://mallory.test")))),
+        ("another issuer", one.sign(&header, &with(&claims, "iss", json!("https://localhost:1")))),
         ("yesterday's", one.sign(&header, &with(&claims, "exp", json!(now() - 60)))),
         ("tomorrow's", one.sign(&header, &with(&claims, "nbf", json!(now() + 600)))),
         ("no end", one.sign(&header, &with(&claims, "exp", Value::Null))),
@@ -236,12 +239,9 @@ async fn tokens_of_an_issuer_are_accepted_as_configured() {
     assert!(tool::run(&mut command).contains("\"1\""));
 }
 
-/// The settings of an issuer whose users may pull everything.
+/// The settings of the issuer `ci`.
 fn issuer(url: &str, more: &str) -> String {
-    format!(
-        "[[access.rules]]\nprincipals = [\"authenticated\"]\nrepositories = [\"**\"]\nactions = [\"pull\"]\n\
-         [[access.issuers]]\nname = \"ci\"\nissuer = {url:?}\naudience = [\"registry\"]\n{more}\n"
-    )
+    format!("[[access.issuers]]\nname = \"ci\"\nissuer = {url:?}\naudience = [\"registry\"]\n{more}\n")
 }
 
 /// The `Authorization` of a service account of Kubernetes.

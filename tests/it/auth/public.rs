@@ -1,4 +1,4 @@
-//! Public pull with private push, with real clients: by `anonymous_pull` and by a rule, with and without a token realm.
+//! Public pull with private push, with real clients: of all repositories and of some, with and without a token realm.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -6,9 +6,11 @@ use std::process::{Command, Stdio};
 use gossamer_tests::process::Process;
 use gossamer_tests::{tool, wait};
 use reqwest::Method;
+use serde_json::json;
 
 use super::stage::{Stage, basic, bearer, challenge};
 use crate::registry::image_layout;
+use crate::resources::{rules, user};
 
 const PASSWORD: &str = "long-enough-secret";
 
@@ -50,15 +52,13 @@ impl Client<'_> {
     }
 
     fn check(&self, stage: &Stage) {
-        stage.add_user("pat", PASSWORD, &[]);
-        stage.add_user("kim", PASSWORD, &[]); // whom no rule names
-        for (is_by_rule, has_realm) in [(false, false), (false, true), (true, false), (true, true)] {
-            let access = match is_by_rule {
-                true => format!("rules = [{WRITER}, {PUBLIC}]"),
-                false => format!("anonymous_pull = true\nrules = [{WRITER}]"),
-            };
-            let core = if has_realm { stage.start_with_tokens(&access, "") } else { stage.start(&access) };
-            let what = format!("by rule: {is_by_rule}, with a realm: {has_realm}");
+        // No rule names kim.
+        let users = ["pat", "kim"].map(|name| user(name, PASSWORD, &[]));
+        for (is_partly, has_realm) in [(false, false), (false, true), (true, false), (true, true)] {
+            let public = if is_partly { PUBLIC.to_owned() } else { PUBLIC.replace("public/**", "**") };
+            let core = if has_realm { stage.start_with_tokens("", "") } else { stage.start("") };
+            stage.apply(&core, &json!({ "users": users, "rules": rules(&format!("{WRITER}, {public}")) }));
+            let what = format!("partly public: {is_partly}, with a realm: {has_realm}");
             let run = |user: &str, lines: &str, name: &str| {
                 let home = stage.path(&format!("{user}-{}", core.address().replace(':', "-")));
                 self.run(stage, &home, &lines.replace("HOST", core.address()).replace("NAME", name))
@@ -81,7 +81,7 @@ impl Client<'_> {
             run("pat", self.push, "public/a").expect(&what);
             run("nobody", self.pull, "public/a").expect(&what);
             is_refused(run("nobody", self.push, "public/b"));
-            if is_by_rule {
+            if is_partly {
                 run("kim", &format!("{} -u kim -p {PASSWORD} HOST", self.login), "").expect(&what);
                 run("kim", self.pull, "public/a").expect(&what);
                 run("pat", self.push, "private/a").expect(&what);
@@ -165,9 +165,11 @@ fn docker_pulls_anonymously_and_pushes_with_a_password() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_scope_that_a_challenge_names_suffices() {
     let stage = Stage::quiet();
+    let core = stage
+        .start_with_tokens("", "")
+        .with(&json!({ "rules": rules(&WRITER.replace("\"push\"", "\"*\"")) }));
     // Only this user has a bcrypt hash, which takes three times as long to check.
-    stage.user(&["create", "pat", "--scheme", "bcrypt"], PASSWORD);
-    let core = stage.start_with_tokens(&format!("rules = [{}]", WRITER.replace("\"push\"", "\"*\"")), "");
+    core.user(&["create", "pat", "--scheme", "bcrypt"], PASSWORD);
     let pat = ("pat", PASSWORD);
     let manifest = core.push("team/app", "1", pat).await;
     let blob = manifest["layers"][0]["digest"].as_str().unwrap();

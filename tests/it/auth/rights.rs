@@ -14,10 +14,10 @@ use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::stage::{ADMIN, Core, Stage, basic, bearer};
+use crate::resources::{rules, user};
 
 /// Each user is named after its rights, which it has on the repositories below `t` of every plugin.
-/// Here those include settings; `formats/promises/roles.rs` tries the right `configure`.
-const USERS: [&str; 10] = [
+const USERS: [&str; 12] = [
     "list",
     "pull",
     "create",
@@ -28,6 +28,8 @@ const USERS: [&str; 10] = [
     "pull-create-delete",
     "pull-push",
     "pull-push-delete",
+    "configure",
+    "configure-delete",
 ];
 
 /// Has every right, but in other repositories.
@@ -65,7 +67,8 @@ fn has(user: &str, right: &str) -> bool {
     let granted = |right| user.split('-').any(|word| word == right);
     match right {
         "write" => has(user, "create") || has(user, "update"),
-        "create" | "update" => granted(right) || granted("push"),
+        "create" | "update" => granted(right) || granted("push") || granted("configure"),
+        "pull" => granted(right) || granted("configure"),
         right => granted(right),
     }
 }
@@ -78,23 +81,17 @@ impl Mesh {
     }
 
     async fn start(stage: Stage, (plugin, mut command): (&str, Command), access: &str) -> Self {
-        stage.add_user(STRANGER, PASSWORD, &[]);
-        let line = std::fs::read_to_string(stage.accounts()).unwrap();
-        let lines = USERS.map(|user| line.replacen(STRANGER, user, 1)).concat();
-        std::fs::write(stage.accounts(), line + &lines).unwrap();
-        let rule = |user: &str, repositories: &str, actions: Vec<&str>| {
-            format!(
-                "{{ principals = [\"user/{user}\"], repositories = [{repositories}], actions = {actions:?} }},\n"
-            )
-        };
-        let rules = USERS.map(|user| rule(user, "\"artifacts/*/t/**\"", user.split('-').collect())).concat();
-        let others = rule(
+        let rule = |user: &str, repositories: &[&str], actions: Vec<&str>| json!({ "name": user, "principals": [format!("user/{user}")], "repositories": repositories, "actions": actions });
+        let mut rules =
+            USERS.map(|user| rule(user, &["artifacts/*/t/**"], user.split('-').collect())).to_vec();
+        rules.push(rule(
             STRANGER,
-            "\"artifacts/*/u/**\", \"artifacts/*/v/**\", \"artifacts/**/testing/**\"",
+            &["artifacts/*/u/**", "artifacts/*/v/**", "artifacts/**/testing/**"],
             vec!["*"],
-        );
-        let core =
-            stage.start(&format!("update_includes_configure = true\n{access}\nrules = [\n{rules}{others}]"));
+        ));
+        let users: Vec<_> =
+            USERS.into_iter().chain([STRANGER]).map(|name| user(name, PASSWORD, &[])).collect();
+        let core = stage.start(access).with(&json!({ "users": users, "rules": rules }));
         let wish = json!({ "plugin": plugin, "media_types": ["*"], "ttl_seconds": 600 });
         command.env("GOSSAMER_JOIN", core.join_token(&wish).await).env("GOSSAMER_DATA", stage.path("plugin"));
         command.env("GOSSAMER_LISTEN", "127.0.0.1:0").env("GOSSAMER_BIND", "127.0.0.1:0");
@@ -202,23 +199,17 @@ async fn upstream(stage: &Stage) -> Option<FileServer> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn administer_with_repositories_reaches_only_those_and_is_reported() {
+async fn administer_with_repositories_reaches_only_those_and_is_refused_without_delete() {
     let stage = Stage::new();
-    stage.add_user("lead", PASSWORD, &[]);
-    let core = stage.start(
-        r#"rules = [
-          { principals = ["user/lead"], repositories = ["team/**"], actions = ["*", "administer"] },
-          { principals = ["user/lead", "lead"], repositories = ["kept/**"], actions = ["administer"] },
-          { principals = ["user/lead"], repositories = ["plain/**"], actions = ["*"] },
-        ]"#,
+    let granted = rules(
+        r#"{ principals = ["user/lead"], repositories = ["team/**"], actions = ["*", "administer"] },
+           { principals = ["user/lead"], repositories = ["plain/**"], actions = ["*"] }"#,
     );
+    let core = stage.start("").with(&json!({ "users": [user("lead", PASSWORD, &[])], "rules": granted }));
     let lead = basic(("lead", PASSWORD));
-    for (name, status, missing) in [
-        ("team", 202, ""),
-        ("kept", 403, "`delete`"),
-        ("plain", 403, "`administer`"),
-        ("other", 403, "`administer`"),
-    ] {
+    for (name, status, missing) in
+        [("team", 202, ""), ("plain", 403, "`administer`"), ("other", 403, "`administer`")]
+    {
         core.push(&format!("{name}/app"), "1", ("admin", ADMIN)).await;
         let path = format!("/api/v1/repositories/{name}/app");
         let answer = core.request(Method::DELETE, &path, &lead).send().await.unwrap();
@@ -229,10 +220,13 @@ async fn administer_with_repositories_reaches_only_those_and_is_reported() {
     assert_eq!(token.send().await.unwrap().status(), 403);
     assert_eq!(core.get_as("/api/v1/members", &lead).await.status(), 403);
 
-    let doctor = core.get_as("/api/v1/doctor", &bearer(ADMIN)).await.text().await.unwrap();
-    assert!(doctor.contains("access-rule"), "{doctor}");
-    for said in [doctor, core.logged()] {
-        assert!(said.contains("rule 1 of access.rules: `administer` with `repositories`"), "{said}");
-        assert!(said.contains("rule 2 of access.rules: the principal"), "{said}");
+    for (principal, action, cause) in
+        [("user/lead", "administer", "`administer` with `repositories`"), ("lead", "pull", "can never match")]
+    {
+        let rule = json!({ "principals": [principal], "repositories": ["kept/**"], "actions": [action] });
+        let answer =
+            core.request(Method::PUT, "/api/v1/rules/kept", &bearer(ADMIN)).json(&rule).send().await.unwrap();
+        assert_eq!(answer.status(), 400, "{rule}");
+        assert!(answer.text().await.unwrap().contains(cause), "{rule}");
     }
 }

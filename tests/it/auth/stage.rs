@@ -1,4 +1,4 @@
-//! A private core with its own accounts file, and helpers for its clients.
+//! A private core with a directory of its own, and helpers for its clients.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use gossamer_tests::oci::digest;
 use gossamer_tests::standalone::StandaloneCore;
+use gossamer_tests::tool;
 use gossamer_tests::usage::Usage;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
@@ -16,7 +17,7 @@ use tempfile::TempDir;
 /// The administrator in these tests.
 pub(super) const ADMIN: &str = "the-administrator-of-the-test";
 
-/// A directory with an accounts file.
+/// A directory for the data of cores, and for the files of their clients.
 pub(super) struct Stage {
     directory: TempDir,
     /// The process in whose network namespace cores run, if not in the test's.
@@ -48,30 +49,14 @@ impl Stage {
         self.directory.path().join(name)
     }
 
-    pub(super) fn accounts(&self) -> PathBuf {
-        self.path("accounts")
-    }
-
-    /// Runs `gossamer user` with `input` on its standard input, whatever its exit code.
-    pub(super) fn user_output(&self, arguments: &[&str], input: &str) -> Output {
-        let mut command = Command::new(crate::PROGRAMS.gossamer);
-        command.arg("user").args(arguments).arg("--accounts").arg(self.accounts());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        // Some commands exit without reading it.
-        drop(writeln!(child.stdin.take().unwrap(), "{input}"));
-        child.wait_with_output().unwrap()
-    }
-
-    pub(super) fn user(&self, arguments: &[&str], input: &str) -> String {
-        let output = self.user_output(arguments, input);
-        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    pub(super) fn add_user(&self, name: &str, password: &str, groups: &[&str]) {
-        let groups = groups.iter().flat_map(|group| ["--group", group]);
-        self.user(&["create", name].into_iter().chain(groups).collect::<Vec<_>>(), password);
+    /// Like [`Core::with`], also for a core in another network, which only a process can enter.
+    pub(super) fn apply(&self, core: &Core, resources: &Value) {
+        let Some(process) = self.network else { return core.inner.apply(resources) };
+        std::fs::write(self.path("resources.toml"), toml::to_string(resources).unwrap()).unwrap();
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net=/proc/{process}/ns/net")).arg(crate::PROGRAMS.gossamer);
+        command.args(["apply", "-f"]).arg(self.path("resources.toml"));
+        tool::run(command.env("GOSSAMER_ADDRESS", core.url("")).env("GOSSAMER_TOKEN", ADMIN));
     }
 
     /// A private core with these lines in `[access]`.
@@ -82,22 +67,22 @@ impl Stage {
     /// Like `start`, with a token server and these lines in `[access.tokens]`.
     pub(super) fn start_with_tokens(&self, access: &str, tokens: &str) -> Core {
         let core = self.prepare("core", &[]);
-        let settings = format!("{}{}{tokens}\n", self.access(access), token_server(&core));
+        let settings = format!("[access]\n{access}\n{}{tokens}\n", token_server(&core));
         Core::start(core, &settings)
     }
 
     /// A private core with these lines in `[access]` and these additional tables.
     pub(super) fn start_with(&self, access: &str, tables: &str) -> Core {
-        Core::start(self.prepare("core", &[]), &format!("{}{tables}\n", self.access(access)))
+        Core::start(self.prepare("core", &[]), &format!("[access]\n{access}\n{tables}\n"))
     }
 
-    /// An additional core in the mesh of `core`, with the same accounts.
-    pub(super) async fn start_further(&self, core: &Core, access: &str) -> Core {
+    /// An additional core in the mesh of `core`, with a registry of its own.
+    pub(super) async fn start_further(&self, core: &Core) -> Core {
         let token = core.join_token(&json!({ "core": true, "media_types": [], "ttl_seconds": 600 })).await;
         let further =
             self.prepare("further", &[&format!("GOSSAMER_JOIN={token}"), "GOSSAMER_OWN_REGISTRY=true"]);
         let seeds = format!("cluster.seeds = [{:?}]\n", core.inner.cluster());
-        let settings = format!("{seeds}{}{}", self.access(access), token_server(&further));
+        let settings = seeds + &token_server(&further);
         Core::start(further, &settings)
     }
 
@@ -106,9 +91,6 @@ impl Stage {
         let data = self.path(name);
         std::fs::create_dir_all(&data).unwrap();
         std::fs::write(data.join("admin.token"), ADMIN).unwrap();
-        if !self.accounts().exists() {
-            std::fs::write(self.accounts(), "").unwrap();
-        }
         let filter = self.log_filter;
         let mut enter =
             vec!["env".to_owned(), format!("GOSSAMER_LOG={filter}"), format!("RUST_LOG={filter}")];
@@ -117,11 +99,6 @@ impl Stage {
             enter.extend(["nsenter".to_owned(), format!("--net=/proc/{process}/ns/net")]);
         }
         StandaloneCore::at(crate::PROGRAMS.gossamer, "", &data, enter)
-    }
-
-    /// The table `[access]` with the accounts and these lines.
-    fn access(&self, lines: &str) -> String {
-        format!("[access]\naccounts = {:?}\n{lines}\n", self.accounts())
     }
 }
 
@@ -135,6 +112,30 @@ impl Core {
         inner.configure(settings);
         inner.start();
         Self { inner, client: Client::builder().tls_certs_only([]).build().unwrap() }
+    }
+
+    /// Adds users and rules, as `gossamer apply` does.
+    #[track_caller]
+    pub(super) fn with(self, resources: &Value) -> Self {
+        self.inner.apply(resources);
+        self
+    }
+
+    /// Runs the administrator's `gossamer user` with `input` on its standard input, whatever its exit code.
+    pub(super) fn user_output(&self, arguments: &[&str], input: &str) -> Output {
+        let mut command = self.inner.command(&["user"]);
+        command.args(arguments).env("GOSSAMER_TOKEN_FILE", self.inner.data().join("admin.token"));
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        // Some commands exit without reading it.
+        drop(writeln!(child.stdin.take().unwrap(), "{input}"));
+        child.wait_with_output().unwrap()
+    }
+
+    pub(super) fn user(&self, arguments: &[&str], input: &str) -> String {
+        let output = self.user_output(arguments, input);
+        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
     }
 
     /// A token to join the mesh, as `wish` describes it to the API.

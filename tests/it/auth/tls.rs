@@ -4,9 +4,11 @@ use std::process::{Command, Output};
 
 use gossamer_tests::standalone::StandaloneCore;
 use gossamer_tests::{tool, wait};
+use serde_json::json;
 
 use super::stage::{Core, Stage};
 use crate::authority::{Authority, write};
+use crate::resources::rules;
 
 /// Asks a core over TLS, and prints the status and the version of HTTP.
 fn curl(stage: &Stage, core: &Core, arguments: &[&str], path: &str) -> Output {
@@ -24,10 +26,8 @@ fn status(stage: &Stage, core: &Core, client: Option<&str>, path: &str) -> Strin
 }
 
 const RULES: &str = r#"
-rules = [
   { principals = ["certificate/robot"], repositories = ["team/**"], actions = ["pull"] },
   { principals = ["group/certificate/build"], repositories = ["build/**"], actions = ["pull"] },
-]
 "#;
 
 #[test]
@@ -51,7 +51,11 @@ fn a_client_certificate_identifies_its_user() {
             stage.path("clients.pem")
         )
     };
-    let core = stage.start_with(RULES, &tls("optional"));
+    let core = stage.start_with("", &tls("optional"));
+    let header = format!("Authorization: Bearer {}", super::stage::ADMIN);
+    let call = json!({ "resources": { "rules": rules(RULES) } }).to_string();
+    let applied = curl(&stage, &core, &["-H", &header, "--json", &call], "/api/v1/apply");
+    assert_eq!(String::from_utf8_lossy(&applied.stdout), "200 2");
     let status = |client: Option<&str>, path: &str| status(&stage, &core, client, path);
 
     // Allowed but missing; known but not allowed; unknown.
@@ -62,7 +66,6 @@ fn a_client_certificate_identifies_its_user() {
     assert_eq!(status(None, "/v2/team/app/tags/list"), "401 2");
     assert_eq!(status(Some("stranger"), "/v2/team/app/tags/list"), "", "a foreign authority was accepted");
     // An Authorization header takes precedence over the client certificate.
-    let header = format!("Authorization: Bearer {}", super::stage::ADMIN);
     let both = curl(&stage, &core, &["-H", &header], "/api/v1/members");
     assert_eq!(String::from_utf8_lossy(&both.stdout), "200 2");
     // TLS 1.2 is accepted; older versions are refused, and plain text gets only a redirect.
@@ -97,7 +100,7 @@ fn a_core_can_require_certificates_and_refuses_an_incomplete_configuration() {
     let tls = format!(
         "[tls]\ncertificate = {certificate:?}\nkey = {key:?}\nclient_authorities = {ca:?}\nclients = \"required\"\n"
     );
-    let core = stage.start_with(RULES, &tls);
+    let core = stage.start_with("", &tls);
     assert_eq!(status(&stage, &core, Some("robot"), "/livez"), "200 2");
     assert_eq!(status(&stage, &core, None, "/livez"), "");
     drop(core);

@@ -13,7 +13,7 @@ use gossamer_tests::{tool, wait};
 use rand::rngs::SmallRng;
 use rand::seq::{IteratorRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::ownership::{core, database, objects};
 
@@ -111,8 +111,10 @@ impl World {
             snapshots: Vec::new(),
             copy: (Names::new(), None),
         };
-        std::fs::write(world.core.path("secret"), "a secret of more than twenty-four bytes").unwrap();
         world.start_core();
+        let webhook = crate::sinks::webhook(&world.receiver.url(), json!({}));
+        let put = world.core.client().put(format!("{}/api/v1/webhooks/ci", world.core.base()));
+        put.json(&webhook).send().await.unwrap().error_for_status().unwrap();
         let token = world.core.run(&[
             "token",
             "create",
@@ -127,13 +129,9 @@ impl World {
     }
 
     fn configure(&self) {
-        let secret = self.core.path("secret").display().to_string();
-        let webhook = crate::sinks::webhook(&self.receiver.url(), &secret, "allow = [\"127.0.0.1\"]");
         let stores = self.database.as_ref().map(|url| database(url) + &objects(&self.s3, "main"));
         self.core.configure(
-            &(stores.unwrap_or_default()
-                + &webhook
-                + "registry.collection = { grace_seconds = 1, undo_seconds = 0 }\n"),
+            &(stores.unwrap_or_default() + "registry.collection = { grace_seconds = 1, undo_seconds = 0 }\n"),
         );
     }
 

@@ -48,13 +48,11 @@ async fn in_force(admin: &Person<'_>, round: &str) -> Vec<&'static str> {
     found
 }
 
-const PUBLISHERS: &str =
-    r#"rules = [{ principals = ["authenticated"], repositories = ["**"], actions = ["pull", "push"] }]"#;
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_registry_is_safe_without_any_key_for_that() {
-    let mesh = TestMesh::start_private(PROGRAMS, "", PUBLISHERS).await.plugin("npm").await;
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await.plugin("npm").await;
     let admin = Person::admin(&mesh);
+    admin.run("rule set publishers --principals authenticated --repositories ** --rights pull,push");
     admin.run("team create shop --quota 1B");
     admin.run("repo set npm/public --readers anonymous");
     let upstream = format!("{}/artifacts/npm/public", mesh.base());
@@ -64,13 +62,10 @@ async fn a_registry_is_safe_without_any_key_for_that() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_that_turns_a_protection_off_holds_and_doctor_names_it() {
-    let access = format!("update_includes_configure = true\n{PUBLISHERS}");
-    let settings = "safe_defaults = true\nregistry.collection.undo_seconds = 60\n";
-    let mesh = TestMesh::start_private(PROGRAMS, settings, &access).await;
+    let mesh = TestMesh::start_private(PROGRAMS, "registry.collection.undo_seconds = 60\n", "").await;
     let admin = Person::admin(&mesh);
-    assert_eq!(admin.add_user("bob").status(Method::GET, "/api/v1/repository-settings/shop/web").await, 200);
     let page = admin.run("doctor");
-    assert!(page.contains("access.update_includes_configure") && page.contains("undo_seconds"), "{page}");
+    assert!(page.contains("unsafe-setting") && page.contains("undo_seconds"), "{page}");
 
     std::fs::write(mesh.path("short"), "x\n").unwrap();
     admin.run("rule set earlier --principals user/eve --repositories shop/** --rights pull");

@@ -51,7 +51,7 @@ async fn a_build_gets_an_hour_as_the_robot_that_is_bound_to_its_claims() {
     let admin = Person::admin(&mesh);
     let build = Person::with(&mesh, "an-expired-token");
     admin.run("team create shop");
-    let [_, bind, in_build] = blocks("operating/access-tokens");
+    let [_, _, bind, in_build] = blocks("operating/access-tokens");
     admin.run(&bind.trim().strip_prefix("gossamer ").unwrap().replace('\'', ""));
     let exchange = "access-token exchange shop/ci --token-file jwt";
     let old =

@@ -84,10 +84,14 @@ async fn an_export_has_whole_mirrors_and_a_released_one_changes_none() {
         );
     }
     admin.run(&format!("repo set mirror/part --upstream {origin} {LOGIN}"));
-    let part = admin.json(&format!("mirror set part {origin}/a --destination a"));
-    assert_eq!(part["properties"]["mirror_configs"].as_array().unwrap().len(), 1, "{part}");
-    admin.run("mirror set two rsync://me@127.0.0.1:1/a --destination a");
-    admin.run("mirror set two rsync://127.0.0.1:1/b --destination b");
+    admin.run(&format!("repo set mirror/part --upstream {origin}/a --destination a"));
+    let part = first.api("/artifacts/mirror/api/v1/repository?repository=artifacts/mirror/part").await;
+    assert_eq!(part["properties"]["mirror_configs"].as_array().unwrap().len(), 2, "the root stays: {part}");
+    for (url, directory) in [("rsync://127.0.0.1:1/a", "a"), ("rsync://127.0.0.1:1/b", "b")] {
+        admin.run(&format!(
+            "repo set mirror/two --upstream {url} --destination {directory} --upstream-allow 127.0.0.1"
+        ));
+    }
     admin.run(&format!("repo set mirror/two --upstream {origin} {LOGIN}"));
     let exported = admin.run("export");
     assert!(apply(&admin, &exported).contains("Nothing to change"));

@@ -14,7 +14,7 @@ const SAM: &str = "oidc/company/sam";
 fn id_token(key: &Key, issuer: &str, subject: &Value) -> String {
     let now = OffsetDateTime::now_utc().unix_timestamp();
     let claims = json!({
-        "iss": format!("https://{issuer}.example.org"), "aud": "a", "sub": subject, "login": "sam", "iat": now,
+        "iss": format!("https://localhost:1/{issuer}"), "aud": "a", "sub": subject, "login": "sam", "iat": now,
         "exp": now + 300,
     });
     key.sign(&json!({ "alg": "ES256", "kid": "one" }), &claims)
@@ -24,14 +24,13 @@ fn id_token(key: &Key, issuer: &str, subject: &Value) -> String {
 fn settings(keys: &std::path::Path) -> String {
     let issuer = |name: &str| {
         format!(
-            "{{ name = '{name}', issuer = 'https://{name}.example.org', audience = ['a'], subject_claim = 'login', \
+            "{{ name = '{name}', issuer = 'https://localhost:1/{name}', audience = ['a'], subject_claim = 'login', \
              jwks = 'file://{}' }}",
             keys.display()
         )
     };
     format!(
-        "issuers = [{}, {}]\nsso = [{{ issuer = 'company', client_id = 'a' }}]\n\
-         rules = [{{ principals = ['{SAM}'], repositories = ['old/**'], actions = ['pull'] }}]",
+        "issuers = [{}, {}]\nsso = [{{ issuer = 'company', client_id = 'a' }}]",
         issuer("company"),
         issuer("ci")
     )
@@ -45,6 +44,7 @@ async fn a_namesake_is_refused_until_the_name_is_bound_anew_or_released() {
     let mesh = TestMesh::start_private(PROGRAMS, "", &settings(keys.path())).await;
     let admin = Person::admin(&mesh);
     let sam = |issuer: &str, subject: Value| Person::with(&mesh, &id_token(&key, issuer, &subject));
+    admin.run("rule set old --principals oidc/company/s* --repositories old/** --rights pull");
     admin.run("team create pay");
     admin.run(&format!("team add pay {SAM} --role owner"));
     admin.is_refused(&format!("user rebind {SAM}"), "nobody has signed in");
@@ -67,7 +67,7 @@ async fn a_namesake_is_refused_until_the_name_is_bound_anew_or_released() {
     }
 
     let deleted = admin.json(&format!("user delete {SAM}"));
-    assert!(deleted["notes"].to_string().contains("rule 1 of access.rules still names"), "{deleted}");
+    assert!(deleted["notes"].to_string().contains("the rule old still matches"), "{deleted}");
     assert_eq!(sam("company", json!("fourth")).push("pay/web", "v2", "").await, 403);
     assert!(!sam("company", json!("third")).may_log_in().await);
 }

@@ -1,15 +1,20 @@
-//! Passwords, disabled users, and the accounts file beside the catalog.
+//! Passwords, disabled users, administrators, and users who are imported from a file.
 
 use gossamer_tests::mesh::TestMesh;
-use gossamer_tests::tool;
 use reqwest::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Person;
-use crate::PROGRAMS;
+use crate::{PROGRAMS, resources};
 
-const ADMINS: &str =
-    r#"rules = [{ principals = ["group/admins"], repositories = ["**"], actions = ["*", "administer"] }]"#;
+/// A core whose administrator is `ada`, by the group and the rule `admins`.
+async fn mesh_of_ada() -> TestMesh {
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let rule = json!({ "name": "admins", "principals": ["group/admins"], "repositories": ["**"], "actions": ["*", "administer"] });
+    mesh.apply(json!({ "users": [resources::user("ada", "ada-password", &["admins"])], "rules": [rule] }))
+        .await;
+    mesh
+}
 
 async fn session<'a>(person: &Person<'a>) -> Person<'a> {
     let answer: Value =
@@ -19,9 +24,8 @@ async fn session<'a>(person: &Person<'a>) -> Person<'a> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
-    let mesh = TestMesh::start_private(PROGRAMS, "", ADMINS).await;
-    let ada = Person::admin(&mesh).add_user("ada");
-    Person::admin(&mesh).run("user groups ada admins");
+    let mesh = mesh_of_ada().await;
+    let ada = Person::with(&mesh, "ada:ada-password");
     for name in ["first", "second-one", "third-one"] {
         std::fs::write(mesh.path(name), name).unwrap();
     }
@@ -55,34 +59,35 @@ async fn users_choose_their_own_passwords_and_the_last_administrator_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
-    let directory = tempfile::tempdir().unwrap();
-    let [accounts, password] = ["accounts", "password"].map(|name| directory.path().join(name));
-    let edit = |arguments: &[&str], text: &str| {
-        std::fs::write(&password, text).unwrap();
-        let mut command = std::process::Command::new(PROGRAMS.gossamer);
-        tool::run(
-            command
-                .arg("user")
-                .args(arguments)
-                .arg("--password-file")
-                .arg(&password)
-                .arg("--accounts")
-                .arg(&accounts),
-        );
-    };
-    edit(&["create", "ada"], "first");
-    edit(&["create", "bob"], "first");
-    let mut mesh =
-        TestMesh::start_private(PROGRAMS, "", &format!("accounts = {accounts:?}\nfirst_user = 'ada'")).await;
+async fn pruning_leaves_an_administrator() {
+    let mesh = mesh_of_ada().await;
     let admin = Person::admin(&mesh);
-    let bob = Person::with(&mesh, "bob:first");
-    assert_eq!(
-        admin.run("user list"),
-        "USER  GROUPS  STATE   SOURCE\nada           active  catalog\nbob           active  file\n"
+    let rule = "[[rules]]\nname = 'ops'\nprincipals = ['group/admins']\nactions = ['administer']\n";
+    let user = "[[users]]\nname = 'ada'\ngroups = ['admins']\n";
+    let write = |text: &str| std::fs::write(mesh.path("registry.toml"), text).unwrap();
+    for half in [rule, user] {
+        write(half);
+        admin.is_refused("apply -f registry.toml --prune --yes", "would leave no administrator");
+    }
+    write(&format!("{rule}{user}"));
+    assert!(admin.run("apply -f registry.toml --prune --yes").contains("delete rule admins"));
+    Person::with(&mesh, "ada:ada-password").run("user list");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_users_of_a_file_are_imported_disabled_and_restored() {
+    let mut mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    let hash = resources::hash("first");
+    std::fs::write(mesh.path("accounts"), format!("ada:{hash}:dev\nbob:{hash}\n")).unwrap();
+    admin.is_refused("user import", "--accounts");
+    assert!(admin.run("user import --accounts accounts").starts_with("create user ada\n"));
+    let listed = admin.run("user list");
+    assert!(
+        listed.contains("\nada   dev     active") && listed.contains("\nbob           active"),
+        "{listed}"
     );
-    std::fs::write(mesh.path("second-one"), "second-one").unwrap();
-    bob.is_refused("user passwd --password-file second-one", "user import");
+    let bob = Person::with(&mesh, "bob:first");
 
     let issued = [bob.token("access-token create old --repositories **"), session(&bob).await];
     admin.run("user disable bob");
@@ -92,30 +97,22 @@ async fn the_users_of_a_file_are_disabled_and_imported_with_their_tokens() {
         assert!(!earlier.may_log_in().await);
     }
     let issued = [bob.token("access-token create new --repositories **"), session(&bob).await];
-    assert!(admin.run("user import").starts_with("change user bob\n"));
+    admin.run("user import --accounts accounts");
     for earlier in &issued {
         assert!(earlier.may_log_in().await);
     }
+    std::fs::write(mesh.path("second-one"), "second-one").unwrap();
     bob.run("user passwd --password-file second-one");
+    let again = admin.json("user import --accounts accounts");
+    assert!(again["notes"].to_string().contains("bob keeps the password"), "{again}");
 
-    // A lost password is reset in the file, as ever.
-    Person::with(&mesh, "ada:first").run("user passwd --password-file second-one");
-    edit(&["passwd", "ada"], "third-one");
-    mesh.until("the core has read the file", async || {
-        Person::with(&mesh, "ada:third-one").may_log_in().await
-    })
-    .await;
-    let page = String::from_utf8(admin.output("doctor").stdout).unwrap();
-    assert!(page.contains("account-overridden") && page.contains("or groups of ada\n"), "{page}");
     admin.run("backup saved --config core.toml");
     mesh.core().stop();
     std::fs::rename(mesh.path("core/backup.key"), mesh.path("backup.key")).unwrap();
     std::fs::remove_dir_all(mesh.path("core")).unwrap();
     Person::admin(&mesh).run("restore saved --config core.toml --age-key backup.key");
     mesh.start_core();
-    for (credentials, works) in
-        [("bob:second-one", true), ("bob:first", false), ("ada:third-one", true), ("ada:second-one", false)]
-    {
+    for (credentials, works) in [("bob:second-one", true), ("bob:first", false), ("ada:first", true)] {
         assert_eq!(Person::with(&mesh, credentials).may_log_in().await, works, "{credentials}");
     }
 }

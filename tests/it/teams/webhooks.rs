@@ -98,6 +98,38 @@ async fn a_teams_webhook_gets_its_events_through_changes_and_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn flags_set_the_limits_and_the_attempts_of_a_webhook() {
+    let receiver = Receiver::start().await;
+    receiver.answer(|_| (StatusCode::INTERNAL_SERVER_ERROR, None));
+    let mesh = TestMesh::start_private(PROGRAMS, "", "").await;
+    let admin = Person::admin(&mesh);
+    admin.run(&format!(
+        "webhook set ci --url {} --unsigned --allow 127.0.0.1 --timeout 20s --manifest-bytes-max 10 --attempts-max 2 \
+         --backoff-min 1s --backoff-max 2s --then hold",
+        receiver.url()
+    ));
+    assert_eq!(mesh.api("/api/v1/webhooks/ci").await["retry"]["then"], "hold");
+    admin.is_refused("webhook set ci --then drop", "park");
+
+    // What a command does not name stays.
+    admin.run("webhook set ci --then park");
+    let stored = mesh.api("/api/v1/webhooks/ci").await;
+    assert_eq!([&stored["timeout_ms"], &stored["manifest_bytes_max"]], [20_000, 10]);
+    let retry =
+        json!({ "attempts_max": 2, "backoff_min_ms": 1_000, "backoff_max_ms": 2_000, "then": "park" });
+    assert_eq!(stored["retry"], retry);
+
+    push(&admin, "shop/web", "v1").await;
+    mesh.until("it is given up", async || {
+        mesh.api("/api/v1/events/lanes").await["subscribers"][0]["dead"] == 1
+    })
+    .await;
+    let received = receiver.received();
+    assert_eq!(received.len(), 2);
+    assert!(received[0].json()["data"]["manifest"].is_null());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn every_core_knows_why_a_webhook_fails_and_can_deliver_to_it() {
     let Some(postgres) = Postgres::shared() else { return };
     let s3 = S3::start();

@@ -292,6 +292,11 @@ async fn a_mirror_cannot_reach_internal_addresses_of_the_plugin() {
     assert!(answer["error"]["message"].as_str().unwrap().contains("loopback"), "{answer}");
 }
 
+/// Runs `repo set` on the mirror, and returns what it prints.
+fn set(mesh: &TestMesh, flags: &str) -> String {
+    tool::run(mesh.command().args(["repo", "set", "yum/mirror/epel"]).args(flags.split(' ')))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_line_creates_syncs_and_shows_a_mirror() {
     let mesh = mesh_with(NEAR).await;
@@ -303,7 +308,7 @@ async fn the_command_line_creates_syncs_and_shows_a_mirror() {
 
     let unknown = tool::output(mesh.command().args(["yum", "status", "mirror/epel"]));
     assert_eq!(unknown.status.code(), Some(3));
-    run(&["mirror", "mirror/epel", &server.url()]);
+    set(&mesh, &format!("--upstream {}/ --upstream-allow 127.0.0.1", server.url()));
     assert!(run(&["status", "mirror/epel"]).contains("Never synced"));
     assert!(run(&["sync", "mirror/epel"]).starts_with("Synced 1 packages"));
 
@@ -312,7 +317,7 @@ async fn the_command_line_creates_syncs_and_shows_a_mirror() {
     // A scheduled mirror is synced at once, without a request.
     origin.add(&Rpm::new("goodbye", "1.0"));
     origin.publish();
-    run(&["mirror", "mirror/epel", &server.url(), "--every", "1h"]);
+    set(&mesh, "--refresh 1h");
     mesh.until("the second package is there, too", async || {
         let status = run(&["--output", "json", "status", "mirror/epel"]);
         serde_json::from_str::<Value>(&status).unwrap()["synced_packages"] == 2
@@ -324,28 +329,29 @@ async fn the_command_line_creates_syncs_and_shows_a_mirror() {
 async fn the_command_line_changes_every_setting() {
     let mesh = mesh_with(NEAR).await;
     let Some(packager) = Packager::find(&mesh.path("packager")) else { return };
-    let key = mesh.path("key.asc");
-    std::fs::write(&key, packager.public_key()).unwrap();
-    let key = key.to_str().unwrap();
-    let run = |arguments: &[&str]| tool::run(mesh.command().arg("yum").args(arguments));
-    let settings = |arguments: &[&str]| -> Value {
-        let all = [&["--output", "json", "set", "mirror/epel"], arguments].concat();
-        serde_json::from_str(&run(&all)).unwrap()
+    let key = BASE64.encode(packager.public_key());
+    let settings = async |flags: &str| {
+        set(&mesh, flags);
+        ask_about(&mesh, "mirror/epel", (Method::GET, ""), json!({})).await.1["properties"].take()
     };
 
-    run(&["mirror", "mirror/epel", "http://127.0.0.1:1", "--key", key, "--signed-metadata", "true"]);
-    let mirror = settings(&[]);
+    let upstream = "--upstream http://127.0.0.1:1/epel/ --upstream-allow 127.0.0.1";
+    let mirror = settings(&format!("{upstream} --option gpg_key={key} --option signed_metadata=true")).await;
     assert_eq!((&mirror["mirror"], &mirror["signed_metadata"]), (&json!(true), &json!(true)), "{mirror}");
-    assert_eq!(mirror["gpg_key"], BASE64.encode(packager.public_key()));
-    assert!(run(&["set", "mirror/epel"]).contains("http://127.0.0.1:1"));
+    assert_eq!(mirror["gpg_key"], key);
+    assert!(
+        tool::run(mesh.command().args(["repo", "show", "yum/mirror/epel"])).contains("http://127.0.0.1:1")
+    );
 
-    assert_eq!(settings(&["--signed-metadata", "false"])["signed_metadata"], false);
-    assert_eq!(settings(&["--signed-metadata", "auto"]).get("signed_metadata"), None);
-    assert_eq!(settings(&["--every", "1h"])["sync_every_seconds"], 3600);
-    let hosted = settings(&["--no-mirror", "--no-key", "--every", "0s", "--compression", "zstd"]);
+    assert_eq!(settings("--option signed_metadata=false").await["signed_metadata"], false);
+    assert_eq!(settings("--option signed_metadata --remove").await.get("signed_metadata"), None);
+    let scheduled = settings("--refresh 1h").await;
+    assert_eq!(scheduled["sync_every_seconds"], 3600);
+    assert_eq!(scheduled["mirror_urls"], json!(["http://127.0.0.1:1/epel/"]), "the rest stays");
+    set(&mesh, "--option gpg_key --remove");
+    let hosted = settings("--no-upstream --refresh 0 --option compression=zstd").await;
     assert_eq!((&hosted["mirror"], &hosted["gpg_key"]), (&json!(false), &json!("")), "{hosted}");
     assert_eq!((&hosted["sync_every_seconds"], &hosted["compression"]), (&json!(0), &json!("zstd")));
-    assert_eq!(hosted["mirror_urls"], json!(["http://127.0.0.1:1"]), "the rest stays");
 }
 
 /// The owner of a mirror ends in the middle of a sync that somebody waits for.

@@ -87,10 +87,11 @@ async fn every_route_of_yum_needs_the_rights_that_v2_needs() {
     mesh.check("yum", &[put(&ours)], &routes).await;
     let other = put(&Rpm::with("ours", "1", b"other".to_vec()));
     mesh.check("yum", &[lets_replace_rpms(), put(&ours)], &[(other, "update")]).await;
-    mesh.check("yum", &[], &[(api("POST /repository", zstd.clone()), "create")]).await;
+    mesh.check("yum", &[], &[(api("POST /repository", zstd.clone()), "create configure")]).await;
     let created = api("POST /repository", json!({ "properties": {} }));
     let served_at_once = call("GET /{r}/repo/repodata/repomd.xml", "");
-    mesh.check("yum", &[created, served_at_once], &[(api("PUT /repository", zstd), "update")]).await;
+    mesh.check("yum", &[created, served_at_once], &[(api("PUT /repository", zstd), "update configure")])
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,7 +99,7 @@ async fn a_mirror_needs_every_right_that_its_syncs_use() {
     let mesh = Mesh::bundled("yum", "").await;
     let Some(upstream) = upstream(&mesh.stage).await else { return };
     let api = |line, parameters| api("yum", line, parameters);
-    let all = "create update delete";
+    let (syncing, all) = ("create update delete", "create update delete configure");
     let properties = json!({ "mirror": true, "mirror_urls": [upstream.url()] });
     let mirror = json!({ "properties": properties, "force": true });
     // The properties are an artifact, which a user can push without asking the plugin.
@@ -116,9 +117,9 @@ async fn a_mirror_needs_every_right_that_its_syncs_use() {
 
     let routes = [
         (api("GET /repository/sync:status", json!({})), "pull"),
-        (api("PUT /repository", json!({ "properties": { "mirror_urls": ["https://other.test/"] } })), all),
-        (api("GET /repository/sync", json!({ "wait": true })), all),
-        (api("GET /repository/sync:url", json!({ "wait": true, "mirror_url": upstream.url() })), all),
+        (api("PUT /repository", json!({ "properties": { "mirror_urls": ["http://127.0.0.1:1/"] } })), all),
+        (api("GET /repository/sync", json!({ "wait": true })), syncing),
+        (api("GET /repository/sync:url", json!({ "wait": true, "mirror_url": upstream.url() })), syncing),
     ];
     mesh.check("yum", &[hosted[0].clone(), api("PUT /repository", mirror)], &routes).await;
 }
@@ -170,12 +171,12 @@ async fn every_route_of_pypi_needs_the_rights_that_v2_needs() {
         (call("PATCH /{r}/simple/demo/", r#"{"version": "1.0", "yanked": true}"#), "update"),
         (file("DELETE", ""), "delete"),
         (call("DELETE /{r}/simple/demo/", ""), "delete"),
-        (upstream("http://127.0.0.1:1/a/"), "create"),
+        (upstream("http://127.0.0.1:1/a/"), "create configure"),
     ];
     mesh.check("pypi", &[upload("", &demo)], &routes).await;
     let routes = [
         (call("GET /{r}/upstream", ""), "pull"),
-        (upstream("http://127.0.0.1:1/b/"), "update"),
+        (upstream("http://127.0.0.1:1/b/"), "update configure"),
         (call("DELETE /{r}/upstream", ""), "delete"),
     ];
     mesh.check("pypi", &[upstream("http://127.0.0.1:1/a/")], &routes).await;
