@@ -21,7 +21,7 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 
-# `core`, `backup`, each plugin and each sidecar also take these, written as in a pod:
+# `core`, `applyJob`, `backup`, each plugin and each sidecar also take these, written as in a pod:
 #   env, envFrom, volumes, volumeMounts, resources     for a sidecar, those of its program
 #   nodeSelector, tolerations, affinity                instead of those above
 #   podAnnotations
@@ -46,19 +46,27 @@ core:
     options: {} # { region: eu-central-1 }
     secret: "" # with the key `options`: lines such as `access_key_id = …`
   tlsSecret: "" # for clients: tls.crt and tls.key
-  accountsSecret: "" # with the key `accounts`, as `gossamer user` writes it
   publicUrl: "" # by default https:// and ingress.host
   trustedProxies: [] # the networks of the ingress controller: [10.42.0.0/16]
   metricsPort: 0 # a port of the pods for /metrics, instead of that for clients
-  # The table [access] of core.toml.
-  access:
-    anonymous_pull: false
-    rules: [] # [{ principals: [group/dev], repositories: ["shop/**"], actions: [pull, push] }]
-  # Further keys and tables of core.toml, such as grace_ms, [gateway] or [[webhooks]].
+  # The table [access] of core.toml, such as `issuers`. Users and rules are in `apply`.
+  access: {}
+  # Further keys and tables of core.toml, such as grace_ms, [gateway] or [[nats]].
   config: ""
   service: { type: ClusterIP, port: 5000 }
   serviceAccountAnnotations: {}
   resources: { requests: { cpu: 250m, memory: 256Mi } }
+
+# What a file of `gossamer apply` has. A Job applies it after each installation and upgrade.
+apply: {}
+#   users: [{ name: ada, groups: [dev], password_hash: "$2y$…" }]
+#   teams: [{ name: shop, members: { group/dev: developer } }]
+#   rules: [{ name: public, principals: [anonymous], repositories: ["**"], actions: [pull] }]
+#   repositories: [{ name: pypi/public, upstream: { url: "https://pypi.org/simple/" } }]
+#   webhooks: [{ name: ci, url: "https://ci.example.org/hooks" }]
+applyJob:
+  flags: [] # --yes also undoes changes made by other means, and --prune deletes what `apply` does not name
+  address: "" # by default the Service; with core.tlsSecret, a URL whose host is in the certificate
 
 # A CronJob, for cores with `postgres` and `objects`. Its pod also gets the variables and volumes of the cores.
 backup:

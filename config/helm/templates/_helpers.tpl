@@ -60,7 +60,7 @@ affinity: {{ toJson . }}
 {{/* The secrets that core.toml names, by their directories below /run/gossamer. */}}
 {{- define "gossamer.coreSecrets" -}}
 {{- $core := .Values.core }}
-{{- dict "ca" (include "gossamer.caSecret" .) "admin" (include "gossamer.adminSecret" .) "tls" $core.tlsSecret "accounts" $core.accountsSecret "postgres" $core.postgres.secret "postgres-ca" $core.postgres.caSecret "objects" $core.objects.secret | include "gossamer.texts" }}
+{{- dict "ca" (include "gossamer.caSecret" .) "admin" (include "gossamer.adminSecret" .) "tls" $core.tlsSecret "postgres" $core.postgres.secret "postgres-ca" $core.postgres.caSecret "objects" $core.objects.secret | include "gossamer.texts" }}
 {{- end }}
 
 {{/* Every node records there what is hidden from jobs. Takes the values of a component, which may have a volume for it. */}}
@@ -158,17 +158,17 @@ options.{{ toJson $key }} = {{ include "gossamer.text" $value }}
 {{- end }}
 {{- end }}{{ end }}
 {{- $access := merge (dict "admin_token_file" "/run/gossamer/admin/token") ($core.access | default dict) }}
-{{- if $core.accountsSecret }}{{ $_ := set $access "accounts" "/run/gossamer/accounts/accounts" }}{{ end }}
+{{- range include "gossamer.removedFromAccess" . | splitList " " }}{{ $_ := unset $access . }}{{ end }}
 {{- if not (hasKey $access "first_password_file") }}{{ $_ := set $access "first_password_file" "/run/gossamer/admin/password" }}{{ end }}
 
 [access]
-{{- include "gossamer.tomlPairs" (omit $access "rules" "issuers") }}
+{{- include "gossamer.tomlPairs" (omit $access "issuers") }}
 {{- /* As tables, so that core.config can add more. */}}
-{{- range $list, $tables := pick $access "rules" "issuers" }}{{ range $tables }}
+{{- range $access.issuers }}
 
-[[access.{{ $list }}]]
+[[access.issuers]]
 {{- include "gossamer.tomlPairs" . }}
-{{- end }}{{ end }}
+{{- end }}
 
 [[join.issuers]]
 name = "kubernetes"

@@ -1,4 +1,5 @@
 {{- include "gossamer.checkNumbers" (list "" (omit .Values "global")) }}
+{{- include "gossamer.checkRemoved" . }}
 {{- $core := .Values.core }}
 {{- $name := printf "%s-core" .Release.Name }}
 {{- $labels := include "gossamer.labels" (list . "core") }}

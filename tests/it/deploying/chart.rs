@@ -1,7 +1,10 @@
 //! What the chart renders and refuses, without a cluster.
 
-use super::{CONFIG, site};
-use crate::manual::{blocks, sample};
+use gossamer_tests::site::Site;
+use serde_json::json;
+
+use super::{CONFIG, CURL, LOOPBACK, core, site};
+use crate::manual::{blocks, page, sample};
 
 const HOST: &str = "host";
 
@@ -11,10 +14,18 @@ pub(super) const EVERYTHING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtur
 #[test]
 fn numbers_stay_as_written_and_settings_appear_only_when_set() {
     let Some(site) = site(&[HOST], &["helm"]) else { return };
-    let helm = format!("helm template depot {CONFIG}/helm --kube-version 1.31.0");
+    let helm = template("");
     let plain = site.run(HOST, &helm);
     let full = site.run(HOST, &format!("{helm} -f {EVERYTHING}"));
-    for text in ["public_url", "trusted_proxies", "metrics_listen", "Ingress", "CronJob", "nodeSelector"] {
+    for text in [
+        "public_url",
+        "trusted_proxies",
+        "metrics_listen",
+        "Ingress",
+        "CronJob",
+        "nodeSelector",
+        "depot-apply",
+    ] {
         assert!(!plain.contains(text) && full.contains(text), "{text}");
     }
     for text in [
@@ -39,17 +50,98 @@ fn numbers_stay_as_written_and_settings_appear_only_when_set() {
         ("--set backup.claim=a", "backup.schedule"),
         ("--set ingress.tlsSecret=a", "ingress.host"),
         (&format!("-f {EVERYTHING} --set backup.url=s3://a"), "either backup.claim or backup.url"),
+        ("--set 'apply.rule[0].name=a'", "rule"),
+        ("--set 'apply.users[0].name=a,apply.users[0].password=b'", "password_hash"),
+        ("--set 'apply.webhooks[0].name=a,apply.webhooks[0].secret=b'", "`gossamer webhook set`"),
+        (
+            "--set 'apply.repositories[0].name=a,apply.repositories[0].upstream.secret=b'",
+            "`gossamer repo set`",
+        ),
+        (
+            "--set 'apply.repositories[0].name=a,apply.repositories[0].logins[0].client_key=b'",
+            "`gossamer repo set`",
+        ),
     ] {
         let said = site.fails(HOST, &format!("{helm} {values}"));
         assert!(said.contains(says), "{values}: {said}");
     }
 }
 
+fn template(values: &str) -> String {
+    format!("helm template depot {CONFIG}/helm --kube-version 1.31.0 {values}")
+}
+
+#[test]
+fn the_defaults_of_0_4_0_change_nothing_and_its_other_values_name_the_upgrade() {
+    let Some(site) = site(&[HOST], &["helm"]) else { return };
+    // `--reuse-values` also takes the defaults of this chart away.
+    site.write(
+        "old.yaml",
+        "{ core: { accountsSecret: '', access: { anonymous_pull: false, rules: [] } }, apply: null, applyJob: null }",
+    );
+    assert_eq!(site.sh(&template("-f old.yaml")), site.sh(&template("")));
+    for (values, says) in [
+        ("core.accountsSecret=users", "core.accountsSecret"),
+        ("core.access.anonymous_pull=true", "core.access.anonymous_pull"),
+        ("core.access.update_includes_configure=true", "core.access.update_includes_configure"),
+        ("core.access.rules[0].actions={pull}", "core.access.rules"),
+        ("core.config=grace_ms = 1\n[[webhooks]]", "webhooks in core.config"),
+        ("core.config=[[access.rules]]", "access.rules in core.config"),
+        ("core.config=caches = [\n{ prefix = 1 }]", "caches in core.config"),
+        ("core.config=[[registry.collection.rules]]", "collection.rules in core.config"),
+        ("core.config=safe_defaults = false", "safe_defaults in core.config"),
+        ("plugins.yum.env[0].name=GOSSAMER_YUM_NETRC", "GOSSAMER_YUM_NETRC in plugins.yum.env"),
+    ] {
+        site.refuses_with_all(&template(&format!("--set '{values}'")), &[says, "`gossamer upgrade`"]);
+    }
+    site.sh(&template("--set 'core.config=# caches = [{}]\n[[join.rules]]'"));
+}
+
+/// Applies the file that the chart renders for these values.
+fn apply_rendered(site: &Site, values: &str) {
+    site.sh(&format!(
+        r#"{} >rendered; grep post-install,post-upgrade rendered
+        sed -n 's/^  resources.json: //p' rendered | jq -r @base64d >resources.json; gossamer apply -f resources.json"#,
+        template(values)
+    ));
+}
+
+#[test]
+fn gossamer_apply_takes_what_the_value_apply_becomes() {
+    let Some(site) = site(&[HOST], &["helm"]) else { return };
+    let _core = core(&site, HOST, LOOPBACK);
+    apply_rendered(&site, &format!("-f {EVERYTHING}"));
+    let export = || site.json(HOST, &format!("{CURL} 127.0.0.1:5000/api/v1/export"));
+    let set = export();
+    for (pointer, value) in [
+        ("/teams/0/quota_bytes", json!(53_687_091_200_u64)),
+        ("/rules/0/repositories", json!(["users/${user}/**"])),
+        ("/repositories/0/settings/tag_seconds", json!(2_592_000)),
+        ("/webhooks/0/url", json!("http://127.0.0.1:9/ci?a&b")),
+    ] {
+        assert_eq!(set.pointer(pointer), Some(&value), "{set}");
+    }
+    site.sh("GOSSAMER_TOKEN=ada:a-long-password gossamer whoami --output json | jq -e .roles.shop");
+
+    site.sh("gossamer export --output json | jq '{ apply: . }' >exported.json");
+    apply_rendered(&site, "-f exported.json");
+    assert_eq!(export(), set);
+
+    let page = page("operating/kubernetes");
+    let of_manual = page.split("```yaml\napply:").nth(1).unwrap().split("```").next().unwrap();
+    site.write(
+        "manual.yaml",
+        format!("apply:{}", of_manual.replace("https://ci.example.org", "http://127.0.0.1:9")),
+    );
+    apply_rendered(&site, "-f manual.yaml");
+    assert_eq!(site.curl("127.0.0.1:5000/v2/app/tags/list").0, 404);
+}
+
 /// `kubernetes` installs the chart into a cluster.
 #[test]
 fn the_commands_and_values_of_the_manual_are_rendered() {
     let Some(site) = site(&[HOST], &["helm"]) else { return };
-    let [install, back_up, upgrade] = blocks("operating/kubernetes");
+    let [install, back_up, upgrade, _, _] = blocks("operating/kubernetes");
     site.sh(&format!("ln -s {CONFIG} config; gossamer plugin new notes --language python"));
     let template = "helm template --kube-version 1.30.0";
     let install = install.trim().replace("helm install", template);

@@ -7,11 +7,11 @@ use gossamer_tests::site::Site;
 use serde_json::Value;
 
 use super::{CONFIG, CURL, site};
+use crate::manual::blocks;
 
 pub(super) const API: &str = "api";
 
 const VALUES: &str = "
-core: { access: { rules: [{ principals: [anonymous], repositories: ['**'], actions: [pull] }] } }
 plugins: { static: { replicas: 1 }, yum: null, pypi: null }
 sidecars:
   notes:
@@ -21,13 +21,15 @@ sidecars:
     mesh: { version: 1.0.0, media_types: [application/vnd.notes.v1], events: /events }
 ";
 
+const APPLY: &str =
+    "apply: { rules: [{ name: public, principals: [anonymous], repositories: ['**'], actions: [pull] }] }";
+
 const SHARED: &str = "
 core:
   replicas: 3
   postgres: { url: 'postgresql://gossamer@db.test/gossamer', secret: shared, caSecret: shared }
   objects: { url: 's3://artifacts/gossamer', options: { region: eu-central-1, allow_http: true }, secret: shared }
   tlsSecret: shared
-  accountsSecret: shared
   config: '[gateway]'
 ";
 
@@ -120,7 +122,7 @@ fn mount(site: &Site, host: &str, pod: &Value) {
 /// The script that runs a container of `pod` on `host`.
 fn script(site: &Site, host: &str, pod: &Value, container: &Value) -> String {
     let mut script = "mount -t tmpfs none /run; mount -t tmpfs none /var/lib; mkdir /run/image; mount --bind image /run/image
-                      touch /run/gossamer-program; mount --bind bin/gossamer /run/gossamer-program\n".to_owned();
+                      mkdir /run/bin; touch /run/bin/gossamer; mount --bind bin/gossamer /run/bin/gossamer; PATH=/run/bin:$PATH\n".to_owned();
     // /tmp comes last, because the volumes are there.
     let mut mounts = list(&container["volumeMounts"]).to_vec();
     mounts.sort_by_key(|mount| mount["mountPath"] == "/tmp");
@@ -137,8 +139,9 @@ fn script(site: &Site, host: &str, pod: &Value, container: &Value) -> String {
         );
     }
     let words = list(&container["command"]).iter().chain(list(&container["args"])).map(ToString::to_string);
-    let (words, who) = (words.collect::<Vec<_>>().join(" "), &pod["spec"]["securityContext"]);
-    let entry = if container.get("command").is_some() { "" } else { "/run/gossamer-program" };
+    let (words, who) =
+        (words.collect::<Vec<_>>().join(" ").replace('$', "\\$"), &pod["spec"]["securityContext"]);
+    let entry = if container.get("command").is_some() { "" } else { "gossamer" };
     format!(
         "{script}cd /; exec setpriv --reuid {} --regid {} --clear-groups --no-new-privs {entry} {words}",
         who["runAsUser"], who["runAsGroup"]
@@ -178,9 +181,44 @@ fn run_hook(site: &Site) -> String {
     let hook = pod(site, "depot", "secrets");
     mount(site, "notes", &hook);
     let printed = site.run("notes", &script(site, "notes", &hook, &hook["spec"]["containers"][0]));
+    end_hook(site, &hook);
+    printed
+}
+
+fn end_hook(site: &Site, hook: &Value) {
     let succeeded = r#"--subresource status -p '{"status": {"phase": "Succeeded"}}'"#;
     site.run(API, &format!("rm -r notes; kubectl patch pod {} {succeeded}", hook["metadata"]["name"]));
-    printed
+}
+
+/// Upgrades the release to one with the value `apply`, whose hook starts before the core does.
+fn run_core_and_apply(site: &Site, install: &str) -> Vec<Process> {
+    site.write("apply.yaml", APPLY);
+    let mut helm = site.start(API, "helm.log", &format!("exec {install} -f apply.yaml"));
+    let hook = pod(site, "depot", "apply");
+    mount(site, "notes", &hook);
+    assert!(!site.path("notes/admin/password").exists());
+    let mut applying =
+        site.start("notes", "apply.log", &script(site, "notes", &hook, &hook["spec"]["containers"][0]));
+    site.until(API, "grep depot.shop.svc:5000 apply.log");
+    let running = run(site, "core", &pod(site, "depot", "core"));
+    assert!(applying.wait().success(), "{}", site.read("apply.log"));
+    end_hook(site, &hook);
+    assert!(helm.wait().success(), "{}", site.read("helm.log"));
+    running
+}
+
+/// The manual's steps for a release whose `core.toml` has a rule. The core is stopped.
+fn upgrade_from_0_4_0(site: &Site, install: &str) {
+    let [_, _, _, describe, start] = blocks("operating/kubernetes");
+    site.run(API, &(describe + &start));
+    let upgrade = site.json(API, "kubectl get pod depot-upgrade -o json");
+    mount(site, "core", &upgrade);
+    let rule = "[[access.rules]]\nprincipals = ['group/old']\nactions = ['observe']";
+    site.write("core/config/core.toml", format!("{}\n{rule}\n", site.read("core/config/core.toml")));
+    let script = script(site, "core", &upgrade, &upgrade["spec"]["containers"][0]);
+    let said = site.run("core", &format!("({script}) 2>&1 || echo exits with $?"));
+    assert!(said.contains("access.rules") && said.ends_with("exits with 6"), "{said}");
+    site.run(API, &format!("kubectl delete pod depot-upgrade; {install}"));
 }
 
 #[test]
@@ -189,7 +227,10 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
         ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "python3", "setpriv"];
     let Some(site) = site(&[API, "core", "static", "notes"], &programs) else { return };
     let address = |host| site.net.address(host).to_string();
-    site.name(&[("kubernetes.default.svc", address(API)), ("depot-mesh.shop.svc", address("core"))]);
+    site.name(&[
+        ("kubernetes.default.svc", address(API)),
+        ("depot-mesh.shop.svc depot.shop.svc", address("core")),
+    ]);
     let _control_plane = control_plane(&site);
     site.run(API, "gossamer plugin new notes --language python --path image");
     site.write("values.yaml", VALUES);
@@ -213,9 +254,8 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
     site.run(API, "kubectl get secret depot-ca -o yaml | grep Prune=false");
     assert_eq!(secrets(), first, "an upgrade has replaced the root or the token");
 
-    let [core, files, notes] =
-        ["core", "plugin-static", "plugin-notes"].map(|component| pod(&site, "depot", component));
-    let running = run(&site, "core", &core);
+    let running = run_core_and_apply(&site, &install);
+    let [files, notes] = ["plugin-static", "plugin-notes"].map(|component| pod(&site, "depot", component));
     let (_files, mut sidecar) = (run(&site, "static", &files), run(&site, "notes", &notes));
     assert!(!site.path("notes/join/tls.key").exists());
     site.run(API, "kubectl get secret depot-admin -o 'jsonpath={.data.token}' | base64 -d >admin.token");
@@ -239,7 +279,9 @@ fn the_chart_installs_and_what_it_renders_joins_with_the_tokens_of_its_pods() {
     let said = site.fails("static", &stolen.replace(":5003", ":0"));
     assert!(said.contains("join.rules has none for the issuer kubernetes and plugin/yum"), "{said}");
     drop(running);
-    let _core = run(&site, "core", &core);
+    upgrade_from_0_4_0(&site, &install);
+    let _core = run(&site, "core", &pod(&site, "depot", "core"));
+    site.run(API, &format!("{CURL} {}:5000/api/v1/rules | grep group/old", address("core")));
     site.until(API, &format!("{CURL} -X PUT -d two {url}/notes/docs/b"));
     assert!(sidecar[1].stop().success() && sidecar[0].is_running());
     several_cores(&site);
@@ -263,7 +305,7 @@ fn several_cores(site: &Site) {
     assert!(site.fails(API, &format!("{helm} --set core.replica=2")).contains("replica"));
     site.write("shared.yaml", SHARED);
     site.run(API, &format!(
-        "kubectl create secret generic shared --from-literal password=word --from-literal accounts= --from-file ca.crt \
+        "kubectl create secret generic shared --from-literal password=word --from-file ca.crt \
            --from-file tls.crt=ca.crt --from-file tls.key=ca.key --from-literal 'options=access_key_id = a\nsecret_access_key = b'
          {helm} -f shared.yaml; rm -r static"
     ));
