@@ -65,6 +65,16 @@ fn core(site: &Site, host: &str, settings: &str) -> Process {
     core
 }
 
+/// Applies this TOML at the core of the first host, whoever is logged in. `users` get the password `a-long-password`.
+#[track_caller]
+fn apply(site: &Site, users: &[&str], resources: &str) {
+    // The lowest cost but one, so that logins are quick.
+    let hash = "$2b$05$ETHO49AyuefNHWqPnvJzC.1MRttj57cgJuKCz29UUqb4xFt1seTdi";
+    let users = users.iter().map(|name| format!("[[users]]\nname = '{name}'\npassword_hash = '{hash}'\n"));
+    site.write("resources.toml", format!("{resources}\n{}", users.collect::<String>()));
+    site.sh("GOSSAMER_TOKEN_FILE=admin.token gossamer apply -f resources.toml");
+}
+
 /// The core at http://registry.example.org, behind nginx's default settings.
 fn plain_proxy(site: &Site, host: &str) -> Process {
     site.name(&[("registry.example.org", "127.0.0.1".to_owned())]);

@@ -77,7 +77,6 @@ fn what_its_reader_cannot_use_is_not_valid() {
         (env("GOSSAMER_YUM_SIGNING_KEY='ca.key'"), "cannot sign with ca.key"),
         (env("GOSSAMER_JOBS_PARALLEL=0"), "GOSSAMER_JOBS_PARALLEL"),
         (("drivers.toml", "[containers]".to_owned()), "expected one of `container`"),
-        (("accounts", "ada:swordfish".to_owned()), "line 1"),
     ] {
         site.write(name, &text);
         let said = site.fails(HOST, &format!("gossamer config check {name}"));
@@ -130,59 +129,4 @@ fn the_end_of_the_clients_certificate_is_told_until_it_is_renewed() {
     site.run(HOST, "curl -sSf --cacert depot/tls.pem https://localhost:5000/readyz; cp ca.crt depot/tls.pem");
     assert!(causes("findings").contains("tls-unusable"));
     assert!(site.fails(HOST, "gossamer init depot --renew").contains("has not made it"));
-}
-
-#[test]
-fn the_commands_that_it_prints_for_older_settings_do_the_same() {
-    let Some(site) = site(&[HOST], &["crane"]) else { return };
-    let older = r#"access.anonymous_pull = true
-        access.rules = [
-            { principals = ["user/admin"], actions = ["administer"] },
-            { principals = ["group/dev", "group/ops"], repositories = ["shop/**", "mirror/**"], actions = ["pull", "push"] },
-        ]
-        registry.collection.rules = [
-            { repositories = "prod/.*", keep_newest = 10, keep_days = 14 },
-            { repositories = "ci/base/.*" },
-            { repositories = "ci/.*", keep = ["v.*"], keep_newest = 1 },
-            { repositories = "scratch", keep_newest = 0, untagged_days = 0 },
-        ]
-        caches = [{ prefix = "hub", url = "http://127.0.0.1:9", default_namespace = "library", tag_seconds = 5, mirror_of = ["a.test"] }]
-        webhooks = [
-            { name = "ci", url = "http://127.0.0.1:9/ci", secret_file = "admin.token", allow = ["127.0.0.0/8"], timeout_ms = 5 },
-            { name = "chat", url = "http://127.0.0.1:9/a-secret", secret_file = "admin.token", allow = ["127.0.0.0/8"], backfill = true },
-        ]"#;
-    let mut core = super::core(&site, HOST, &format!("{}{older}", super::LOOPBACK));
-    site.sh("crane auth login 127.0.0.1:5000 -u admin --password-stdin <admin.token");
-    let said = site.sh("gossamer config check host.toml 2>&1");
-    assert!(said.contains("has no flag for timeout_ms") && !said.contains("a-secret"), "{said}");
-    assert!(said.contains("remove it, restart the core, and run `gossamer repo set hub "), "{said}");
-
-    site.sh("echo http://127.0.0.1:9/chat >URL-FILE; gossamer config check host.toml --output json >checked");
-    let run = |remove_first: bool| {
-        site.sh(&format!(
-            r#"jq -r '.files[].replacements[] | select(.remove_first == {remove_first}).command' checked >commands
-            sed -i 's/--dry-run$/--yes/' commands
-            while read -r command; do sh -c "$command" </dev/null; done <commands"#
-        ))
-    };
-    site.sh("for name in ci/app:v1 ci/app:1 ci/app:2 ci/base/os:1 ci/base/os:2 prod/app:1 scratch:1; do
-        echo $name >note; tar cf note.tar note; crane append -f note.tar -t 127.0.0.1:5000/$name; done");
-    let removed = "gossamer gc --dry-run --grace-seconds 0 | grep -o '^.*: tag [^:]*' | xargs";
-    assert_eq!(site.sh(removed), "ci/app: tag 1 scratch: tag 1");
-    run(false);
-    assert!(core.stop().success());
-    let _core = super::core(&site, HOST, super::LOOPBACK);
-    run(true);
-    site.eventually(&format!("{removed} | grep -x 'ci/app: tag 1 scratch: tag 1'"));
-    assert!(!site.sh("gossamer events lanes").contains("unknown"));
-    let set = site.json(HOST, "curl -sS -u admin:$(cat admin.token) 127.0.0.1:5000/api/v1/export");
-    let names = |kind: &str| {
-        set[kind].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap()).collect::<Vec<_>>()
-    };
-    assert_eq!([names("rules"), names("webhooks")], [["public", "rule-2"], ["chat", "ci"]]);
-    assert_eq!(set["rules"][1]["repositories"], serde_json::json!(["shop/**", "mirror/**"]));
-    assert_eq!(set["webhooks"][0]["backfill"], true);
-    assert_eq!(set["webhooks"][1]["derived"], true);
-    let cache = site.sh("gossamer repo show hub --output json | jq -c .");
-    assert!(cache.contains(r#""mirror_of":["a.test"]"#) && cache.contains(r#""tag_seconds":5"#), "{cache}");
 }

@@ -18,36 +18,29 @@ use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
 use super::browser::Browser;
-use super::{CURL, LOOPBACK, core, plain_proxy, site};
+use super::{CURL, LOOPBACK, apply, core, plain_proxy, site};
 
 const HOST: &str = "host";
 
 /// Would run a script wherever it became markup.
 const HOSTILE: &str = "<img src=x onerror=document.title='run'>";
 
-const SETTINGS: &str = "access.accounts = 'accounts'
-access.rules = [
-    { principals = ['user/ops'], repositories = ['**'], actions = ['*', 'administer'] },
-    { principals = ['user/bob'], repositories = ['artifacts/static/docs/**'], actions = ['pull'] },
-]
-[[webhooks]]
-name = 'ci'
-url = 'http://127.0.0.1:8000/'
-secret_file = 'admin.token'
-allow = ['127.0.0.1']
-repositories = ['team/*']
-retry = { attempts_max = 1 }";
+const RULES: &str = "rules = [
+    { name = 'all', principals = ['user/ops'], repositories = ['**'], actions = ['*', 'administer'] },
+    { name = 'docs', principals = ['user/bob'], repositories = ['artifacts/static/docs/**'], actions = ['pull'] },
+]";
+
+const WEBHOOK: &str = "gossamer webhook set ci --url http://127.0.0.1:8000/ --secret-file admin.token --allow 127.0.0.1 \
+                       --repositories 'team/*' --attempts-max 1";
 
 /// A core with files, an artifact with a referrer, two versions of a plugin, dead letters, and a job that has run.
 fn populate(site: &Site) -> Vec<Process> {
-    site.run(
-        HOST,
-        "for user in ops bob; do echo a-long-password | gossamer user create $user --accounts accounts; done",
-    );
     let mut all = vec![
         site.start(HOST, "hook.log", "exec python3 -m http.server -b 127.0.0.1 8000"),
-        core(site, HOST, &format!("{LOOPBACK}{SETTINGS}")),
+        core(site, HOST, LOOPBACK),
     ];
+    apply(site, &["ops", "bob"], RULES);
+    site.sh(WEBHOOK);
     let mut join = |name: &str, plugin: &str, command: &str, count| {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} --media-types '*' >{name}.token"));
         all.push(site.start(
@@ -337,7 +330,7 @@ fn the_openapi_document_is_valid_and_the_answers_keep_to_it() {
     // A session is as strong as its password, and ends with it.
     let session = "curl -fsS -H \"Authorization: Bearer $(cat session)\" 127.0.0.1:5000/api/v1";
     site.run(HOST, &format!("curl -f -u ops:a-long-password -X POST 127.0.0.1:5000/api/v1/session | jq -r .token >session; {session}/members"));
-    site.run(HOST, "gossamer user delete ops --accounts accounts");
+    site.run(HOST, "gossamer user delete ops");
     site.until(HOST, &format!("! {session}/members"));
     for refused in [
         "-X POST 127.0.0.1:5000/api/v1/session",

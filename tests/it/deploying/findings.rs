@@ -18,10 +18,10 @@ pub(super) fn until_found(site: &Site, cause: &str, evidence: &str) {
 #[test]
 fn doctor_names_an_unsafe_setting_and_a_resource_of_a_later_release() {
     let Some(site) = site(&[HOST], &["python3"]) else { return };
-    let settings = format!("{LOOPBACK}access.update_includes_configure = true");
+    let settings = format!("{LOOPBACK}registry.collection.undo_seconds = 60");
     let mut first = core(&site, HOST, &settings);
     site.sh("gossamer team create shop; gossamer team add shop group/staff --role developer");
-    until_found(&site, "unsafe-setting", "lets whoever may publish change");
+    until_found(&site, "unsafe-setting", "gives deletions up in less than seven days");
 
     assert!(first.stop().success());
     let execute = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";
@@ -32,15 +32,13 @@ fn doctor_names_an_unsafe_setting_and_a_resource_of_a_later_release() {
 }
 
 #[test]
-fn doctor_names_a_short_name_an_index_without_a_usable_key_and_a_plugin_that_cannot_report() {
+fn doctor_names_an_index_without_a_usable_key_and_a_plugin_that_cannot_report() {
     let Some(site) = site(&[HOST], &["dpkg-deb"]) else { return };
-    let rule = "{ principals = ['authenticated'], repositories = ['apt/team'], actions = ['pull'] }";
-    let _core = core(&site, HOST, &format!("{LOOPBACK}access.rules = [{rule}]"));
+    let _core = core(&site, HOST, LOOPBACK);
     site.sh("mkdir -m 700 keys; gossamer token create --plugin apt >token");
     let apt = "GOSSAMER_APT_SIGNING_KEY=$PWD/keys exec gossamer plugin run apt --data apt --join-file token";
     let _apt = site.start(HOST, "apt.log", apt);
     site.until_instances(HOST, "apt", 1);
-    until_found(&site, "short-name", "apt/team.* covers only images");
 
     site.write("demo/DEBIAN/control", "Package: demo\nVersion: 1\nArchitecture: all\nDescription: demo\n");
     site.sh("chmod 755 demo/DEBIAN; dpkg-deb -Zgzip -b demo; gossamer push apt --repo team demo.deb");

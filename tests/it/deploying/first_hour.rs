@@ -2,7 +2,7 @@
 
 use rustix::process::Signal;
 
-use super::{LOOPBACK, NO_FINDINGS, core, site};
+use super::{LOOPBACK, NO_FINDINGS, apply, core, site};
 
 const HOST: &str = "host";
 
@@ -65,7 +65,7 @@ fn what_init_writes_is_valid_private_and_serves_every_bundled_plugin() {
 }
 
 #[test]
-fn sighup_adopts_changed_rules_keeps_the_old_ones_over_a_mistake_and_names_what_needs_a_restart() {
+fn sighup_adopts_changed_access_keeps_the_old_over_a_mistake_and_names_what_needs_a_restart() {
     let Some(site) = site(&[HOST], &[]) else { return };
     let core = core(&site, HOST, LOOPBACK);
     let first = site.read("host.toml");
@@ -77,16 +77,18 @@ fn sighup_adopts_changed_rules_keeps_the_old_ones_over_a_mistake_and_names_what_
         site.run(HOST, "curl -so /dev/null -w '%{http_code}' 127.0.0.1:5000/v2/team/app/tags/list")
     };
     assert_eq!(reload("", "Read the configuration again"), "401");
-    assert_eq!(reload("access.anonymous_pull = true", "Read the configuration again"), "404");
+    assert_eq!(reload("access.mode = 'open'", "Read the configuration again"), "404");
     assert_eq!(reload("access.policy = 'absent.rego'", "stays as it was.*absent.rego"), "404");
+    assert_eq!(reload("access.anonymous_pull = true", "stays as it was.*gossamer upgrade"), "404");
     assert_eq!(reload("grace_ms = 1", "need a restart.*grace_ms"), "401");
 }
 
 #[test]
 fn doctor_names_a_proxy_that_cannot_be_used_and_not_its_password() {
     let Some(site) = site(&[HOST], &[]) else { return };
-    let cache = "caches = [{ prefix = 'hub', url = 'https://localhost:9' }]";
-    drop(core(&site, HOST, &format!("{LOOPBACK}{cache}")));
+    let first = core(&site, HOST, LOOPBACK);
+    apply(&site, &[], "repositories = [{ name = 'hub', upstream.url = 'https://localhost:9' }]");
+    drop(first);
     for (proxy, is_usable) in [
         ("127.0.0.1:3128", true),
         ("http://ada:sword%23fish@127.0.0.1:3128", true),
@@ -118,7 +120,7 @@ fn config_check_names_each_mistake_and_a_relative_data_path_founds_no_second_mes
         ("listen = 'depot.test:1'", "cannot resolve depot.test"),
         ("tls.certificate = 'ca.crt'", "must be set together"),
         ("cluster.tuning.probe_ms = 100", "leaves no time for an indirect one"),
-        ("access.accounts = 'ca.crt'", "accounts"),
+        ("access.accounts = 'ca.crt'", "no longer reads: access.accounts"),
         ("admission.policy = 'ca.crt'", "ca.crt"),
         ("access.admin_token_file = 'ca.crt'", "at least 16 characters"),
         ("registry.postgres = { url = 'postgresql://db/x', password_file = 'absent' }", "absent"),

@@ -18,13 +18,13 @@ use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
 use super::nomad::HOST;
-use super::{CONFIG, CURL, LOOPBACK, core, nomad, site};
+use super::{CONFIG, CURL, LOOPBACK, apply, core, nomad, site};
 
-const RULES: &str = "access.accounts = 'accounts'\naccess.rules = [
-    { principals = ['user/ada'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },
-    { principals = ['user/ada'], repositories = ['artifacts/pypi/**', 'team/*', 'closed/**'], actions = ['pull'] },
-    { principals = ['user/bob'], repositories = ['**'], actions = ['*'] },
-    { principals = ['plugin/jobs'], repositories = ['artifacts/pypi/**', 'team/*'], actions = ['create'] },
+const RULES: &str = "rules = [
+    { name = 'deploy', principals = ['user/ada'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },
+    { name = 'read', principals = ['user/ada'], repositories = ['artifacts/pypi/**', 'team/*', 'closed/**'], actions = ['pull'] },
+    { name = 'bob', principals = ['user/bob'], repositories = ['**'], actions = ['*'] },
+    { name = 'results', principals = ['plugin/jobs'], repositories = ['artifacts/pypi/**', 'team/*'], actions = ['create'] },
 ]";
 
 /// Before a command, makes it that of a user with every right but `deploy`.
@@ -33,9 +33,9 @@ const BOB: &str = "GOSSAMER_TOKEN=bob:a-long-password";
 /// A site and its core, at which `ada` is logged in.
 fn mesh(programs: &[&str], settings: &str) -> Option<(Site, Process)> {
     let site = site(&[HOST], programs)?;
-    site.sh("echo a-long-password >password; for user in ada bob; do gossamer user create $user --accounts accounts --password-file password; done");
-    let core = core(&site, HOST, &format!("{LOOPBACK}{RULES}\n{settings}"));
-    site.sh("gossamer login --user ada --password-file password");
+    let core = core(&site, HOST, &format!("{LOOPBACK}{settings}"));
+    apply(&site, &["ada", "bob"], RULES);
+    site.sh("echo a-long-password >password; gossamer login --user ada --password-file password");
     Some((site, core))
 }
 

@@ -32,17 +32,17 @@ const MANIFEST: &str = "name: notes\ncommand: [python3, probe.py]\nmesh: { versi
 /// A private core with these settings, and a token for the plugin. `ann` may read and add files in `docs`, and each of the
 /// `readers` may read them.
 pub(super) fn private(site: &Site, readers: &[&str], settings: &str) -> Process {
-    let account = |user: &str, actions: &str| {
-        site.sh(&format!("echo long-password | gossamer user --accounts accounts create {user}"));
-        format!(
-            "{{ principals = ['user/{user}'], repositories = ['artifacts/notes/docs/**'], actions = [{actions}] }}"
-        )
+    let core = core(site, HOST, &format!("{LOOPBACK}{settings}"));
+    let account = |user: &str, rights: &str| {
+        site.sh(&format!(
+            "echo long-password | gossamer user create {user}
+            gossamer rule set {user} --principals user/{user} --repositories 'artifacts/notes/docs/**' --rights {rights}"
+        ))
     };
-    let mut rules = vec![account("ann", "'pull', 'create'")];
-    rules.extend(readers.iter().map(|user| account(user, "'pull'")));
-    let rules = rules.join(", ");
-    let settings = format!("{LOOPBACK}access.accounts = 'accounts'\naccess.rules = [{rules}]\n{settings}");
-    let core = core(site, HOST, &settings);
+    account("ann", "pull,create");
+    for user in readers {
+        account(user, "pull");
+    }
     site.sh("gossamer token create --plugin notes --media-types 'application/vnd.notes.*' --uses 9 >token");
     core
 }

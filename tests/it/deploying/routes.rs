@@ -217,7 +217,7 @@ fn a_core_that_stops_lets_plugins_commit_the_uploads_that_are_running() {
 
 /// Prints the answers on one connection, between which the file and the accounts change.
 const ONE_CONNECTION: &str = r#"
-import base64, subprocess, time
+import base64, subprocess
 from http.client import HTTPConnection
 connection = HTTPConnection("127.0.0.1:5000")
 connection.connect()
@@ -232,8 +232,7 @@ admin, bob = "admin:" + open("admin.token").read().strip(), "bob:long-password"
 print(ask(admin, "PUT", "old"), ask(admin, "PUT", "old", "other/a"), *{ask(bob) for _ in range(40)})
 print(ask(bob, Range="bytes=1-"), ask(bob, path="other/a"), ask("bob:wrong"), ask(admin, "PUT", "new"), ask(bob))
 print(ask("ann:long-password", "PUT", "b", "docs/b"), ask(bob, "PUT", "c", "docs/c"))
-subprocess.run("gossamer user --accounts accounts delete bob >&2", shell=True, check=True)
-time.sleep(1.1)  # the file is looked at once a second
+subprocess.run("gossamer user delete bob >&2", shell=True, check=True)
 print(ask(bob))
 "#;
 

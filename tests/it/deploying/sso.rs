@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::browser::Browser;
 use super::jobs::{self, plugin, project, shown_after};
-use super::{LOOPBACK, core, plain_proxy, site};
+use super::{LOOPBACK, apply, core, plain_proxy, site};
 use crate::manual::page;
 
 const HOST: &str = "host";
@@ -23,10 +23,10 @@ open -d prompt=consent "$(open -d prompt=login -d login=ann -d password=any "$(o
 "#;
 
 /// The samples grant nothing.
-const RULES: &str = r#"access.rules = [
-  { principals = ["group/company/dev"], repositories = ["team/**"], actions = ["pull", "push"] },
-  { principals = ["oidc/company/*"], repositories = ["users/${user}/**"], actions = ["*"] },
-  { principals = ["group/company/support"], actions = ["observe"] },
+const RULES: &str = r#"rules = [
+  { name = "dev", principals = ["group/company/dev"], repositories = ["team/**"], actions = ["pull", "push"] },
+  { name = "own", principals = ["oidc/company/*"], repositories = ["users/${user}/**"], actions = ["*"] },
+  { name = "support", principals = ["group/company/support"], actions = ["observe"] },
 ]
 "#;
 
@@ -38,10 +38,11 @@ fn start(programs: &[&str], change: impl Fn(String) -> String) -> Option<(Vec<Pr
     let site = site(&[HOST], programs)?;
     let (provider, settings) = provider(&site)?;
     let all = vec![
-        core(&site, HOST, &format!("{LOOPBACK}{}", change(format!("{RULES}{settings}")))),
+        core(&site, HOST, &format!("{LOOPBACK}{}", change(settings))),
         plain_proxy(&site, HOST),
         provider,
     ];
+    apply(&site, &[], RULES);
     Some((all, site))
 }
 
@@ -240,9 +241,10 @@ fn a_pasted_address_signs_in_and_a_refusal_by_require_ends_what_the_user_has() {
 
 #[test]
 fn jobs_follow_the_provider_within_the_scope_of_the_token_that_deployed_them() {
-    let rule = "access.rules = [{ principals = ['oidc/**'], repositories = ['artifacts/jobs/**'], actions = ['deploy'] },";
-    let change = |manual: String| manual.replace("access.rules = [", rule) + "recheck_seconds = 1";
-    let Some((_all, site)) = start(&["nginx"], change) else { return };
+    let Some((_all, site)) = start(&["nginx"], |manual| manual + "recheck_seconds = 1") else { return };
+    site.sh(
+        "gossamer rule set jobs --principals 'oidc/**' --repositories 'artifacts/jobs/**' --rights deploy",
+    );
     project(&site, &[("show", json!({ "on": { "repositories": ["team/*", "users/**"] } }), "true")]);
     let _jobs = plugin(&site, "jobs", "one", "");
     site.sh(&format!(

@@ -7,29 +7,26 @@ use serde_json::json;
 
 use super::HOST;
 use crate::deploying::browser::Browser;
-use crate::deploying::{CURL, LOOPBACK, core, site};
+use crate::deploying::{CURL, LOOPBACK, apply, core, site};
 
 /// The core is the upstream of its own cache.
-const SETTINGS: &str = "access.accounts = 'accounts'
-access.rules = [
-    { principals = ['user/ann'], repositories = ['team/*', 'artifacts/static/**', 'artifacts/go/**', 'artifacts/pypi/**'], actions = ['*'] },
-    { principals = ['user/ann'], repositories = ['**'], actions = ['pull'] },
-    { principals = ['anonymous'], repositories = ['team/*'], actions = ['pull'] },
+const RESOURCES: &str = "rules = [
+    { name = 'write', principals = ['user/ann'], repositories = ['team/*', 'artifacts/static/**', 'artifacts/go/**', 'artifacts/pypi/**'], actions = ['*'] },
+    { name = 'read', principals = ['user/ann'], repositories = ['**'], actions = ['pull'] },
+    { name = 'public', principals = ['anonymous'], repositories = ['team/*'], actions = ['pull'] },
 ]
-[[caches]]
-prefix = 'hub'
-url = 'http://127.0.0.1:5000'
-[[caches]]
-prefix = 'down'
-url = 'http://127.0.0.1:1'";
+repositories = [
+    { name = 'hub', upstream = { url = 'http://127.0.0.1:5000', allow = ['127.0.0.1'] } },
+    { name = 'down', upstream = { url = 'http://127.0.0.1:1', allow = ['127.0.0.1'] } },
+]";
 
 /// As a pattern it matches only its neighbour, and as a URL it ends early.
 const ODD: &str = "a[1]?#%2e";
 const NEIGHBOUR: &str = "a1x#%2e";
 
 fn populate(site: &Site) -> Vec<Process> {
-    site.run(HOST, "echo a-long-password | gossamer user create ann --accounts accounts");
-    let mut all = vec![core(site, HOST, &format!("{LOOPBACK}{SETTINGS}"))];
+    let mut all = vec![core(site, HOST, LOOPBACK)];
+    apply(site, &["ann"], RESOURCES);
     let plugins = ["static", "mirror", "npm", "go", "pypi"];
     for plugin in plugins {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
@@ -47,7 +44,7 @@ fn populate(site: &Site) -> Vec<Process> {
         echo a >a; oras push --plain-http -u admin --password-stdin 127.0.0.1:5000/team/app:1,old,latest a <admin.token
         {CURL} 127.0.0.1:5000/v2/hub/team/app/manifests/1
         {CURL} 127.0.0.1:5000/v2/down/app/manifests/1 || true
-        gossamer mirror set tree http://127.0.0.1:5000/none/; gossamer mirror sync tree || true
+        gossamer repo set mirror/tree --upstream http://127.0.0.1:5000/none/; gossamer mirror sync tree || true
         gossamer repo set npm/main --upstream http://127.0.0.1:5000/api/v1/
         gossamer repo set npm/all --include 'npm/main=@vendor/*'
         {CURL} 127.0.0.1:5000/artifacts/npm/main/members || true"));

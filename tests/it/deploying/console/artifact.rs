@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::super::browser::Browser;
-use super::super::{CURL, LOOPBACK, core, site};
+use super::super::{CURL, LOOPBACK, apply, core, site};
 use super::HOST;
 
-const SETTINGS: &str = "access.rules = [{ principals = ['anonymous'], actions = ['pull'], repositories = ['artifacts/**', 'app'] }]
-caches = [{ prefix = 'hub', url = 'http://127.0.0.1:5000' }]";
+const RESOURCES: &str = "rules = [{ name = 'public', principals = ['anonymous'], actions = ['pull'], repositories = ['artifacts/**', 'app'] }]
+repositories = [{ name = 'hub', upstream = { url = 'http://127.0.0.1:5000', allow = ['127.0.0.1'] } }]";
 
 /// For a user who may pull `team/app`.
 pub(super) fn check(browser: &Browser<'_>) {
@@ -22,7 +22,8 @@ pub(super) fn check(browser: &Browser<'_>) {
 #[test]
 fn downloads_count_once_and_only_users_see_who_has_pushed() {
     let Some(site) = site(&[HOST], &["oras"]) else { return };
-    let _core = core(&site, HOST, &format!("{LOOPBACK}{SETTINGS}"));
+    let _core = core(&site, HOST, LOOPBACK);
+    apply(&site, &[], RESOURCES);
     site.run(HOST, "gossamer token create --plugin static >static.token");
     let _plugin = site.start(
         HOST,

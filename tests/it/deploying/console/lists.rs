@@ -5,11 +5,14 @@ use gossamer_tests::site::Site;
 use serde_json::{Value, json};
 
 use super::super::browser::Browser;
-use super::super::{CURL, LOOPBACK, core, site};
+use super::super::{CURL, LOOPBACK, apply, core, site};
 use super::HOST;
 
-const RULES: &str = "access.rules = [{ principals = ['anonymous'], actions = ['pull'],
-    repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**', 'artifacts/cargo/**', 'artifacts/pypi/**'] }]";
+const RULES: &str = "[[rules]]
+name = 'public'
+principals = ['anonymous']
+actions = ['pull']
+repositories = ['public/**', 'artifacts/static/docs/*', 'artifacts/go/**', 'artifacts/cargo/**', 'artifacts/pypi/**']";
 
 const ADMISSION: &str = r#"package admission
 default output := {"action": "forward"}
@@ -210,11 +213,8 @@ fn a_refused_file_is_named_beside_the_command(browser: &Browser<'_>) {
 fn visitors_see_public_repositories_by_their_names_and_the_newest_first() {
     let Some(site) = site(&[HOST], &["chromium", "chromedriver", "oras", "unshare"]) else { return };
     site.write("admission.rego", ADMISSION);
-    let _core = core(
-        &site,
-        HOST,
-        &format!("{LOOPBACK}admission.policy = 'admission.rego'\n{}", RULES.replace('\n', "")),
-    );
+    let _core = core(&site, HOST, &format!("{LOOPBACK}admission.policy = 'admission.rego'"));
+    apply(&site, &[], RULES);
     let _plugins = ["static", "go", "cargo", "pypi"].map(|plugin| {
         site.run(HOST, &format!("gossamer token create --plugin {plugin} >{plugin}.token"));
         let command = format!("exec gossamer plugin run {plugin} --data {plugin} --join-file {plugin}.token");

@@ -8,9 +8,6 @@ use super::HOST;
 use crate::deploying::browser::Browser;
 use crate::deploying::{CURL, LOOPBACK, core, site};
 
-const SETTINGS: &str = "admission.policy = 'admission.rego'
-access.rules = [{ principals = ['anonymous'], actions = ['pull'], repositories = ['**'] }]";
-
 const ADMISSION: &str = r#"package admission
 import rego.v1
 output := {"action": "deny", "reason": "it is blocked"} if {
@@ -69,7 +66,8 @@ fn a_cache_has_the_marks_of_its_upstream(site: &Site, browser: &Browser) {
 fn a_package_has_its_readme_as_inert_text_and_its_versions_in_the_formats_order() {
     let Some(site) = site(&[HOST], &["chromium", "chromedriver", "unshare"]) else { return };
     site.write("admission.rego", ADMISSION);
-    let _core = core(&site, HOST, &format!("{LOOPBACK}{SETTINGS}"));
+    let _core = core(&site, HOST, &format!("{LOOPBACK}admission.policy = 'admission.rego'"));
+    site.sh("gossamer rule set public --principals anonymous --repositories '**' --rights pull");
     let [_maven, mut npm] = ["maven", "npm"].map(|plugin| {
         site.sh(&format!("gossamer token create --plugin {plugin} >{plugin}.token"));
         let process = site.start(

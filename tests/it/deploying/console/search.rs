@@ -3,11 +3,11 @@
 use gossamer_tests::site::Site;
 use serde_json::json;
 
-use super::{CURL, HOST, LOOPBACK, core, site};
+use super::{CURL, HOST, LOOPBACK, apply, core, site};
 
-const SETTINGS: &str = "access.rules = [
-    { principals = ['anonymous'], repositories = ['*/public'], actions = ['pull'] },
-    { principals = ['robot/ci'], repositories = ['**'], actions = ['pull'] },
+const RULES: &str = "rules = [
+    { name = 'public', principals = ['anonymous'], repositories = ['*/public'], actions = ['pull'] },
+    { name = 'ci', principals = ['robot/ci'], repositories = ['**'], actions = ['pull'] },
 ]";
 
 /// The lines of the table, without digests.
@@ -22,7 +22,8 @@ fn found(site: &Site, words: &str) -> Vec<String> {
 #[test]
 fn names_and_digests_are_found_at_once_and_only_within_the_rights() {
     let Some(site) = site(&[HOST], &[]) else { return };
-    let _core = core(&site, HOST, &format!("{LOOPBACK}{SETTINGS}"));
+    let _core = core(&site, HOST, LOOPBACK);
+    apply(&site, &[], RULES);
     site.run(HOST, "gossamer token create --plugin static >static.token");
     let _plugin = site.start(
         HOST,

@@ -144,6 +144,24 @@ fn save_clean_up_unchanged(browser: &Browser<'_>, repository: &str, flags: &str,
     assert_eq!(rule(), before);
 }
 
+/// The form does not show the logins for other servers, and must keep them with their secrets.
+fn save_with_a_further_login(browser: &Browser<'_>, repository: &str) {
+    let site = browser.site;
+    site.sh(&format!(
+        "gossamer repo set {repository} --login-for http://127.0.0.1:8002 --upstream-user cdn --upstream-password-file password"
+    ));
+    browser.script(&format!("location.hash = '#/settings/{repository}'"));
+    browser.find("h1", "Settings of");
+    browser.submit(&[("Private networks", "127.0.0.0/30")], "Save");
+    site.eventually(&format!(
+        r#"curl -fsS -u ada:a-long-password {URL}/api/v1/repository-settings/{repository} |
+        jq -e 'debug | .upstream.allow == ["127.0.0.0/30"] and .logins[0].username == "cdn"'"#
+    ));
+    site.sh("gossamer doctor >findings || true; grep Asked findings; ! grep secret-missing findings");
+    browser.click("nav/a", "Users");
+    browser.find("h1", "Users");
+}
+
 fn mirrors_a_cache_of_images_and_a_webhook(browser: &Browser<'_>) {
     let upstream = [("URL", "http://127.0.0.1:8000/"), ("Private networks", "127.0.0.1")];
     for format in ["mirror", "yum"] {
@@ -161,6 +179,9 @@ fn mirrors_a_cache_of_images_and_a_webhook(browser: &Browser<'_>) {
         &[("URL", "http://127.0.0.1:5000"), upstream[1], ("User", "ada"), ("Password", "a-long-password")],
     );
     browser.find("p", "This is a cache");
+    for repository in ["artifacts/mirror/copy", "hub"] {
+        save_with_a_further_login(browser, repository);
+    }
     browser.click("nav/a", "Webhooks");
     browser.click("button", "New webhook");
     browser.submit(&[("Name", "chat"), upstream[0], upstream[1], ("Only these", "npm/shop")], "Save");
@@ -211,7 +232,7 @@ fn the_browser_alone_leads_from_init_to_a_team_that_publishes() {
     browser.click("button", "New user");
     browser.submit(&[("Name", "bob"), ("Password", "a-first-password")], "Create");
     let page = browser.is_accessible("users", "span", "temporary password");
-    assert!(page.contains("defined in a file") && !page.contains("Jobs"), "{page}");
+    assert!(page.contains("group/admins") && !page.contains("Jobs"), "{page}");
     a_further_format(&browser);
     mirrors_a_cache_of_images_and_a_webhook(&browser);
     a_team_with_a_proxy(&browser, "bob");

@@ -5,6 +5,7 @@ use gossamer_tests::site::Site;
 use serde_json::json;
 
 use super::{CONFIG, CURL, HOST, mesh, plugin, project, push, runs_when, shown_after};
+use crate::deploying::apply;
 use crate::deploying::findings::until_found;
 
 /// Before a command, makes it that of `eve`, who may deploy `demo`. Her group may pull `team/*`.
@@ -13,9 +14,12 @@ const EVE: &str = "GOSSAMER_TOKEN=eve:a-long-password";
 /// The same for a user of an issuer, who has these rights by a group.
 const ROBOT: &str = "GOSSAMER_TOKEN=$(cat robot.jwt)";
 
-const SETTINGS: &str = "
-    { principals = ['user/eve', 'group/ci/build'], repositories = ['artifacts/jobs/demo/**'], actions = ['deploy'] },
-    { principals = ['group/team', 'group/ci/build'], repositories = ['team/*'], actions = ['pull'] },";
+const ADMIN: &str = "GOSSAMER_TOKEN_FILE=admin.token";
+
+const RULES: &str = "rules = [
+    { name = 'demo', principals = ['user/eve', 'group/ci/build'], repositories = ['artifacts/jobs/demo/**'], actions = ['deploy'] },
+    { name = 'team', principals = ['group/team', 'group/ci/build'], repositories = ['team/*'], actions = ['pull'] },
+]";
 
 const ISSUER: &str = r#"b() { basenc --base64url -w0 | tr -d =; }
 openssl genrsa -out issuer.key 2048
@@ -35,17 +39,17 @@ while [ $GOSSAMER_TAG = t2 ] && c -f -o /dev/null $url/tags/list; do sleep 0.1; 
 /// With `eve`, the issuer, and a project that follows all pushes.
 fn with_eve() -> Option<(Site, Process)> {
     let (site, mut core) = mesh(&["basenc"], "")?;
-    site.sh("gossamer user create eve --group team --accounts accounts --password-file password");
     site.sh(ISSUER);
     let file = format!("{HOST}.toml");
-    let rules = site.read(&file).replace("access.rules = [", &format!("access.rules = [{SETTINGS}"));
     let keys = site.path("keys.json");
     let issuer = format!(
         "access.issuers = [{{ name = 'ci', issuer = 'https://ci.test', audience = ['registry'], groups_claim = 'groups', jwks = 'file://{}' }}]",
         keys.display()
     );
-    site.write(&file, format!("{rules}\n{issuer}\n"));
+    site.write(&file, format!("{}{issuer}\n", site.read(&file)));
     restart_core(&site, &mut core, "second.log");
+    site.sh(&format!("{ADMIN} gossamer user create eve --group team --password-file password"));
+    apply(&site, &[], RULES);
     project(&site, &[("show", json!({ "on": { "repositories": ["**"] } }), SCRIPT)]);
     Some((site, core))
 }
@@ -113,11 +117,11 @@ fn a_job_sees_and_reaches_only_what_its_deployer_may_now() {
     site.sh(&push(&site, "team/app", 2));
     runs_when(&site, "any(.push.tag == \"t2\" and .state == \"running\")");
     site.eventually("gossamer job logs show | grep 'password \\*\\*\\*'");
-    site.sh("gossamer user groups eve --accounts accounts");
+    site.sh(&format!("{ADMIN} gossamer user groups eve"));
     runs_when(&site, "all(.ended_at)");
     let shown = shown_after(&site, &["team/later", "artifacts/jobs/demo/mark"]);
     assert!(!shown.contains(&json!("team/later")), "{shown:?}");
-    site.sh("gossamer user delete eve --accounts accounts");
+    site.sh(&format!("{ADMIN} gossamer user delete eve"));
     site.eventually("gossamer job status | grep 'user/eve, who deployed the project, is no longer a user'");
     until_found(&site, "pushes-not-followed", "project demo: .*is no longer a user");
 }

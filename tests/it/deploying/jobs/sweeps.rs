@@ -4,7 +4,7 @@ use gossamer_tests::oci::digest;
 use gossamer_tests::site::Site;
 use serde_json::json;
 
-use super::{CONFIG, CURL, HOST, LOOPBACK, RULES, core, mesh, plugin, project, push, runs_when};
+use super::{CONFIG, CURL, HOST, LOOPBACK, core, mesh, plugin, project, push, runs_when};
 
 /// Reports a clean scan that is as old as the file `age` says.
 const TRIVY: &str = r#"#!/bin/sh
@@ -85,7 +85,7 @@ fn the_example_renews_the_scans_that_the_policy_demands() {
     assert!(first.stop().success());
     let admission =
         format!("admission = {{ policy = '{CONFIG}/../policies/scans.rego', keys.scanner = 'cosign.pub' }}");
-    let _core = core(&site, HOST, &format!("{LOOPBACK}{RULES}\n{admission}"));
+    let _core = core(&site, HOST, &format!("{LOOPBACK}{admission}"));
     let variables = "GOSSAMER_DRIVERS=drivers.toml GOSSAMER_JOBS_EXPOSE=$PWD:$(dirname $(which cosign))";
     let _jobs = plugin(&site, "jobs", "one", variables);
     let pulls = |text: &str| {
