@@ -129,10 +129,9 @@ fn gossamer_apply_takes_what_the_value_apply_becomes() {
 
     let page = page("operating/kubernetes");
     let of_manual = page.split("```yaml\napply:").nth(1).unwrap().split("```").next().unwrap();
-    site.write(
-        "manual.yaml",
-        format!("apply:{}", of_manual.replace("https://ci.example.org", "http://127.0.0.1:9")),
-    );
+    let local =
+        of_manual.replace(r#""https://ci.example.org/hooks""#, "'http://127.0.0.1:9', allow: [127.0.0.1]");
+    site.write("manual.yaml", format!("apply:{local}"));
     apply_rendered(&site, "-f manual.yaml");
     assert_eq!(site.curl("127.0.0.1:5000/v2/app/tags/list").0, 404);
 }
