@@ -8,6 +8,7 @@ mod served;
 
 use std::fs;
 use std::io::Read as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use gossamer_identity::{EvictionsFile, Identity, JoinToken, LedgerFile};
 use gossamer_test_stores::{Postgres, S3};
@@ -17,7 +18,7 @@ use gossamer_tests::{oci, wait};
 use reqwest::Client;
 use serde_json::Value;
 
-use self::recording::{C51F357, RELEASES, Recording, Release, files};
+use self::recording::{C51F357, RAC0FD97B, RELEASES, Recording, Release, files};
 
 /// The recorded upload has been idle for years.
 const KEEP_UPLOADS: &str = "limits = { upload_idle_seconds = 1_000_000_000 }";
@@ -32,6 +33,29 @@ async fn a_released_mesh_on_postgresql_and_a_bucket_opens_whole() {
     let Some(postgres) = Postgres::shared() else { return };
     let (mesh, _, _s3, stores) = on_postgres(C51F357, postgres);
     drop(opens_whole(&mesh, &stores).await);
+}
+
+#[test]
+fn no_core_migrates_a_catalog_that_an_older_one_still_reads() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let (mesh, database, _s3, stores) = on_postgres(RAC0FD97B, postgres);
+    let recorded = mesh.read("core-1.toml");
+    let without_cache = recorded.lines().filter(|line| !line.starts_with("caches"));
+    mesh.write("new.toml", &format!("{stores}{}", without_cache.collect::<Vec<_>>().join("\n")));
+    let is_running = AtomicBool::new(true);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while is_running.load(Ordering::Relaxed) {
+                postgres.ask(&database, "SELECT max(revision) FROM resources");
+                std::thread::sleep(std::time::Duration::from_millis(200));
+            }
+        });
+        let mut core = mesh.start("core --config new.toml");
+        let status = core.wait();
+        is_running.store(false, Ordering::Relaxed);
+        assert!(!status.success() && core.logged().contains("an older core still runs"));
+    });
+    assert_eq!(postgres.ask(&database, "SELECT max(version) FROM schema_version"), "16");
 }
 
 /// The recording, with the URL of its database, its bucket, and the settings for both.
@@ -237,7 +261,6 @@ fn files_of_a_newer_release_are_refused_and_left_alone() {
         ("host", "agent/format", "99", "agent --config agent.toml"),
         ("host", "installed/.gossamer/format", "99", install),
         ("host", "plugins.lock", r#"{"pins": [], "format": 99}"#, install),
-        ("host", "accounts", "# gossamer-format: 99\r\nann", "user delete ann --accounts accounts"),
     ] {
         let recording = Recording::unpack(C51F357, archive);
         recording.write(file, content);

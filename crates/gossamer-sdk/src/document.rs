@@ -33,7 +33,9 @@ pub struct Document {
 pub enum DocumentError {
     #[error(transparent)]
     Registry(#[from] ClientError),
-    #[error("cannot read the stored settings, so nothing changes until they are replaced: {reason}")]
+    #[error(
+        "cannot read the stored settings, so nothing changes until they are replaced, which for a mirror takes --force: {reason}"
+    )]
     Unreadable { manifest: Digest, reason: String },
 }
 

@@ -188,7 +188,7 @@ pub(crate) enum Command {
     /// Create, list and revoke the tokens that people and robots use in place of a password.
     #[command(subcommand)]
     AccessToken(AccessToken),
-    /// Run a core node from a configuration file. SIGHUP reloads access rules, admission and the rules for joining.
+    /// Run a core node from a configuration file. SIGHUP reloads the access settings, admission and the rules for joining.
     Core(Core),
     /// Run and supervise the plugin processes of this machine, or control an agent that runs.
     Agent(Agent),
@@ -222,7 +222,7 @@ pub(crate) enum Command {
     Repair(Repair),
     /// Carry what 0.4.0 read from files into the catalog, and rewrite those files; exits with 6 if something is left to do.
     ///
-    /// Run it as the core's user while the registry is stopped. It can be repeated.
+    /// Run it as root or as the core's user, while the registry is stopped. It can be repeated.
     Upgrade(Upgrade),
     /// Make a core accept a blob store or a catalog that is not its own.
     #[command(subcommand)]

@@ -106,9 +106,12 @@ impl Recording {
         Process::start(&mut self.command(arguments), &self.path(&format!("{}.log", rand::random::<u32>())))
     }
 
-    /// Starts the core with these lines at the top of its recorded configuration.
+    /// Starts the core with these lines at the top of its recorded configuration, after an upgrade if that needs one.
     pub(super) fn start_core(&self, settings: &str) -> Process {
         self.write("core.toml", &format!("{settings}{}", self.read("core-1.toml")));
+        if ["caches =", "access.accounts ="].iter().any(|key| self.read("core.toml").contains(key)) {
+            self.run("upgrade core.toml");
+        }
         let mut command = self.command("core --config core.toml --output json");
         Process::start_and_read_line(&mut command, &self.path("core.log")).0
     }

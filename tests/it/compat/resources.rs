@@ -5,7 +5,6 @@ use std::fs;
 
 use gossamer_test_stores::Postgres;
 use reqwest::Client;
-use serde_json::json;
 
 use super::packages::{self, get};
 use super::recording::{R5813B53D, RAC0FD97B, Recording, Release};
@@ -117,7 +116,8 @@ async fn goes_on(mesh: &Recording) {
 
     // The file has every resource and every setting as the release saw them.
     let plan = mesh.json("apply -f registry.toml --prune --dry-run");
-    assert_eq!(plan["changes"], json!([]), "{plan}");
+    let changed: Vec<_> = plan["changes"].as_array().unwrap().iter().map(|change| &change["name"]).collect();
+    assert_eq!(changed, ["hub"], "only the cache that the upgrade has carried is new: {plan}");
 }
 
 /// Those of the upstream and the webhook.

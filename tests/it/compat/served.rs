@@ -12,6 +12,16 @@ use crate::PROGRAMS;
 const ENV: &str = "mount --bind . /srv; cd /srv
 export GOSSAMER_ADDRESS=http://127.0.0.1:5000 GOSSAMER_TOKEN_FILE=depot/data/core/admin.token";
 
+/// Where the recorded webhook leads. Nothing has listened there before.
+const RECEIVER: &str = "
+from http.server import BaseHTTPRequestHandler, HTTPServer
+class Receiver(BaseHTTPRequestHandler):
+    def do_POST(self):
+        print(self.rfile.read(int(self.headers[\"content-length\"])).decode())
+        self.send_response(204)
+        self.end_headers()
+HTTPServer((\"127.0.0.1\", 3001), Receiver).serve_forever()";
+
 fn unpack() -> Option<Site> {
     tool::find("jq")?;
     tool::find("python3")?;
@@ -19,6 +29,21 @@ fn unpack() -> Option<Site> {
     site.write("env", ENV);
     site.sh(&format!("tar -xzf {RECORDINGS}/{}/served.tar.gz", RAC0FD97B.directory));
     Some(site)
+}
+
+fn catalog_version(site: &Site) -> i64 {
+    let catalog = rusqlite::Connection::open(site.path("depot/data/core/registry/catalog.db")).unwrap();
+    catalog.query_row("PRAGMA user_version", [], |row| row.get(0)).unwrap()
+}
+
+/// Does what the messages say.
+fn upgrade(site: &Site) {
+    site.refuses_with_all(
+        "gossamer upgrade depot",
+        &["registry.collection.rules stays", "npm/proxy --hiding-uploads warn"],
+    );
+    site.refuses("gossamer core --config depot/core.toml", "protected tags");
+    site.sh("sed -i '/registry.collection.rules/,$d' depot/core.toml");
 }
 
 /// Neither the directory nor the provider runs, so only what is stored can admit their users.
@@ -39,8 +64,20 @@ fn status(site: &Site, options: &str, path: &str) -> u16 {
 #[test]
 fn a_directory_of_0_4_0_is_served_whole() {
     let Some(site) = unpack() else { return };
+    site.refuses_with_all("gossamer core --config depot/core.toml", &["access.rules", "gossamer upgrade"]);
+    let plan = site.sh("gossamer upgrade depot --dry-run || true");
+    assert!(plan.contains("create webhook ci") && plan.contains("Would remove GOSSAMER_NETRC"), "{plan}");
+    assert_eq!(catalog_version(&site), 19);
+
+    // As if it was killed after it had stored everything, and before it had rewritten a file.
+    site.sh("cp depot/core.toml depot/*.json .; gossamer upgrade depot || true; cp core.toml *.json depot");
+    upgrade(&site);
+    site.sh("cmp core.toml depot/core.toml.before-upgrade; ! grep NETRC depot/*.json");
+    let _receiver = site.start("host", "receiver.log", &format!("exec python3 -u -c '{RECEIVER}'"));
     let _serve = serve(&site);
+    site.eventually("grep 'shop/web.*\"v1\"\\|\"v1\".*shop/web' receiver.log");
     is_whole(&site);
+    logins_are_those_of_the_files(&site);
     deletions_can_be_undone(&site);
     let found = site.sh("gossamer doctor 2>&1 || true");
     assert!(found.contains("plugin/notes pull from every repository"), "{found}");
@@ -52,15 +89,64 @@ fn the_encrypted_backup_of_0_4_0_brings_the_whole_directory_back() {
     let Some(site) = unpack() else { return };
     site.sh("rm -r depot; gossamer verify backup");
     site.sh("gossamer restore backup --config depot/core.toml --age-key backup.key");
+    upgrade(&site);
     let _serve = serve(&site);
     is_whole(&site);
 }
 
+#[test]
+fn what_init_of_0_4_0_wrote_needs_no_upgrade_and_is_imported_once() {
+    let Some(site) = unpack() else { return };
+    let recorded = site.read("depot/core.toml");
+    let (written, _) = recorded.split_once("token_days_max").unwrap();
+    let rule = r#"{ principals = ["group/admins"], repositories = ["**"], actions = ["*", "administer", "deploy"] }"#;
+    site.write(
+        "depot/core.toml",
+        format!("safe_defaults = true\n{written}update_includes_configure = false\nrules = [{rule}]\n"),
+    );
+    site.sh("sed -i /^cleo/d depot/accounts");
+    site.sh("echo GOSSAMER_HIDING_UPLOADS=refuse >npm.env; gossamer config check npm.env depot/core.toml");
+    for expected in [200, 403] {
+        let mut core = site.start("host", "core.log", ". ./env; exec gossamer core --config depot/core.toml");
+        site.eventually("gossamer rule list");
+        assert_eq!(status(&site, "-u admin:admin-password", "/api/v1/members"), expected);
+        site.sh("gossamer rule delete admins || true");
+        assert!(core.stop().success());
+    }
+    site.sh("sed -i s/:admins/:dev/ depot/accounts");
+    site.refuses("gossamer core --config depot/core.toml", "access.accounts");
+}
+
+/// Each upstream is the registry itself, at the one host of the netrc files.
+fn logins_are_those_of_the_files(site: &Site) {
+    for (repository, user) in [
+        ("hub", "cleo"),
+        ("npm/proxy", "cleo"),
+        ("pypi/proxy", "cleo"),
+        ("yum/copy", "cleo"),
+        ("ostree/copy", "cleo"),
+        ("mirror/tree", "cleo"),
+        ("npm/shop", "null"),
+    ] {
+        let shown = site.sh(&format!(
+            "gossamer repo show {repository} --output json | jq -r .resource.upstream.username"
+        ));
+        assert_eq!(shown.trim(), user, "{repository}");
+    }
+    site.sh("gossamer rule delete public; gossamer yum sync copy");
+    site.sh("gossamer rule set public --principals anonymous --repositories '**' --rights pull");
+}
+
 fn is_whole(site: &Site) {
-    let changes = site.sh("gossamer apply -f registry.toml --prune --dry-run --output json | jq -c .changes");
-    let changes: Vec<serde_json::Value> = serde_json::from_str(&changes).unwrap();
-    let names: Vec<_> = changes.iter().map(|change| &change["name"]).collect();
-    assert_eq!(names, ["notes-reads-all"], "only the rule that keeps the plugin's rights is new");
+    let plan = site.sh("gossamer apply -f registry.toml --dry-run --output json");
+    let plan: serde_json::Value = serde_json::from_str(&plan).unwrap();
+    let changes = plan["changes"].as_array().unwrap();
+    let lose_their_login = changes.iter().all(|change| change["before"]["upstream"]["username"] == "cleo");
+    assert!(changes.len() == 5 && lose_their_login, "all else is as it was exported: {plan}");
+    let undone = plan["undone"].as_array().unwrap();
+    assert_eq!(undone.len(), 2 * 5, "`apply` asks first, for each URL and user name: {plan}");
+    let rules = site.sh("gossamer rule list --output json | jq -r '[.rules[].name] | join(\" \")'");
+    assert_eq!(rules.trim(), "admins notes-reads-all public rule-2 rule-3");
     let recorded = format!("{RECORDINGS}/{}/rights.txt", RAC0FD97B.directory);
     assert_eq!(
         site.sh(&format!("{RECORDINGS}/rights | diff {recorded} - || true")),

@@ -142,7 +142,7 @@ pub struct Access {
 // === impl Action ===
 
 impl Action {
-    /// The name of the right, as in `access.rules`.
+    /// The name of the right, as in a rule.
     pub fn word(self) -> &'static str {
         match self {
             Self::Pull => "pull",

@@ -128,7 +128,7 @@ impl Deployment {
     }
 
     /// A core of 0.1.0 records nothing, but its event names the user. It does not name groups, so that is enough only
-    /// for users whose groups are in the accounts file.
+    /// for users with a password.
     async fn pusher(&self, registry: &Registry, manifest: Digest) -> Result<Option<Principal>, Error> {
         let stored = match registry.manifest(&self.project, &Reference::Digest(manifest)).await {
             Err(Error::ManifestUnknown(_)) => return Ok(None),

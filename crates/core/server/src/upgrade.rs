@@ -24,11 +24,14 @@ pub struct Environment {
     pub allows_hiding: bool,
 }
 
-/// By the name of a format, or by [`CORE`].
+/// By the name of a format, by [`CORE`] or by [`OTHERS`].
 pub type Environments = BTreeMap<String, Environment>;
 
 /// The process that has made the requests of caches of images.
 pub const CORE: &str = "core";
+
+/// All formats that have no environment of their own.
+pub const OTHERS: &str = "*";
 
 /// A key that has no equal, and stays in the file.
 #[derive(Clone, Debug, serde::Serialize)]

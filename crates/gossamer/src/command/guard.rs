@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
-use gossamer_guards::{Guard, Scope, Severity, key_id, omissions};
+use gossamer_guards::{Guard, Scope, Severity, key_id};
 use gossamer_server::api::{GuardWarnings, Resources};
 use reqwest::Method;
 use serde_json::{from_value, json};
@@ -41,16 +41,6 @@ pub(super) async fn covering(api: &Api, repository: &str) -> anyhow::Result<Vec<
             Ok(Vec::new())
         }
         answer => Ok(answer?.typed.guards),
-    }
-}
-
-/// For a cache that is made by its format's own calls, which the core's check of resources does not see.
-pub(super) async fn require_ecosystem(api: &Api, cache: &str) -> anyhow::Result<()> {
-    let guards = covering(api, cache).await?;
-    let omitted = omissions::of_cache(cache, &Vec::from_iter(&guards));
-    match omitted.into_iter().find(|omission| omission.is_enforced) {
-        Some(omission) => Err(Failure::new(Class::Failed, omission.to_string()).into()),
-        None => Ok(()),
     }
 }
 

@@ -76,7 +76,7 @@ fn edit_of_core(file: &Path, settings: &Settings) -> anyhow::Result<Edit> {
 }
 
 fn with_advice(error: UpgradeError) -> anyhow::Error {
-    let advice = "No file was changed. Stop the registry, mend the cause, and run the command again as the core's user.";
+    let advice = "No file was changed, but the catalog may be migrated. Stop the registry, mend the cause, and run the command again as root or as the core's user.";
     anyhow::Error::new(error).context(Failure::new(Class::Failed, "cannot upgrade").advise(advice))
 }
 
@@ -106,7 +106,7 @@ fn show(
     }
     if has_changes && !is_dry_run {
         println!(
-            "If you keep the resources in a file, export it again: `apply --prune` of the earlier one would delete these."
+            "If you keep the resources in a file, export it again: `apply` of the earlier one would undo these."
         );
     }
     refused.iter().for_each(|sentence| eprintln!("gossamer: {sentence}"));

@@ -17,7 +17,8 @@ use crate::exit::{Class, Failure};
 use crate::print;
 
 pub(super) async fn run(user: User, address: &str, output: Output) -> anyhow::Result<()> {
-    // A script that means to edit a file must not change a running registry.
+    // Variable `GOSSAMER_ACCOUNTS`: `gossamer user` refuses to run with it, so that a script which means to edit a file
+    // changes no running registry.
     ensure!(
         std::env::var_os("GOSSAMER_ACCOUNTS").is_none(),
         "there is no accounts file any more: run `gossamer upgrade`, and unset GOSSAMER_ACCOUNTS"

@@ -177,11 +177,9 @@ impl Deployment {
                 .await
                 .is_ok_and(|answer| answer.status() == StatusCode::FORBIDDEN)
             {
-                let rule = format!(
-                    "{{ principals = [\"plugin/jobs\"], repositories = [\"{pattern}\"], actions = [\"create\"] }}"
-                );
                 self.warnings.push(Finding::whole(format!(
-                    "runs cannot attach results in {pattern} until access.rules has {rule}"
+                    "runs cannot attach results in {pattern} until an administrator runs `gossamer rule set NAME \
+                     --principals plugin/jobs --repositories '{pattern}' --rights create`"
                 )));
             }
         }

@@ -43,7 +43,7 @@ impl Trusted {
     fn read(directory: &Path) -> Result<Self, String> {
         let unreadable = |path: &Path, error: &dyn std::error::Error| {
             format!(
-                "cannot read the trusted keys in {}: {error}; repair that, or give keys with --key",
+                "cannot read the trusted keys in {}: {error}; repair that, or give keys with --option gpg_key",
                 path.display()
             )
         };
@@ -64,7 +64,7 @@ impl Trusted {
         }
         if keys.is_empty() {
             return Err(format!(
-                "there is no key to verify commits with, in gpg_key or in {}; give one with --key, or use --no-gpg-verify",
+                "there is no key to verify commits with, in gpg_key or in {}; set --option gpg_key=BASE64, or --option no_gpg_verify=true",
                 directory.display()
             ));
         }

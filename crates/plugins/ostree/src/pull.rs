@@ -28,8 +28,7 @@ const TIMEOUT_SECONDS: u64 = 3_600;
 /// How often a sync begins again because the upstream has changed under it.
 const RESTARTS_MAX: usize = 3;
 
-const UNVERIFIED: &str =
-    "The remote's commits are verified, but its summary is not: add the OpenPGP key that signs it to --key.";
+const UNVERIFIED: &str = "The remote's commits are verified, but its summary is not: add the OpenPGP key that signs it to the option gpg_key.";
 
 #[derive(Debug)]
 pub(crate) struct Pulls {

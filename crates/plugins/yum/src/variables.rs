@@ -14,9 +14,7 @@ pub(crate) fn expand(text: &str, variables: &BTreeMap<String, String>) -> Result
         match variables.get(name) {
             Some(value) => expanded.extend([value, rest]),
             None if ["releasever", "basearch", "arch", "ARCH", "stream", "contentdir"].contains(&name) => {
-                return Err(format!(
-                    "a URL has ${name}; give it a value with --var {name}=… (in the API: variables)"
-                ));
+                return Err(format!("a URL has ${name}; give it a value in the option variables"));
             }
             // It may be part of a token.
             None => expanded.extend(["$", part]),

@@ -1,4 +1,4 @@
-//! Finds the few of `access.rules` that may answer a question, so that `authz.rego` need not read all. Pure.
+//! Finds the few rules that may answer a question, so that `authz.rego` need not read all. Pure.
 //!
 //! The policy still decides. The index must return every rule that the built-in policy would apply, and may return
 //! others.

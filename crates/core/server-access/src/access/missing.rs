@@ -1,4 +1,4 @@
-//! The rights that a principal lacks for a request, in the words of `access.rules`.
+//! The rights that a principal lacks for a request, in the words of rules.
 
 use std::fmt;
 

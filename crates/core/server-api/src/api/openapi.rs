@@ -48,7 +48,7 @@ const OPERATIONS: &[Operation] = &[
         "Gives a robot's token for an OIDC token. Open to all",
     ),
     with::<ChangePassword, ResourceChanges>("post password 200", "Changes one's own password. Open to all"),
-    plain::<Resources>("get users 200", "The users of the catalog and of the accounts file"),
+    plain::<Resources>("get users 200", "The users"),
     plain::<UserResource>("get users/{name} 200", "One user"),
     with::<UserResource, UserResource>("put users/{name} 200", "Creates or replaces a user"),
     plain::<ResourceChanges>(
@@ -74,7 +74,7 @@ const OPERATIONS: &[Operation] = &[
         "Creates or replaces a team. Owners change members",
     ),
     plain::<ResourceChanges>("delete teams/{name} 200", "Deletes a team. Its repositories stay"),
-    plain::<Resources>("get rules 200", "The access rules of the configuration and of the catalog"),
+    plain::<Resources>("get rules 200", "The access rules"),
     plain::<RuleResource>("get rules/{name} 200", "One rule"),
     with::<RuleResource, RuleResource>("put rules/{name} 200", "Creates or replaces a rule"),
     plain::<ResourceChanges>("delete rules/{name} 200", "Deletes a rule"),

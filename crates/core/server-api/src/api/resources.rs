@@ -66,7 +66,7 @@ requests! {
         claims: BTreeMap<String, String>,
     }
 
-    /// What an entry of `access.rules` can say.
+    /// Who may do what in which repositories.
     #[serde(default)]
     struct RuleResource {
         name: String,

@@ -3,7 +3,7 @@
 use super::Secret;
 
 requests! {
-    /// What `[[webhooks]]` can say, with the same defaults.
+    /// A receiver of events over HTTP.
     #[serde(default)]
     struct WebhookResource {
         /// `NAME`, or `TEAM/NAME` for one that gets only the events of that team's repositories.

@@ -1345,7 +1345,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The access rules of the configuration and of the catalog */
+        /** The access rules */
         get: operations["get_rules"];
         put?: never;
         post?: never;
@@ -1676,7 +1676,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The users of the catalog and of the accounts file */
+        /** The users */
         get: operations["get_users"];
         put?: never;
         post?: never;
@@ -4429,6 +4429,11 @@ export interface components {
         RepositoryResource: {
             keep?: components["schemas"]["KeepRule"] | null;
             /**
+             * @description The same for other servers that the upstream leads to, by a redirect, a link or an option. Each `url` has only
+             *     a scheme, a host and a port.
+             */
+            logins?: components["schemas"]["UpstreamSettings"][];
+            /**
              * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
              * @default
              */
@@ -4444,7 +4449,7 @@ export interface components {
             settings?: {
                 [key: string]: unknown;
             };
-            /** @description Only read: `catalog` or `file`. */
+            /** @description Only read: `catalog`. */
             source?: string | null;
             upstream?: components["schemas"]["UpstreamSettings"] | null;
         };
@@ -4725,14 +4730,11 @@ export interface components {
             rule: string;
             theirs?: components["schemas"]["RuleValue"] | null;
         };
-        /** @description What an entry of `access.rules` can say. */
+        /** @description Who may do what in which repositories. */
         RuleResource: {
             /** @default [] */
             actions: string[];
-            /**
-             * @description Those of the configuration are called `file:NUMBER`.
-             * @default
-             */
+            /** @default  */
             name: string;
             /** @default [] */
             principals: string[];
@@ -4740,7 +4742,7 @@ export interface components {
             repositories: string[];
             /** @description As for a user. */
             revision?: string | null;
-            /** @description Only read: `catalog` or `file`. */
+            /** @description Only read: `catalog`. */
             source?: string | null;
         };
         RuleValue: {
@@ -5449,7 +5451,7 @@ export interface components {
             password_is_temporary?: boolean;
             /** @description A write that has it is made only if the resource still has it. Empty for one that must not exist yet. */
             revision?: string | null;
-            /** @description Only read: `catalog` or `file`. */
+            /** @description Only read: `catalog`. */
             source?: string | null;
         };
         /** @description How many nodes may join with a token: a number, or `"unlimited"`. */
@@ -5552,7 +5554,7 @@ export interface components {
              */
             time_ms: number;
         };
-        /** @description What `[[webhooks]]` can say, with the same defaults. */
+        /** @description A receiver of events over HTTP. */
         WebhookResource: {
             /** @description The private networks in which the receiver may be. Only administrators set them. */
             allow?: string[];
@@ -5572,7 +5574,10 @@ export interface components {
              * @default
              */
             name: string;
-            /** @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. */
+            /**
+             * @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. After a slash, a pattern matches the
+             *     names in events as they are, such as `/artifacts/npm/shop/files`.
+             */
             repositories?: string[];
             retry?: components["schemas"]["WebhookRetry"] | null;
             /** @description As for a user. */
@@ -5587,14 +5592,14 @@ export interface components {
              *     keeps the stored one.
              */
             secret_url?: boolean;
-            /** @description Only read: `catalog` or `file`. */
+            /** @description Only read: `catalog`. */
             source?: string | null;
             /** Format: uint64 */
             timeout_ms?: number | null;
             /** @description Whether events are sent without a signature. */
             unsigned?: boolean;
             /**
-             * @description Its path may be a secret, so lists of changes leave it out, as does a webhook of the configuration.
+             * @description Its path may be a secret, so lists of changes leave it out.
              * @default
              */
             url: string;
@@ -6375,6 +6380,28 @@ export interface operations {
                                 versions?: number | null;
                             } | null;
                             /**
+                             * @description The same for other servers that the upstream leads to, by a redirect, a link or an option. Each `url` has only
+                             *     a scheme, a host and a port.
+                             */
+                            logins?: {
+                                /** @description The private networks in which this upstream may be. Only administrators set them. */
+                                allow?: string[];
+                                /** @description Certificates in PEM that are trusted for this upstream, besides the system's. */
+                                authority?: string | null;
+                                /** @description Whether `secret` is a bearer token. */
+                                bearer?: boolean;
+                                /** @description In PEM, with its chain. */
+                                client_certificate?: string | null;
+                                /** @description Never read. In PEM. */
+                                client_key?: string | null;
+                                /** @description Never read. */
+                                secret?: string | null;
+                                /** @default  */
+                                url?: string;
+                                /** @description For a Basic login, whose `secret` is the password. */
+                                username?: string | null;
+                            }[];
+                            /**
                              * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
                              * @default
                              */
@@ -6390,7 +6417,7 @@ export interface operations {
                             settings?: {
                                 [key: string]: unknown;
                             };
-                            /** @description Only read: `catalog` or `file`. */
+                            /** @description Only read: `catalog`. */
                             source?: string | null;
                             /** @description A secret that is left out stays, for as long as the URL has the same scheme, host and port. */
                             upstream?: {
@@ -6415,10 +6442,7 @@ export interface operations {
                         rules?: {
                             /** @default [] */
                             actions?: string[];
-                            /**
-                             * @description Those of the configuration are called `file:NUMBER`.
-                             * @default
-                             */
+                            /** @default  */
                             name?: string;
                             /** @default [] */
                             principals?: string[];
@@ -6426,7 +6450,7 @@ export interface operations {
                             repositories?: string[];
                             /** @description As for a user. */
                             revision?: string | null;
-                            /** @description Only read: `catalog` or `file`. */
+                            /** @description Only read: `catalog`. */
                             source?: string | null;
                         }[];
                         /** @description Says when they were exported, so that `apply` knows what has changed since. */
@@ -6481,7 +6505,7 @@ export interface operations {
                             password_is_temporary?: boolean;
                             /** @description A write that has it is made only if the resource still has it. Empty for one that must not exist yet. */
                             revision?: string | null;
-                            /** @description Only read: `catalog` or `file`. */
+                            /** @description Only read: `catalog`. */
                             source?: string | null;
                         }[];
                         webhooks?: {
@@ -6503,7 +6527,10 @@ export interface operations {
                              * @default
                              */
                             name?: string;
-                            /** @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. */
+                            /**
+                             * @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. After a slash, a pattern matches the
+                             *     names in events as they are, such as `/artifacts/npm/shop/files`.
+                             */
                             repositories?: string[];
                             retry?: {
                                 /** Format: uint32 */
@@ -6527,14 +6554,14 @@ export interface operations {
                              *     keeps the stored one.
                              */
                             secret_url?: boolean;
-                            /** @description Only read: `catalog` or `file`. */
+                            /** @description Only read: `catalog`. */
                             source?: string | null;
                             /** Format: uint64 */
                             timeout_ms?: number | null;
                             /** @description Whether events are sent without a signature. */
                             unsigned?: boolean;
                             /**
-                             * @description Its path may be a secret, so lists of changes leave it out, as does a webhook of the configuration.
+                             * @description Its path may be a secret, so lists of changes leave it out.
                              * @default
                              */
                             url?: string;
@@ -8424,8 +8451,11 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    /** @description The text of an accounts file. By default the core reads its own. */
-                    accounts?: string | null;
+                    /**
+                     * @description The text of a file in the format of htpasswd. A line may have groups after a second colon.
+                     * @default
+                     */
+                    accounts?: string;
                     /** @default false */
                     dry_run?: boolean;
                 };
@@ -9491,6 +9521,28 @@ export interface operations {
                         versions?: number | null;
                     } | null;
                     /**
+                     * @description The same for other servers that the upstream leads to, by a redirect, a link or an option. Each `url` has only
+                     *     a scheme, a host and a port.
+                     */
+                    logins?: {
+                        /** @description The private networks in which this upstream may be. Only administrators set them. */
+                        allow?: string[];
+                        /** @description Certificates in PEM that are trusted for this upstream, besides the system's. */
+                        authority?: string | null;
+                        /** @description Whether `secret` is a bearer token. */
+                        bearer?: boolean;
+                        /** @description In PEM, with its chain. */
+                        client_certificate?: string | null;
+                        /** @description Never read. In PEM. */
+                        client_key?: string | null;
+                        /** @description Never read. */
+                        secret?: string | null;
+                        /** @default  */
+                        url?: string;
+                        /** @description For a Basic login, whose `secret` is the password. */
+                        username?: string | null;
+                    }[];
+                    /**
                      * @description Such as `shop/web` or `artifacts/npm/shop`. For a cache of images, its prefix.
                      * @default
                      */
@@ -9506,7 +9558,7 @@ export interface operations {
                     settings?: {
                         [key: string]: unknown;
                     };
-                    /** @description Only read: `catalog` or `file`. */
+                    /** @description Only read: `catalog`. */
                     source?: string | null;
                     /** @description A secret that is left out stays, for as long as the URL has the same scheme, host and port. */
                     upstream?: {
@@ -9695,10 +9747,7 @@ export interface operations {
                 "application/json": {
                     /** @default [] */
                     actions?: string[];
-                    /**
-                     * @description Those of the configuration are called `file:NUMBER`.
-                     * @default
-                     */
+                    /** @default  */
                     name?: string;
                     /** @default [] */
                     principals?: string[];
@@ -9706,7 +9755,7 @@ export interface operations {
                     repositories?: string[];
                     /** @description As for a user. */
                     revision?: string | null;
-                    /** @description Only read: `catalog` or `file`. */
+                    /** @description Only read: `catalog`. */
                     source?: string | null;
                 };
             };
@@ -10685,7 +10734,7 @@ export interface operations {
                     password_is_temporary?: boolean;
                     /** @description A write that has it is made only if the resource still has it. Empty for one that must not exist yet. */
                     revision?: string | null;
-                    /** @description Only read: `catalog` or `file`. */
+                    /** @description Only read: `catalog`. */
                     source?: string | null;
                 };
             };
@@ -10980,7 +11029,10 @@ export interface operations {
                      * @default
                      */
                     name?: string;
-                    /** @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. */
+                    /**
+                     * @description Patterns, such as `shop/**` or `artifacts/npm/shop`. By default all. After a slash, a pattern matches the
+                     *     names in events as they are, such as `/artifacts/npm/shop/files`.
+                     */
                     repositories?: string[];
                     retry?: {
                         /** Format: uint32 */
@@ -11004,14 +11056,14 @@ export interface operations {
                      *     keeps the stored one.
                      */
                     secret_url?: boolean;
-                    /** @description Only read: `catalog` or `file`. */
+                    /** @description Only read: `catalog`. */
                     source?: string | null;
                     /** Format: uint64 */
                     timeout_ms?: number | null;
                     /** @description Whether events are sent without a signature. */
                     unsigned?: boolean;
                     /**
-                     * @description Its path may be a secret, so lists of changes leave it out, as does a webhook of the configuration.
+                     * @description Its path may be a secret, so lists of changes leave it out.
                      * @default
                      */
                     url?: string;

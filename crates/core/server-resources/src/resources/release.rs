@@ -29,7 +29,7 @@ impl Draft<'_> {
         !name.contains('*') && (!name.contains('/') || is_bindable(self.files, name))
     }
 
-    /// It also works for a user of whom only grants are left, as after their line was removed from the accounts file.
+    /// It also works for a user of whom only grants are left.
     pub(super) fn release(&mut self, name: &str) -> Result<(), Error> {
         let principal = users::principal(name);
         let view = self.view();

@@ -39,14 +39,20 @@ impl Resources {
         earlier: api::RepositoryResource,
     ) -> Result<bool, Error> {
         let mut wanted = self.whole_repository(client, &earlier.name).await?;
-        let mut had_login = false;
+        let has_login = |it: &api::UpstreamSettings| {
+            it.username.is_some() || it.bearer || it.client_certificate.is_some()
+        };
+        let mut had_login = earlier.logins.iter().any(has_login);
+        if is_of_format(&earlier.name) && wanted.logins.is_empty() {
+            wanted.logins = earlier.logins.into_iter().map(without_login).collect();
+        }
         if !is_of_format(&earlier.name) {
             wanted.keep = earlier.keep;
             wanted.settings = earlier.settings;
         } else if let (Some(present), Some(earlier)) = (&mut wanted.upstream, earlier.upstream)
             && super::upstreams::origin(&present.url).ok() == super::upstreams::origin(&earlier.url).ok()
         {
-            had_login = earlier.username.is_some() || earlier.bearer || earlier.client_certificate.is_some();
+            had_login |= has_login(&earlier);
             present.authority = earlier.authority;
             present.allow = earlier.allow;
         }
@@ -56,4 +62,12 @@ impl Resources {
         }
         Ok(had_login)
     }
+}
+
+/// The history has no secrets.
+fn without_login(mut server: api::UpstreamSettings) -> api::UpstreamSettings {
+    server.username = None;
+    server.bearer = false;
+    server.client_certificate = None;
+    server
 }

@@ -35,8 +35,10 @@ pub(super) const CARRIED: &str = "carried";
 pub struct Carried {
     /// The lines of the accounts file, if the configuration names one.
     pub accounts: Option<Vec<Account>>,
-    /// The user whose line is still as `gossamer init` has written it.
+    /// The user whom `gossamer init` has written into that file.
     pub first_user: Option<String>,
+    /// Whether that line is still as it was written.
+    pub is_first_user_unchanged: bool,
     pub rules: Vec<api::RuleResource>,
     pub caches: Vec<api::RepositoryResource>,
     pub webhooks: Vec<api::WebhookResource>,
@@ -144,7 +146,7 @@ impl Carried {
         let draft = Draft::new(&state, &files, &formats, Now::at(OffsetDateTime::now_utc()));
         let mut carrying = Carrying { draft, caller: &caller, latest, writes };
         if let Some(accounts) = &self.accounts {
-            carrying.accounts(accounts, self.first_user.as_deref(), lines);
+            carrying.accounts(self, accounts, lines);
         }
         for rule in &self.rules {
             carrying.rule(rule)?;
@@ -156,7 +158,13 @@ impl Carried {
             carrying.webhook(webhook).map_err(|error| error.about(Kind::Webhook, &webhook.name))?;
         }
         for login in &self.logins {
-            carrying.login(login).map_err(|error| error.about(Kind::Repository, &login.repository))?;
+            // The catalog is migrated by now, so one login must not hold up all else.
+            if let Err(error) = carrying.login(login) {
+                carrying
+                    .draft
+                    .notes
+                    .push(format!("{} has not got one of its logins: {error}", login.repository));
+            }
         }
         carrying.pause_clean_ups(&self.protected);
         let mut outcome = carrying.draft.finish()?;

@@ -154,7 +154,7 @@ impl Upstream {
         };
         let name = repository.strip_prefix("artifacts/").unwrap_or(repository);
         Some(format!(
-            "{name} has no {secret} for {}: run `gossamer repo set {name} {flag} FILE`",
+            "{name} has no {secret} for {0}: run `gossamer repo set {name} {flag} FILE --login-for {0}`",
             self.origin
         ))
     }

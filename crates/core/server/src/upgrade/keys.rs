@@ -13,7 +13,8 @@ use crate::settings::removed::{Access, Cache, Removed, Rule, Webhook};
 pub(super) fn carried(removed: &Removed) -> Result<Carried, UpgradeError> {
     let access = &removed.access;
     let accounts = access.accounts.as_deref().map(read_accounts).transpose()?;
-    let first_user = accounts.iter().flatten().find(|account| is_as_init_wrote_it(access, account));
+    let is_first_user_unchanged =
+        accounts.iter().flatten().any(|account| is_as_init_wrote_it(access, account));
     let mut rules: Vec<_> =
         access.rules.iter().flatten().zip(1..).map(|(written, number)| rule(written, number)).collect();
     if access.anonymous_pull == Some(true) {
@@ -25,7 +26,8 @@ pub(super) fn carried(removed: &Removed) -> Result<Carried, UpgradeError> {
         rules.push(public);
     }
     Ok(Carried {
-        first_user: first_user.map(|account| account.name.to_string()),
+        first_user: access.first_user.clone(),
+        is_first_user_unchanged,
         accounts,
         rules,
         caches: removed.caches.iter().flatten().map(cache).collect::<Result<_, _>>()?,

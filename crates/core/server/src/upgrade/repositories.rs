@@ -4,22 +4,24 @@ use std::collections::BTreeMap;
 
 use gossamer_egress::{OwnUpstream, ProcessLogins};
 use gossamer_events::owner_key;
-use gossamer_oci::RepositoryName;
-use gossamer_registry::{Page, Registry};
+use gossamer_oci::{RepositoryName, Tag};
+use gossamer_registry::{Error, Registry};
 use gossamer_server_resources::resources::{Carried, CarriedLogin, InForce};
 use regex::Regex;
 use serde_json::Value;
 use url::Url;
 
-use super::{CORE, Environments, UpgradeError};
+use super::{CORE, Environments, OTHERS, UpgradeError};
 use crate::api;
 use crate::settings::removed::Removed;
 
-/// The parts in which formats keep the settings of a repository.
-const SETTINGS_PARTS: [&str; 3] = ["settings", "repodata", "upstream"];
-
-/// Such a part has a few tags.
-const TAGS_MAX: usize = 50;
+/// The parts and tags in which formats keep the settings of a repository.
+const SETTINGS: [(&str, &str); 4] = [
+    ("settings", "cde0fb0dec1400c54a0f7e7eafa73624c53e4da258bbd34b3380a0defeba95c1"),
+    ("settings", "properties"),
+    ("repodata", "properties"),
+    ("simple.index", "upstream"),
+];
 
 pub(super) fn read_logins(
     environments: &Environments,
@@ -59,6 +61,7 @@ pub(super) async fn add_to(
     for (repository, urls) in upstreams {
         let short = repository.strip_prefix("artifacts/");
         let process = short.and_then(|short| short.split('/').next()).unwrap_or(CORE);
+        let process = if environments.contains_key(process) { process } else { OTHERS };
         if let Some(logins) = logins.get(process) {
             for server in logins.take_for(&repository, stored.is_of_team(&repository), &urls) {
                 let is_upstream = urls.first().is_some_and(|first| first.as_str() == server.url);
@@ -109,13 +112,13 @@ async fn upstreams_of_formats(
     names: &[RepositoryName],
 ) -> Result<BTreeMap<String, Vec<Url>>, UpgradeError> {
     let mut upstreams = BTreeMap::new();
-    let has_settings = |name: &&RepositoryName| {
-        name.plugin().is_some()
-            && name.as_str().rsplit('/').next().is_some_and(|part| SETTINGS_PARTS.contains(&part))
-    };
-    for part in names.iter().filter(has_settings) {
-        for (tag, _) in registry.tag_digests(part, &Page { after: None, limit: Some(TAGS_MAX) }).await? {
-            let stored = registry.manifest(part, &tag.into()).await?;
+    for part in names.iter().filter(|name| name.plugin().is_some()) {
+        let places = SETTINGS.iter().filter(|(name, _)| part.as_str().rsplit('/').next() == Some(name));
+        for tag in places.filter_map(|(_, tag)| tag.parse::<Tag>().ok()) {
+            let stored = match registry.manifest(part, &tag.into()).await {
+                Err(Error::ManifestUnknown(_)) => continue,
+                found => found?,
+            };
             let settings = gossamer_server_gateway::settings::shown(registry, part, &stored.manifest).await;
             let urls = urls_in(&settings.unwrap_or_default());
             if !urls.is_empty() {
@@ -131,7 +134,11 @@ fn urls_in(settings: &Value) -> Vec<Url> {
     let texts = ["/upstream", "/options/http_url", "/options/more_upstreams"];
     let texts = texts.into_iter().filter_map(|key| settings.pointer(key)?.as_str());
     let words = texts.flat_map(|text| text.split([',', '"']));
-    words.filter_map(|word| word.trim_start_matches("sparse+").parse().ok()).filter(Url::has_host).collect()
+    let mut urls: Vec<Url> =
+        words.filter_map(|word| word.trim_start_matches("sparse+").parse().ok()).collect();
+    // A URL without a host takes no user name, and a login has its own.
+    urls.retain_mut(|url| url.set_username("").is_ok());
+    urls
 }
 
 fn settings_of(server: OwnUpstream) -> api::UpstreamSettings {

@@ -120,7 +120,8 @@ pub(super) async fn plan(
         }
         // A format's settings come back with its content.
         let has_settings = !name.starts_with("artifacts/") && !old.settings.is_empty();
-        if !old.readers.is_empty() || old.upstream.is_some() || old.keep.is_some() || has_settings {
+        let has_server = old.upstream.is_some() || !old.logins.is_empty();
+        if !old.readers.is_empty() || has_server || old.keep.is_some() || has_settings {
             planned.push(old);
         }
     }
@@ -194,4 +195,7 @@ fn complete(present: &mut Fields, old: &RepositoryResource) {
         upstream = None;
     }
     present.extend(upstream.map(|upstream| ("upstream".to_owned(), json!(upstream))));
+    if old.name.starts_with("artifacts/") || old.upstream.is_some() {
+        present.insert("logins".to_owned(), json!(old.logins));
+    }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
-use gossamer_server::upgrade::{CORE, Environment, Environments};
+use gossamer_server::upgrade::{CORE, Environment, Environments, OTHERS};
 use serde_json::Value;
 
 use super::edit::Edit;
@@ -12,7 +12,9 @@ use crate::bundled;
 use crate::command::config::environment;
 
 const NETRC: &str = "GOSSAMER_NETRC";
+/// Variable `GOSSAMER_YUM_NETRC`: Only `gossamer upgrade` reads it. A plugin does not start with it.
 const YUM_NETRC: &str = "GOSSAMER_YUM_NETRC";
+/// Variable `GOSSAMER_HIDING_UPLOADS`: Only `gossamer upgrade` reads it. A plugin does not start with it, unless it is `refuse`.
 const HIDING_UPLOADS: &str = "GOSSAMER_HIDING_UPLOADS";
 /// It stays, because its authorities still hold.
 const CERTIFICATES: &str = "GOSSAMER_EGRESS_CERTS";
@@ -33,10 +35,13 @@ pub(super) struct Variables {
 
 /// No setting is ignored in silence.
 pub(in crate::command) fn refuse_removed() -> anyhow::Result<()> {
-    if let Some(name) = [YUM_NETRC, HIDING_UPLOADS]
-        .into_iter()
-        .find(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
-    {
+    for name in [YUM_NETRC, HIDING_UPLOADS] {
+        let value = std::env::var_os(name).unwrap_or_default();
+        // `gossamer init` of 0.4.0 wrote this into the manifests, and it is what every format does.
+        let is_default = name == HIDING_UPLOADS && value == "refuse";
+        if value.is_empty() || is_default {
+            continue;
+        }
         bail!(
             "0.5.0 no longer reads {name}: stop the registry, run `gossamer upgrade` with this variable, and remove it"
         );
@@ -58,7 +63,8 @@ impl Variables {
             .iter()
             .map(|plugin| plugin.name)
             .filter(|name| !WITHOUT_UPSTREAMS.contains(name));
-        let mut processes: BTreeMap<_, _> = formats.chain([CORE]).map(|name| (name, own.clone())).collect();
+        let mut processes: BTreeMap<_, _> =
+            formats.chain([CORE, OTHERS]).map(|name| (name, own.clone())).collect();
         let mut variables = Self { environments: Environments::new(), edits: Vec::new(), notes: Vec::new() };
         let mut files =
             directory.read_dir()?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
@@ -75,7 +81,7 @@ impl Variables {
                 && !WITHOUT_UPSTREAMS.contains(&name)
             {
                 variables.notes.push(format!(
-                    "{} is named after no format, so nothing has got its {}. If a format runs with it, repeat this command \
+                    "{} is named after no bundled format, so nothing has got its {}. If a format runs with it, repeat this command \
                      with those variables, and remove them from the file",
                     file.display(),
                     edit.removed.join(", ")

@@ -10,7 +10,7 @@ use gossamer_registry::management::{ACCOUNT_LINE, ResourceRow, ResourceWrite};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::Carrying;
+use super::{Carried, Carrying};
 use crate::resources::state::Kind;
 
 /// Enough of a hash to notice another one, and without its salt of no use for guessing the password.
@@ -67,15 +67,19 @@ impl Line {
 impl Carrying<'_> {
     pub(super) fn accounts(
         &mut self,
+        carried: &Carried,
         accounts: &[Account],
-        first_user: Option<&str>,
         mut lines: BTreeMap<String, Line>,
     ) {
+        let first_user = carried.first_user.as_deref();
         for written in accounts {
             let name = written.name.as_str();
             let line = lines.remove(name).unwrap_or_default();
             // `init` may have been run for each core, and only the first one's password counts.
-            if first_user == Some(name) && self.draft.view().state.entry(Kind::User, name).is_some() {
+            if carried.is_first_user_unchanged
+                && first_user == Some(name)
+                && self.draft.view().state.entry(Kind::User, name).is_some()
+            {
                 continue;
             }
             let stored = self.draft.view().account(name);
@@ -91,7 +95,9 @@ impl Carrying<'_> {
             }
             self.write_line(name, &line, &line.after(written));
         }
-        for (name, line) in lines.iter().filter(|(_, line)| line.is_required) {
+        // The first user of another core is in the file of that one.
+        lines.retain(|name, line| line.is_required && first_user.is_none_or(|own| own == name));
+        for (name, line) in &lines {
             let mut user = self.draft.view().current_user(name);
             user.narrow_to(None);
             user.enabled_at = Some(self.draft.now.seconds);

@@ -85,6 +85,20 @@ fn each_user_keeps_the_password_and_the_groups_that_were_in_force() {
 }
 
 #[test]
+fn the_first_user_of_another_core_stays() {
+    let mut catalog = Catalog::default();
+    for name in ["ada", "bob"] {
+        catalog.put("user", name, &json!({ "password_hash": HASHES[1] }));
+        catalog.put(ACCOUNT_LINE, name, &json!({ "seen": [], "is_required": true }));
+    }
+    let file = with_accounts(&format!("ada:{}", HASHES[0]));
+    assert_eq!(
+        catalog.carry(&Carried { first_user: Some("ada".to_owned()), is_first_user_unchanged: true, ..file }),
+        0
+    );
+}
+
+#[test]
 fn a_repetition_brings_back_nothing_that_was_deleted() {
     let carried = Carried {
         rules: vec![of(json!({ "name": "dev", "principals": ["nobody,really"], "actions": ["administer"] }))],

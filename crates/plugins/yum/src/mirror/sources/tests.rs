@@ -13,7 +13,9 @@ fn a_list_may_have_variables_and_come_from_windows() {
     let sources =
         parse("\u{feff}http://a.example/${basearch}x/$basearch/repodata/repomd.xml\r\n".as_bytes()).unwrap();
     assert_eq!(sources.bases[0].as_str(), "http://a.example/s390xx/s390x/");
-    assert!(parse(b"http://a.example/$releasever/").unwrap_err().to_string().contains("--var releasever="));
+    assert!(
+        parse(b"http://a.example/$releasever/").unwrap_err().to_string().contains("the option variables")
+    );
 }
 
 #[test]

@@ -76,7 +76,9 @@ impl DeletedSettings {
             of_catalog = reset.map_err(|error| failed(&std::io::Error::other(error).into()))?;
         }
         // Readers do not come back.
-        of_catalog.take_if(|it| it.upstream.is_none() && it.keep.is_none() && it.settings.is_empty());
+        of_catalog.take_if(|it| {
+            it.upstream.is_none() && it.logins.is_empty() && it.keep.is_none() && it.settings.is_empty()
+        });
         Ok(Self { repository: repository.to_owned(), of_format, of_catalog, sources })
     }
 
