@@ -77,10 +77,13 @@ use crate::{dev, print};
 
 /// Runs one command. Commands that have a runtime of their own (plugins, evaluators) start it themselves.
 pub(crate) fn run(given: Typed) -> anyhow::Result<ExitCode> {
-    let Cli { address, output, command } = match given {
-        Typed::Cli(cli) => *cli,
-        Typed::Admin(command) => return block_on(admin::run(command)),
-    };
+    match given {
+        Typed::Cli(cli) => dispatch(*cli),
+        Typed::Admin(command) => block_on(admin::run(command)),
+    }
+}
+
+fn dispatch(Cli { address, output, command }: Cli) -> anyhow::Result<ExitCode> {
     match command {
         Command::Evaluator => Ok(gossamer_server::evaluator()),
         Command::Executor => Ok(gossamer_drivers::exec::executor_main()),

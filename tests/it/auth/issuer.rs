@@ -153,18 +153,22 @@ const RULES: &str = r#"
   { principals = ["group/ci/admins"], repositories = ["**"], actions = ["*"] },
 "#;
 
+fn issuer_ci(stage: &Stage, publisher: &Publisher) -> String {
+    format!(
+        "[[access.issuers]]\nname = \"ci\"\nissuer = {:?}\naudience = [\"registry\"]\nca = {:?}\n\
+         groups_claim = \"realm.roles\"\nrefresh_seconds_min = 1\nleeway_seconds = 5\n",
+        publisher.url,
+        stage.path("ca.pem")
+    )
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_of_an_issuer_are_accepted_as_configured() {
     let stage = Stage::new();
     let publisher = Publisher::start(&stage).await;
     let (one, two, mallory) = (Key::generate("one"), Key::generate("two"), Key::generate("one"));
     publisher.publish(&[&one]);
-    let settings = format!(
-        "[[access.issuers]]\nname = \"ci\"\nissuer = {:?}\naudience = [\"registry\"]\nca = {:?}\n\
-         groups_claim = \"realm.roles\"\nrefresh_seconds_min = 1\nleeway_seconds = 5\n",
-        publisher.url,
-        stage.path("ca.pem")
-    );
+    let settings = issuer_ci(&stage, &publisher);
     let core = stage.start_with_tokens("", &settings).with(&json!({ "rules": rules(RULES) }));
     let header = json!({ "alg": "ES256", "kid": "one" });
     let claims = json!({
